@@ -11,7 +11,7 @@ import {
 } from '@waiter/base'
 import t from 'tap'
 
-t.test('assert lets truth pass and crashes on a broken claim', async t => {
+t.test('assert accepts a true condition and throws on a false one', async t => {
   t.doesNotThrow(() => assert(true, 'fine'))
   t.throws(() => assert(false, 'slots are never negative'), new AssertionFailed('slots are never negative'))
   t.throws(() => assertNever('surprise' as never), AssertionFailed)
@@ -27,7 +27,7 @@ t.test('equal seeds give equal runs, other seeds do not', async t => {
   t.ok(draw(7).every(value => value >= 0 && value < 1000))
 })
 
-t.test('a WaiterError carries what a user may see and keeps its cause apart', async t => {
+t.test('a WaiterError keeps its user-visible fields separate from its cause', async t => {
   const cause = new Error('secret text')
   const error = new WaiterError('no leader', { code: 'WTR_NO_LEADER', status: 503, retryable: true, cause })
   t.match(error, { code: 'WTR_NO_LEADER', status: 503, retryable: true, cause })
@@ -40,7 +40,7 @@ t.test('results are plain data', async t => {
   t.strictSame(err('no'), { ok: false, error: 'no' })
 })
 
-t.test('events come by time, equal times in order', async t => {
+t.test('events are ordered by time, then by insertion', async t => {
   const queue = new EventQueue()
   const seen: number[] = []
   const times = [5, 3, 9, 3, 1, 7, 3, 0, 9]
@@ -53,7 +53,7 @@ t.test('events come by time, equal times in order', async t => {
   t.equal(queue.size, 0)
 })
 
-t.test('a misspelt word is known by few wrong letters, its case and its separators', async t => {
+t.test('nearestWord tolerates a few wrong letters, and differences in case and separators', async t => {
   const known = ['cmd', 'cpus', 'min-instances', 'max-instances', 'health-check-url']
   const rows: [word: string, nearest: string | undefined][] = [
     ['cpu', 'cpus'],

@@ -19,7 +19,7 @@ for (const [sentence, wallMs, want] of [
     t.equal(momentOf(wallMs, clocksAt(1_000, 50 * HOUR)), want)
   })
 
-t.test('a moment that was looked up keeps its distance, whatever the wall clock does', async t => {
+t.test('a converted monotonic time is not affected by later wall-clock jumps', async t => {
   const clocks = clocksAt(1_000, 50 * HOUR)
   const moment = momentOf(50 * HOUR - 300, clocks)
   clocks.at.nowMs += 200
@@ -28,7 +28,7 @@ t.test('a moment that was looked up keeps its distance, whatever the wall clock 
   t.equal(wallTimeOf(moment, clocks), 49 * HOUR - 300, 'and is shown by the clock as it is now')
 })
 
-t.test('a wall clock that is set is noticed once; one that is steered is not', async t => {
+t.test('a wall-clock jump is reported once, and slewing is not reported', async t => {
   const clocks = clocksAt(0, 50 * HOUR)
   const setClock = new SetClock(clocks)
   const pass = (ms: number, setByMs: number): number => {

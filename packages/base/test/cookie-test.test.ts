@@ -3,7 +3,7 @@ import { createCookieTest } from '../src/index.ts'
 
 const isOurs = createCookieTest(['x-login=', 'x-split-'])
 
-t.test('a cookie is known by its name as browsers read it', async t => {
+t.test('cookie names are matched as browsers parse them', async t => {
   for (const text of [
     'x-login=q',
     '  x-login=q',

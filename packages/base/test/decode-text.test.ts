@@ -4,7 +4,7 @@ import { decodePem, decodeText } from '../src/index.ts'
 const TEXT = 'a: 1\nb: Grüß 😀 \uFFFD\n'
 const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
 
-t.test('marks, UTF-16 and all line ends give the same text', async t => {
+t.test('byte-order marks, UTF-16 and all line endings decode to the same text', async t => {
   for (const bytes of [
     Buffer.from(TEXT),
     Buffer.from(`\uFEFF${TEXT}`),
@@ -17,7 +17,7 @@ t.test('marks, UTF-16 and all line ends give the same text', async t => {
   t.equal(decodeText(Buffer.alloc(0)), '')
 })
 
-t.test('anything else is rejected with its position', async t => {
+t.test('invalid text is rejected with its position', async t => {
   for (const [bytes, message] of [
     [Buffer.from('a: 1\r\nb: Grüß', 'latin1'), /^line 2, column 6 is not UTF-8/],
     [Buffer.from('café au lait', 'latin1'), /^line 1, column 4 is not UTF-8/],

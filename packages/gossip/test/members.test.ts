@@ -3,7 +3,7 @@ import t from 'tap'
 import { supersedes } from '../src/member.ts'
 import { claim, Driven } from './support/member.ts'
 
-t.test('M1 the later incarnation is news, then the higher rank', async t => {
+t.test('M1 a higher incarnation wins, then the higher state rank', async t => {
   const ranks = ['alive', 'suspect', 'dead', 'left'] as const
   for (const [low, state] of ranks.entries()) {
     for (const [high, other] of ranks.entries()) {
@@ -58,7 +58,7 @@ t.test('M3 a member refutes a false claim with a higher incarnation', async t =>
   )
 })
 
-t.test('M4 only the subject raises an incarnation; a taken name is reported', async t => {
+t.test('M4 only a member itself raises its incarnation; a name conflict is reported', async t => {
   const driven = new Driven()
   driven.hear(claim('b'))
   driven.pass(3_000)
@@ -80,13 +80,13 @@ t.test('M5 M6 a death in a full exchange becomes a suspicion, and is ignored for
   t.equal(driven.stateOf('x'), undefined, 'nor by packet')
 })
 
-t.test('M6 no more members than the limit are taken', async t => {
+t.test('M6 members beyond the limit are ignored', async t => {
   const driven = new Driven({ membersMax: 2 })
   driven.hear(claim('b'), claim('c'), claim('d'))
   t.equal(driven.gossip.members().length, 2)
 })
 
-t.test('M7 the dead are forgotten after a while, with their rows', async t => {
+t.test('M7 dead members and their rows are reaped after a timeout', async t => {
   const driven = new Driven({ reapAfterMs: 20_000 })
   driven.hear(claim('b'), claim('c', 'alive'), claim('c', 'dead'))
   driven.pass(15_000, driven.answerAll)
@@ -100,7 +100,7 @@ t.test('M7 the dead are forgotten after a while, with their rows', async t => {
   t.equal(driven.stateOf('b'), 'alive')
 })
 
-t.test('M8 a leaver says so, and is done after some rounds', async t => {
+t.test('M8 a leaving member announces its departure for a few rounds', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   driven.pass(2_000, driven.answerAll)

@@ -14,7 +14,7 @@ import { addressOf, claim, Driven } from './support/member.ts'
 
 const terms = (bytes: number, limit: number) => ({ bytes, sizeOf: () => 10, limit })
 
-t.test('B1 B2 news is sent a limited number of times; least sent first, then newest', async t => {
+t.test('B1 B2 an update is sent a limited number of times; least sent first, then newest', async t => {
   t.strictSame(
     [1, 9, 10, 99, 100].map(count => retransmitLimit(DEFAULT_SETTINGS, count)),
     [4, 4, 8, 8, 12],
@@ -36,7 +36,7 @@ t.test('B2 a packet is never larger than its limit', async t => {
   t.ok(Math.max(...sizes) > DEFAULT_SETTINGS.packetBytesMax - 200, 'and is filled')
 })
 
-t.test('B3 newer news of a member replaces older', async t => {
+t.test('B3 a newer update about a member replaces the older one', async t => {
   const queue = new BroadcastQueue()
   queue.push(claim('b'))
   queue.push(claim('b', 'suspect'))
@@ -46,7 +46,7 @@ t.test('B3 newer news of a member replaces older', async t => {
   )
 })
 
-t.test('B4 dead members get news for a while; a member without peers queues nothing', async t => {
+t.test('B4 dead members get updates for a while; a member without peers queues nothing', async t => {
   const driven = new Driven({ gossipToDeadMs: 3_000 })
   driven.hear(claim('b'), claim('b', 'dead'))
   driven.pass(200)
@@ -72,7 +72,7 @@ t.test('D6 full exchanges are rarer in large groups', async t => {
   t.ok(syncs.length >= 3 && syncs.length <= 5, `${syncs.length} in 50 s`)
 })
 
-t.test('D7 views that differ for no reason cause a full exchange, not too often', async t => {
+t.test('D7 a view hash mismatch triggers a rate-limited full exchange', async t => {
   const driven = new Driven({ pushPullIntervalMs: 1e9 })
   driven.hear(claim('b'))
   driven.pass(3_000, driven.answerAll)
@@ -85,7 +85,7 @@ t.test('D7 views that differ for no reason cause a full exchange, not too often'
   t.equal(driven.gossip.status().viewMismatches, 1)
 })
 
-t.test('S1 alone, seeds are tried every second', async t => {
+t.test('S1 a member without peers tries the seeds every second', async t => {
   const driven = new Driven({}, { seeds: [addressOf('a'), addressOf('b'), addressOf('c')] })
   driven.pass(10_000)
   const tried = driven.streams().map(({ to }) => to)
@@ -93,7 +93,7 @@ t.test('S1 alone, seeds are tried every second', async t => {
   t.strictSame([...new Set(tried)].sort(), [addressOf('b'), addressOf('c')], 'never itself')
 })
 
-t.test('S2 in a group the missing are tried: seeds and the dead', async t => {
+t.test('S2 a member of a group retries missing seeds and dead members', async t => {
   const driven = new Driven({ pushPullIntervalMs: 1e9 }, { seeds: [addressOf('b'), addressOf('s')] })
   driven.hear(claim('b'), claim('c'), claim('c', 'dead'))
   driven.pass(120_000, driven.answerAll)
@@ -101,7 +101,7 @@ t.test('S2 in a group the missing are tried: seeds and the dead', async t => {
   t.strictSame([...tried].sort(), [addressOf('c'), addressOf('s')])
 })
 
-t.test('S3 a lost member that speaks is asked once more', async t => {
+t.test('S3 a dead member that responds gets a second full exchange', async t => {
   const driven = new Driven({ pushPullIntervalMs: 1e9, healIntervalMs: 1e6 })
   driven.hear(claim('b'), claim('c'), claim('c', 'dead'))
   driven.pass(2_000, driven.answerAll)
@@ -119,7 +119,7 @@ const anyClaim: fc.Arbitrary<Claim> = fc.record({
   from: fc.constantFrom('a', 'b'),
 })
 
-t.test('W1 a packet comes out as it went in, in ASCII', async () => {
+t.test('W1 a packet round-trips through its ASCII encoding', async () => {
   const base = { from: fc.constant('x'), claims: fc.array(anyClaim, { maxLength: 4 }) }
   const [number, to] = [fc.integer({ min: 0, max: 2 ** 31 }), fc.constantFrom('y', 'z')]
   const packet = fc.oneof(
@@ -140,7 +140,7 @@ t.test('W1 a packet comes out as it went in, in ASCII', async () => {
   )
 })
 
-t.test('W2 what does not follow the format is dropped', async t => {
+t.test('W2 malformed packets are dropped', async t => {
   const good = encodePacket({ kind: 'ping', from: 'b', claims: [claim('c')], sequence: 1, to: 'a', view: 2 })
   t.ok(parsePacket(good))
   const bad = [
@@ -177,7 +177,7 @@ t.test('W2 what does not follow the format is dropped', async t => {
   )
 })
 
-t.test('W2 W3 stream messages come out as they went in, or not at all', async t => {
+t.test('W2 W3 stream messages round-trip, and malformed ones are rejected', async t => {
   const entries = [
     { key: 'k', value: 'ü', version: 3, ttlMs: 5 },
     { key: 'gone', value: undefined, version: 4, ttlMs: undefined },

@@ -11,7 +11,7 @@ const rowsOf = (self: string, generation = 1, limits: Partial<GossipSettings> = 
 const at = (nowMs: number, ttlMs?: number) => (ttlMs === undefined ? { nowMs } : { nowMs, ttlMs })
 const read = (rows: RowMap, owner: string, nowMs = 0) => Object.fromEntries(rows.values(owner, nowMs) ?? [])
 
-t.test('R1 the same value again is no change', async t => {
+t.test('R1 writing the same value again changes nothing', async t => {
   const rows = rowsOf('a')
   t.equal(rows.set('k', '1', at(0)), 'written')
   t.equal(rows.set('k', '1', at(0)), 'unchanged')
@@ -60,7 +60,7 @@ t.test('R2 R4 merging is associative, commutative and idempotent', async () => {
   )
 })
 
-t.test('R2 R4 a copy is always what the owner had, under any schedule', async () => {
+t.test('R2 R4 a replica always equals a past state of the owner, under any schedule', async () => {
   fc.assert(
     fc.property(anyWrites, anyWrites, fc.array(fc.nat(), { maxLength: 40 }), (first, second, order) => {
       const deltas = [...history(first, 1), ...history(second, 2)]
@@ -108,7 +108,7 @@ t.test("R3 a member's own row is never overwritten, and continues above that of 
   )
 })
 
-t.test('R4 a gap is not bridged; old deletions make the whole row necessary', async t => {
+t.test('R4 a delta with a gap is not applied; purged tombstones force a full row', async t => {
   const owner = rowsOf('a')
   owner.set('x', '1', at(0))
   owner.set('y', '1', at(0))
@@ -126,7 +126,7 @@ t.test('R4 a gap is not bridged; old deletions make the whole row necessary', as
   t.strictSame(read(copy, 'a'), { y: '1', z: '1' })
 })
 
-t.test('R5 a restart does not count twice; the dead are not counted, suspects are', async t => {
+t.test('R5 a restarted member has one row; rows of suspects are visible, those of dead members are not', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   const send = (generation: number, value: string) => {
@@ -188,7 +188,7 @@ t.test('R7 receiving an entry again never extends its lifetime', async () => {
   )
 })
 
-t.test('R8 everything is limited', async t => {
+t.test('R8 all row sizes are limited', async t => {
   const limits = { rowEntriesMax: 3, rowBytesMax: 400, keyBytesMax: 5, valueBytesMax: 300, membersMax: 2 }
   const rows = rowsOf('a', 1, limits)
   t.equal(rows.set('longer', '1', at(0)), 'key-too-long')
@@ -213,7 +213,7 @@ t.test('R8 everything is limited', async t => {
   t.equal(driven.gossip.status().rowsRefused, 1)
 })
 
-t.test('D1 D2 changes of one interval travel together, in a small group to all members', async t => {
+t.test('D1 D2 changes of one interval are batched, and sent to all members of a small group', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   driven.pass(1_000, driven.answerAll)
@@ -239,7 +239,7 @@ t.test('D1 D2 changes of one interval travel together, in a small group to all m
   )
 })
 
-t.test('D1 in a large group all rows go to three', async t => {
+t.test('D1 in a large group all rows are sent to three peers', async t => {
   const driven = new Driven({ fullMeshMax: 3 })
   driven.hear(...['b', 'c', 'd', 'e', 'f'].map(id => claim(id)))
   const owner = rowsOf('b')
@@ -252,7 +252,7 @@ t.test('D1 in a large group all rows go to three', async t => {
   t.match(sent[0]?.message, { rows: [{ owner: 'b' }] })
 })
 
-t.test('D3 D4 both sides of an exchange get what they lack, and gaps are asked for', async t => {
+t.test('D3 D4 both sides of an exchange get what they lack, and missing versions are requested', async t => {
   const driven = new Driven()
   driven.hear(claim('b'), claim('c'))
   driven.set('k', '1')
@@ -317,7 +317,7 @@ t.test('R9 a changed row is reported, and its values have their remaining lifeti
   t.strictSame(entries(''), [], 'nothing of who is not there')
 })
 
-t.test('D8 a row that came before its owner was known is asked for when it is', async t => {
+t.test('D8 a row that arrived before its owner was known is requested again later', async t => {
   const member = new Driven()
   const owner = rowsOf('c')
   owner.set('k', '1', at(0))

@@ -15,7 +15,7 @@ for (const [size, seeds] of [
   [10, SEEDS],
   [50, Math.ceil(SEEDS / 20)],
 ] as const) {
-  t.test(`L1 L2 groups of ${size} come to agree whatever was done to them`, async t => {
+  t.test(`L1 L2 groups of ${size} converge after any faults`, async t => {
     for (let seed = 1; seed <= seeds; seed++) {
       const { violation, faults } = simulate({ seed, size })
       t.equal(violation, undefined, `seed ${seed}, ${faults.join(' ')}`)
@@ -46,7 +46,7 @@ t.test('F3 a crash is detected in the promised time, and lossy links cause no fa
 const main = fileURLToPath(new URL('../simulation/command/main.ts', import.meta.url))
 const run = (...words: string[]) => spawnSync(process.execPath, [main, ...words], { encoding: 'utf8' })
 
-t.test('L3 the command ends with one line of JSON, and tells how to replay a failure', async t => {
+t.test('L3 the command ends with one line of JSON, and prints how to replay a failure', async t => {
   const good = run('--seeds', '3', '--size', '3', '--runs', '0', '--json')
   t.equal(good.status, 0)
   t.match(JSON.parse(good.stdout.trimEnd().split('\n').at(-1)!), { seeds: 3, violations: 0, events: Number })

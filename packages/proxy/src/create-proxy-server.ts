@@ -219,7 +219,10 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     try {
       this.context.onExchange(exchange)
     } catch (error) {
-      this.context.log.error({ error: String(error), path: exchange.head.path }, 'onExchange threw')
+      this.context.log.error(
+        { error: String(error), path: exchange.head.path },
+        'proxy: the onExchange callback threw; responding with 500',
+      )
       exchange.respond({ status: 500, headers: [['content-type', 'text/plain']], body: 'Internal error\n' })
     }
   }

@@ -29,7 +29,7 @@ async function abandoned(
   return { told, outcome: found, upstream }
 }
 
-t.test('a backend that works on is busy until it has answered, closed, or had its time', async t => {
+t.test('an abandoned backend is busy until it responds, closes or times out', async t => {
   const harness = await createHarness(t)
   type Row = readonly [name: string, end: (upstream: RawPeer) => void]
   const rows: readonly Row[] = [
@@ -58,7 +58,7 @@ t.test('a backend that works on is busy until it has answered, closed, or had it
   t.match(harness.proxy.stats(), { upstreamConnections: 0, activeExchanges: 0 })
 })
 
-t.test('one that is retired is not waited for as long', async t => {
+t.test('the wait for a retired backend is shorter', async t => {
   const harness = await createHarness(t)
   const { told } = await abandoned(harness, { responseTimeoutMs: 900_000 })
   harness.clock.advanceSync(40_000)
@@ -70,7 +70,7 @@ t.test('one that is retired is not waited for as long', async t => {
   t.strictSame(told, ['free'])
 })
 
-t.test('one that streams on and does not look is cut soon after', async t => {
+t.test('a backend that keeps streaming and ignores the half-close is disconnected soon', async t => {
   const harness = await createHarness(t)
   const head = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
   const { told, outcome, upstream } = await abandoned(harness, { head })
@@ -88,7 +88,7 @@ t.test('one that streams on and does not look is cut soon after', async t => {
   t.strictSame(told, ['free'])
 })
 
-t.test('a long answer is not read to its end', async t => {
+t.test('a long abandoned response is not read to its end', async t => {
   const harness = await createHarness(t)
   const { told, upstream } = await abandoned(harness)
   upstream.write(`HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\n${'x'.repeat(400_000)}`)
@@ -96,7 +96,7 @@ t.test('a long answer is not read to its end', async t => {
   t.equal(harness.proxy.stats().upstreamConnections, 0)
 })
 
-t.test('an answer of the owner’s own leaves the backend at work, too', async t => {
+t.test('a response by the owner also leaves the backend busy', async t => {
   const harness = await createHarness(t)
   const told: string[] = []
   const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'), {

@@ -19,7 +19,7 @@ async function until(condition: () => boolean, what: string): Promise<void> {
   throw new Error(`waited in vain for ${what}`)
 }
 
-t.test('a client that pipelines and never reads gets no more answers than fit', async t => {
+t.test('a client that pipelines and never reads gets only the responses that fit the buffer', async t => {
   const harness = await createHarness(t)
   let answered = 0
   harness.onExchange = exchange => {
@@ -61,7 +61,7 @@ t.test('a list full of blanks is read in linear time', async t => {
   t.equal(client.text.split(' 204 ').length, COUNT + 1)
 })
 
-t.test('100,000 fields cost no more than the head may be long', async t => {
+t.test('the work for 100,000 fields is bounded by the head size limit', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(`GET / HTTP/1.1\r\nHost: a\r\n${'a:\r\n'.repeat(100_000)}\r\n`)
@@ -70,37 +70,34 @@ t.test('100,000 fields cost no more than the head may be long', async t => {
   t.equal(harness.exchanges.length, 0)
 })
 
-t.test(
-  'hundreds of connections that say nothing, half a line or half a head are gone when their time is up',
-  async t => {
-    const harness = await createHarness(t)
-    const beginnings = ['', 'G', 'GET / HTTP/1.1\r\n', 'GET / HTTP/1.1\r\nHost: a\r\nX: ', '\r\n', 'PRI * HTTP/2']
-    const clients = await Promise.all(
-      Array.from({ length: 300 }, async (_, index) => {
-        const client = await harness.client()
-        client.write(beginnings[index % beginnings.length] as string)
-        return client
-      }),
-    )
-    await until(() => harness.proxy.stats().clientConnections === 300, 'all to be accepted')
-    const good = await harness.client()
-    good.write(get('/good'))
-    const exchange = await harness.nextExchange()
-    exchange.respond({ status: 204, headers: [] })
-    await good.until('204')
-    for (let second = 0; second < 70; second++) {
-      harness.clock.advanceSync(1_000)
-      await turn()
-    }
-    await Promise.all(clients.map(client => client.ended()))
-    for (const client of clients) client.socket.destroy()
-    good.socket.destroy()
-    await until(() => harness.proxy.stats().clientConnections === 0, 'no connection')
-    t.equal(harness.proxy.stats().clientConnections, 0, 'all are gone')
-  },
-)
+t.test('hundreds of connections with no request or a partial one are closed at their timeout', async t => {
+  const harness = await createHarness(t)
+  const beginnings = ['', 'G', 'GET / HTTP/1.1\r\n', 'GET / HTTP/1.1\r\nHost: a\r\nX: ', '\r\n', 'PRI * HTTP/2']
+  const clients = await Promise.all(
+    Array.from({ length: 300 }, async (_, index) => {
+      const client = await harness.client()
+      client.write(beginnings[index % beginnings.length] as string)
+      return client
+    }),
+  )
+  await until(() => harness.proxy.stats().clientConnections === 300, 'all to be accepted')
+  const good = await harness.client()
+  good.write(get('/good'))
+  const exchange = await harness.nextExchange()
+  exchange.respond({ status: 204, headers: [] })
+  await good.until('204')
+  for (let second = 0; second < 70; second++) {
+    harness.clock.advanceSync(1_000)
+    await turn()
+  }
+  await Promise.all(clients.map(client => client.ended()))
+  for (const client of clients) client.socket.destroy()
+  good.socket.destroy()
+  await until(() => harness.proxy.stats().clientConnections === 0, 'no connection')
+  t.equal(harness.proxy.stats().clientConnections, 0, 'all are gone')
+})
 
-t.test('a body that stops in any phase is refused when its time is up', async t => {
+t.test('a body that stalls in any phase is rejected at its timeout', async t => {
   const harness = await createHarness(t)
   const drips: readonly (readonly [phase: string, head: string, drip: string])[] = [
     ['payload of known length', 'Content-Length: 1000000', 'x'],
@@ -249,7 +246,7 @@ t.test('after any kind of disconnect at any byte, every exchange ends once and n
   t.strictSame(harness.logged, [], 'no exception was thrown')
 })
 
-t.test('a backend cannot slip a response to another client, whatever it sends and when', async t => {
+t.test('a backend cannot inject a response for another client, whatever it sends and when', async t => {
   const harness = await createHarness(t)
   const outcomes = new Map<Exchange, Outcome[]>()
   serveAll(harness, outcomes)

@@ -39,7 +39,7 @@ function makeRoom(resting: number, busy: number, options: { clientsMax?: number;
   return { clients, clock, lines, room }
 }
 
-t.test('clients that rest make room for others; busy ones stay', async t => {
+t.test('idle clients are closed to admit new ones, and busy ones stay', async t => {
   const { clients, room, lines } = makeRoom(100, 100)
   t.ok(room.admits())
   t.equal(clients.size, 136, 'some at a time')
@@ -51,13 +51,13 @@ t.test('clients that rest make room for others; busy ones stay', async t => {
   t.equal(full.clients.size, 200)
 })
 
-t.test('a part of the files that the process may open is for backends', async t => {
+t.test('a share of the open file limit is reserved for backends', async t => {
   t.notOk(makeRoom(0, 75, { openFilesMax: 100 }).room.admits())
   t.ok(makeRoom(0, 74, { openFilesMax: 100 }).room.admits())
   t.notOk(makeRoom(0, 70, { openFilesMax: 100 }).room.admits(5), 'handshakes count')
 })
 
-t.test('no descriptor is left: clients that rest give theirs, and the log says so once a minute', async t => {
+t.test('without free file descriptors, idle clients are closed and a warning is logged once a minute', async t => {
   const { clients, clock, room, lines } = makeRoom(100, 0)
   room.noteError('ECONNREFUSED')
   t.equal(clients.size, 100, 'another error')
@@ -70,7 +70,7 @@ t.test('no descriptor is left: clients that rest give theirs, and the log says s
   t.equal(lines.length, 2)
 })
 
-t.test('a proxy that may open few files serves new clients however many rest', async t => {
+t.test('a proxy with a low open file limit serves new clients despite many idle ones', async t => {
   const harness = await createHarness(t)
   const program = join(import.meta.dirname, 'support', 'few-files.ts')
   const child = spawn(

@@ -4,7 +4,7 @@ import { createHarness, ok } from './support/harness.ts'
 const UPLOAD_BYTES = 8 * 1024 * 1024
 const UPLOAD = `POST /upload HTTP/1.1\r\nHost: a\r\nContent-Length: ${UPLOAD_BYTES}\r\n\r\n`
 
-t.test('a backend that refuses an upload and closes: the client gets its answer', async t => {
+t.test('the client gets the response of a backend that rejects an upload and closes', async t => {
   type Row = readonly [name: string, answer: string]
   const rows: readonly Row[] = [
     ['with a length', 'HTTP/1.1 401 Unauthorized\r\nContent-Length: 9\r\n\r\nwho, you?'],
@@ -25,7 +25,7 @@ t.test('a backend that refuses an upload and closes: the client gets its answer'
   }
 })
 
-t.test('a backend that closes in the middle of an upload without a word', async t => {
+t.test('a backend closes in the middle of an upload without a response', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(`${UPLOAD}begin`)
   await upstream.until('begin')

@@ -10,7 +10,7 @@ async function settled(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise(resolve => setImmediate(resolve))
 }
 
-t.test('a closed port: not sent, and the same exchange goes elsewhere with its body', async t => {
+t.test('a closed port is reported as not sent, and the request can be forwarded elsewhere with its body', async t => {
   const harness = await createHarness(t)
   const probe = createServer()
   await new Promise<void>(resolve => probe.listen(0, '127.0.0.1', resolve))
@@ -29,7 +29,7 @@ t.test('a closed port: not sent, and the same exchange goes elsewhere with its b
   t.match(await outcome, { kind: 'completed', status: 200 })
 })
 
-t.test('a name that does not resolve: not sent, and the owner may answer', async t => {
+t.test('an unresolvable name is reported as not sent, and the owner may respond', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(get('/'))
@@ -42,7 +42,7 @@ t.test('a name that does not resolve: not sent, and the owner may answer', async
   await client.until('nobody there')
 })
 
-t.test('responses that break the rules: the backend is cut, the client untouched', async t => {
+t.test('an invalid response closes the backend connection and sends nothing to the client', async t => {
   const OK = 'HTTP/1.1 200 OK\r\n'
   const TWO = 'Content-Length: 5\r\nContent-Length: 6\r\n'
   const rows: readonly (readonly [bytes: string, detail: string])[] = [
@@ -80,22 +80,25 @@ t.test('responses that break the rules: the backend is cut, the client untouched
   t.match(harness.proxy.stats(), { upstreamConnections: 0, activeExchanges: 0 })
 })
 
-t.test('a fresh connection closed without a word is no stale one: reported, retryable by method and body', async t => {
-  const harness = await createHarness(t)
-  const rows: readonly (readonly [request: string, retryable: boolean])[] = [
-    [get('/'), true],
-    ['DELETE / HTTP/1.1\r\nHost: a\r\n\r\n', true],
-    ['POST / HTTP/1.1\r\nHost: a\r\n\r\n', false],
-    ['PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nhi', false],
-  ]
-  for (const [request, retryable] of rows) {
-    const { client, exchange, outcome, upstream } = await harness.forwarded(request)
-    upstream.socket.end()
-    t.match(await outcome, { kind: 'failed-before-response', reason: 'closed', retryable }, request.slice(0, 10))
-    exchange.respond({ status: 502, headers: [] })
-    await client.until('502')
-  }
-})
+t.test(
+  'a new connection that closes without a response is a failure, retryable depending on method and body',
+  async t => {
+    const harness = await createHarness(t)
+    const rows: readonly (readonly [request: string, retryable: boolean])[] = [
+      [get('/'), true],
+      ['DELETE / HTTP/1.1\r\nHost: a\r\n\r\n', true],
+      ['POST / HTTP/1.1\r\nHost: a\r\n\r\n', false],
+      ['PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nhi', false],
+    ]
+    for (const [request, retryable] of rows) {
+      const { client, exchange, outcome, upstream } = await harness.forwarded(request)
+      upstream.socket.end()
+      t.match(await outcome, { kind: 'failed-before-response', reason: 'closed', retryable }, request.slice(0, 10))
+      exchange.respond({ status: 502, headers: [] })
+      await client.until('502')
+    }
+  },
+)
 
 t.test('half a response head is a failure before the response', async t => {
   const harness = await createHarness(t)
@@ -115,7 +118,7 @@ t.test('a reset before the response is a failure before the response', async t =
   exchange.respond({ status: 502, headers: [] })
 })
 
-t.test('a stale pooled connection is replaced once, unseen by the owner', async t => {
+t.test('a stale pooled connection is replaced once, transparently to the owner', async t => {
   const harness = await createHarness(t)
   for (const request of [get('/second'), 'PUT /second HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nbody']) {
     const first = await harness.forwarded(get('/first'))
@@ -151,7 +154,7 @@ t.test('a POST on a stale connection is not repeated: it may have been executed'
   t.equal(harness.proxy.stats().staleRetriesTotal, 0)
 })
 
-t.test('a write that the kernel refuses has sent nothing, so even a POST goes out anew', async t => {
+t.test('a write that the kernel rejects has sent nothing, so even a POST is retried', async t => {
   const harness = await createHarness(t)
   const post = (body: string): string => `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n${body}`
   for (const body of ['', 'body']) {
@@ -219,7 +222,7 @@ t.test('unsolicited bytes destroy the connection: no response queue is ever pois
   for (const { client } of [surplus, idle, next]) t.notMatch(client.text, /poison/)
 })
 
-t.test('a response cut short is cut short for the client, never ended cleanly', async t => {
+t.test('a truncated response reaches the client as truncated, never as complete', async t => {
   const rows: readonly (readonly [deed: string, head: string, body: string, isReset: boolean])[] = [
     ['closes before the announced length', 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n', 'part', false],
     ['closes amid chunks', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n', '4\r\npart\r\n', false],
@@ -311,7 +314,7 @@ t.test('a client that leaves', async t => {
     await upstream.ended()
   })
 
-  t.test('after half a head is forgotten without a trace', async t => {
+  t.test('after half a head leaves no state behind', async t => {
     const client = await harness.client()
     client.write('GET / HT')
     await settled(() => harness.proxy.stats().bufferedBytes > 0)
@@ -322,7 +325,7 @@ t.test('a client that leaves', async t => {
   })
 })
 
-t.test('an owner that throws is answered for and logged', async t => {
+t.test('an exception in onExchange is logged and answered with an error', async t => {
   const harness = await createHarness(t)
   harness.onExchange = () => {
     throw new Error('a bug')
@@ -330,7 +333,7 @@ t.test('an owner that throws is answered for and logged', async t => {
   const client = await harness.client()
   client.write(get('/'))
   t.match(await client.until('Internal error'), /^HTTP\/1\.1 500 /)
-  t.strictSame(harness.logged, ['onExchange threw'])
+  t.strictSame(harness.logged, ['proxy: the onExchange callback threw; responding with 500'])
 })
 
 t.test('an owner that throws in onOutcome is logged, and the connection stays usable', async t => {
@@ -349,10 +352,10 @@ t.test('an owner that throws in onOutcome is logged, and the connection stays us
   await client.until('x')
   client.write(get('/next'))
   t.equal((await harness.nextExchange()).head.path, '/next')
-  t.strictSame(harness.logged, ['onOutcome threw'])
+  t.strictSame(harness.logged, ['proxy: the onOutcome callback threw'])
 })
 
-t.test('abort cuts the client and the backend and reports it', async t => {
+t.test('abort disconnects the client and the backend, and reports the outcome', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'))
   exchange.abort()

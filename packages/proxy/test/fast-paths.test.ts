@@ -33,7 +33,7 @@ async function detect(timeOuts: number, isSupported: boolean) {
   return { reads: context.hasStaticReads, writes: context.directWrites, calls, warnings: warnings.length }
 }
 
-t.test('a probe that times out is repeated a limited number of times, and an answer is final', async t => {
+t.test('a probe that times out is retried a limited number of times, and a result is final', async t => {
   t.strictSame(await detect(0, true), { reads: true, writes: WriteRequest, calls: 2, warnings: 0 })
   t.strictSame(await detect(2, true), { reads: true, writes: WriteRequest, calls: 6, warnings: 0 })
   t.strictSame(await detect(0, false), { reads: false, writes: null, calls: 2, warnings: 2 })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { renderHeader } from '../src/index.ts'
 import { createHarness, get, ok, undated } from './support/harness.ts'
 
-t.test('a request is forwarded verbatim, less what must go, plus what the owner adds', async t => {
+t.test('a request is forwarded verbatim, minus dropped headers, plus those that the owner adds', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(
     get(
@@ -52,7 +52,7 @@ t.test('a cookie field that the owner empties is removed', async t => {
   t.equal(upstream.text, get('/'))
 })
 
-t.test('a connection cannot nominate away what the engine needs', async t => {
+t.test('the Connection header cannot remove headers that the engine needs', async t => {
   const harness = await createHarness(t)
   const { upstream } = await harness.forwarded(
     'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nConnection: host, content-length\r\n\r\nhi',
@@ -127,7 +127,7 @@ t.test('unread pipelined input is bounded: the socket is paused', async t => {
   exchange.abort()
 })
 
-t.test('tabs around values become blanks: nginx would take them for a part of the value', async t => {
+t.test('tabs around values become spaces, because nginx would treat them as part of the value', async t => {
   const harness = await createHarness(t)
   const { upstream } = await harness.forwarded(
     'POST /a HTTP/1.1\r\nHost:\ta\r\nX-Inside: b\tc\r\nContent-Length: \t5\t \r\nX-Empty:\t\r\n\r\nhello',
@@ -174,7 +174,7 @@ t.test('request bodies of known length and in chunks arrive unchanged', async t 
   t.equal(harness.backend.peers.length, 1, 'all on one backend connection')
 })
 
-t.test('a content length with zeros in front is understood and rendered plainly', async t => {
+t.test('a content length with leading zeros is accepted and normalized', async t => {
   const harness = await createHarness(t)
   const { upstream } = await harness.forwarded('PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 002\r\n\r\nhi')
   t.equal(await upstream.until('hi'), 'PUT / HTTP/1.1\r\nHost: a\r\ncontent-length: 2\r\n\r\nhi')
@@ -235,7 +235,7 @@ t.test('a response that ends with the connection is forwarded in chunks, or unch
 t.test('HTTP/1.0 clients', async t => {
   const harness = await createHarness(t)
 
-  t.test('get a Host made up, plain payload instead of chunks, and the end of the connection', async t => {
+  t.test('get a generated Host, an unchunked body and a closed connection', async t => {
     const { client, outcome, upstream } = await harness.forwarded('GET /x HTTP/1.0\r\nAccept: */*\r\n\r\n')
     t.equal(upstream.text, `GET /x HTTP/1.1\r\nAccept: */*\r\nhost: 127.0.0.1:${harness.backend.port}\r\n\r\n`)
     upstream.write('HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n')
@@ -272,17 +272,20 @@ t.test('Expect: 100-continue goes to the backend, and its 100 comes back', async
   t.match(await outcome, { kind: 'completed', status: 200 })
 })
 
-t.test('a final answer instead of 100 closes the client’s connection: the body may or may not come', async t => {
-  const harness = await createHarness(t)
-  const { client, outcome, upstream } = await harness.forwarded(
-    'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n',
-  )
-  upstream.write('HTTP/1.1 417 No\r\nContent-Length: 0\r\n\r\n')
-  t.match(await client.until('\r\n\r\n'), /\r\nconnection: close\r\n/)
-  await client.ended()
-  t.match(await outcome, { kind: 'completed', status: 417 })
-  await upstream.ended()
-})
+t.test(
+  'a final response instead of 100 closes the client connection, because the body may or may not follow',
+  async t => {
+    const harness = await createHarness(t)
+    const { client, outcome, upstream } = await harness.forwarded(
+      'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n',
+    )
+    upstream.write('HTTP/1.1 417 No\r\nContent-Length: 0\r\n\r\n')
+    t.match(await client.until('\r\n\r\n'), /\r\nconnection: close\r\n/)
+    await client.ended()
+    t.match(await outcome, { kind: 'completed', status: 417 })
+    await upstream.ended()
+  },
+)
 
 t.test('an owner that drops Expect makes the engine send the 100', async t => {
   const harness = await createHarness(t, {}, { dropRequest: { names: ['expect'], prefixes: [] } })
@@ -295,7 +298,7 @@ t.test('an owner that drops Expect makes the engine send the 100', async t => {
   await upstream.until('body')
 })
 
-t.test('1xx responses are relayed; fields of theirs obey the same rules', async t => {
+t.test('1xx responses are relayed, and their headers follow the same policy', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/'))
   upstream.write(`HTTP/1.1 103 Early Hints\r\nLink: </s.css>\r\nConnection: X\r\nX: 1\r\n\r\n${ok('body')}`)

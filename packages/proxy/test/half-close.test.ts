@@ -18,7 +18,7 @@ async function passSecond(harness: Harness): Promise<void> {
   }
 }
 
-t.test('a client that leaves while it waits, or amid a silent stream, is missed within a second', async t => {
+t.test('a client that disconnects while waiting, or during an idle stream, is detected within a second', async t => {
   const harness = await createHarness(t)
   const rows: readonly (readonly [version: string, head: keyof typeof HEADS | undefined])[] = [
     ['1.1', undefined],
@@ -67,7 +67,7 @@ t.test('a client that only half-closes gets its whole response, however long it 
   }
 })
 
-t.test('an answer of our own is whole, too, and so is a refusal', async t => {
+t.test('a half-closed client gets complete local responses and error responses', async t => {
   const harness = await createHarness(t)
   for (const length of [10, 20_000]) {
     const client = await harness.client()
@@ -82,7 +82,7 @@ t.test('an answer of our own is whole, too, and so is a refusal', async t => {
   }
 })
 
-t.test('amid a stream a half-closed client gets at most two zeros before the next chunk size', async t => {
+t.test('during a stream a half-closed client gets at most two zeros before the next chunk size', async t => {
   const harness = await createHarness(t)
   for (const [head, next] of [
     ['chunks', '4\r\nnext\r\n0\r\n\r\n'],

@@ -41,7 +41,7 @@ t.test('stopAccepting closes the port, and still serves one request on an idle c
   t.equal(harness.proxy.stats().clientConnections, 0)
 })
 
-t.test('a slow client gets the rest of its answer, in drain and beyond the idle timeout', async t => {
+t.test('a slow client gets the rest of its response, during a drain and beyond the idle timeout', async t => {
   for (const deed of ['drain', 'idle'] as const) {
     const harness = await createHarness(t, { lingerTimeoutMs: 1_000, clientIdleTimeoutMs: 1_000 })
     const client = await harness.client()
@@ -62,7 +62,7 @@ t.test('a slow client gets the rest of its answer, in drain and beyond the idle 
   }
 })
 
-t.test('a client that takes nothing is cut after the idle timeout', async t => {
+t.test('a client that does not read is disconnected after the idle timeout', async t => {
   const harness = await createHarness(t, { clientIdleTimeoutMs: 1_000 })
   const client = await harness.client()
   client.socket.pause()
@@ -74,7 +74,7 @@ t.test('a client that takes nothing is cut after the idle timeout', async t => {
   t.equal(harness.proxy.stats().bufferedBytes, 0)
 })
 
-t.test('close cuts at its deadline what has not ended', async t => {
+t.test('close aborts unfinished requests at its deadline', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/'))
   await harness.proxy.close(10)
@@ -90,7 +90,7 @@ t.test('close without connections resolves at once', async t => {
   t.match(proxy.stats(), { clientConnections: 0 })
 })
 
-t.test('closeUpstream drops resting connections and keeps busy ones out of the pool', async t => {
+t.test('closeUpstream drops idle connections and keeps busy ones out of the pool', async t => {
   const harness = await createHarness(t)
   const first = await harness.forwarded(get('/1'))
   const second = await harness.forwarded(get('/2'))
@@ -106,7 +106,7 @@ t.test('closeUpstream drops resting connections and keeps busy ones out of the p
   t.match(harness.proxy.stats(), { upstreamIdle: 0, upstreamConnections: 0 })
 })
 
-t.test('the pool is bounded and hands out the last one used', async t => {
+t.test('the pool is bounded and hands out the most recently used connection', async t => {
   const harness = await createHarness(t, { upstreamIdlePerTargetMax: 2 })
   const all = await Promise.all([1, 2, 3].map(i => harness.forwarded(get(`/${i}`))))
   for (const { upstream, client, outcome } of all) {
@@ -122,7 +122,7 @@ t.test('the pool is bounded and hands out the last one used', async t => {
   await all[1]!.upstream.until('/again')
 })
 
-t.test('a backend that says close, or an incomplete request, never returns to the pool', async t => {
+t.test('a connection is not pooled after connection: close or an incomplete request', async t => {
   const harness = await createHarness(t)
   for (const [request, response] of [
     [get('/'), ok('x', 'Connection: close')],
@@ -137,7 +137,7 @@ t.test('a backend that says close, or an incomplete request, never returns to th
   }
 })
 
-t.test('connections beyond the limit are dropped and counted, unless one rests that can go', async t => {
+t.test('connections beyond the limit are dropped and counted, unless an idle one can be closed', async t => {
   const harness = await createHarness(t, { clientConnectionsMax: 1 })
   const first = await harness.client()
   await settled(() => harness.proxy.stats().clientConnections === 1)
@@ -150,7 +150,7 @@ t.test('connections beyond the limit are dropped and counted, unless one rests t
   t.match(harness.proxy.stats(), { clientConnections: 1, droppedConnectionsTotal: 1 })
 })
 
-t.test('a shared port is accepted from by several sockets, so that a busy process takes new clients, too', async t => {
+t.test('a shared port has several listening sockets, so that a busy process still accepts clients', async t => {
   const COUNT = 96
   const certificate = loadCertificate(await makeCertificate({ names: ['a.example'] }))
   const tls: TlsTerms = { certificates: [certificate], ticketSecret: Buffer.alloc(32, 1) }

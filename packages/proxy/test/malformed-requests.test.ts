@@ -83,7 +83,7 @@ const REFUSED_HEADS: readonly (readonly [deed: string, bytes: string, status?: n
   ['sends chunks in HTTP/1.0', 'POST / HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n'],
 ]
 
-t.test('a client that sends a malformed head is refused and cut off', async t => {
+t.test('a client that sends a malformed head is rejected and disconnected', async t => {
   const harness = await createHarness(t)
   for (const [deed, bytes, status] of REFUSED_HEADS) {
     const client = await harness.client()
@@ -124,7 +124,7 @@ const REFUSED_BODIES: readonly (readonly [deed: string, body: string])[] = [
   ['endless trailers', `0\r\n${'X: y\r\n'.repeat(99)}X: ${'y'.repeat(9000)}\r\n\r\n`],
 ]
 
-t.test('a malformed chunked body is refused in the middle, and its backend connection is cut', async t => {
+t.test('a malformed chunked body is rejected midway, and its backend connection is closed', async t => {
   const harness = await createHarness(t)
   for (const [what, body] of REFUSED_BODIES) {
     const { client, outcome, upstream } = await harness.forwarded(CHUNKED)
@@ -176,7 +176,7 @@ t.test('the proxy answers a request that may not be forwarded further', async t 
   t.equal(harness.exchanges.length, 0)
 })
 
-t.test('a connection on which only empty lines come is at rest', async t => {
+t.test('a connection that sends only empty lines counts as idle', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write('\r\n')
@@ -237,7 +237,7 @@ t.test('bytes that break the framing are never forwarded, however they are split
   }
 })
 
-t.test('only blank and tab surround an option of Connection', async t => {
+t.test('only spaces and tabs are trimmed from a Connection option', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/', 'Connection: \xa0close', 'X-Kept: 1'))
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n')
@@ -254,7 +254,7 @@ t.test('only blank and tab surround an option of Connection', async t => {
   t.match(client.text, /connection: close/)
 })
 
-t.test('names with underscores for hyphens do not pass for the names that are dropped', async t => {
+t.test('underscores in place of hyphens do not bypass the dropping of headers', async t => {
   const harness = await createHarness(t)
   const { upstream } = await harness.forwarded(
     get(
@@ -277,7 +277,7 @@ t.test('a client that sent FIN', async t => {
   const harness = await createHarness(t)
   harness.onExchange = exchange => exchange.respond({ status: 204, headers: [] })
 
-  await t.test('behind half a head gets no more than the answers before it', async t => {
+  await t.test('after half a head gets only the responses to earlier requests', async t => {
     const client = await harness.client()
     client.write(`${get('/')}GET / HTT`)
     client.socket.end()
@@ -285,7 +285,7 @@ t.test('a client that sent FIN', async t => {
     t.equal(client.text.match(/ 204 /g)?.length, 1)
   })
 
-  await t.test('behind half a body of a pipelined request is gone', async t => {
+  await t.test('after half a body of a pipelined request is disconnected', async t => {
     const gone: string[] = []
     harness.onExchange = exchange => {
       exchange.onClientGone = () => gone.push(exchange.head.path)
@@ -298,16 +298,19 @@ t.test('a client that sent FIN', async t => {
     t.strictSame(gone, ['/second'])
   })
 
-  await t.test('in the middle of chunks, before there was a backend connection, is gone at the next probe', async t => {
-    harness.onExchange = null
-    const client = await harness.client()
-    client.write(`${CHUNKED}aA\r\nabc`)
-    client.socket.end()
-    const exchange = await harness.nextExchange()
-    await client.until('100 Continue')
-    const outcome = harness.forward(exchange)
-    await (await harness.backend.next()).until('abc')
-    harness.clock.advanceSync(1_000)
-    t.match(await outcome, { kind: 'client-gone', phase: 'request-body' })
-  })
+  await t.test(
+    'in the middle of a chunked body, before a backend is connected, is detected at the next probe',
+    async t => {
+      harness.onExchange = null
+      const client = await harness.client()
+      client.write(`${CHUNKED}aA\r\nabc`)
+      client.socket.end()
+      const exchange = await harness.nextExchange()
+      await client.until('100 Continue')
+      const outcome = harness.forward(exchange)
+      await (await harness.backend.next()).until('abc')
+      harness.clock.advanceSync(1_000)
+      t.match(await outcome, { kind: 'client-gone', phase: 'request-body' })
+    },
+  )
 })

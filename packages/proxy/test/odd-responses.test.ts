@@ -66,7 +66,7 @@ function chunked(body: string): string {
   return `${OK}transfer-encoding: chunked\r\n\r\n${body}`
 }
 
-t.test('a backend that is a little odd is served, in any segmentation', async t => {
+t.test('slightly malformed responses are repaired, in any segmentation', async t => {
   const harness = await createHarness(t)
   const prng = createPrng(11)
   for (const [deed, sent, received] of ROWS) {
@@ -100,7 +100,7 @@ t.test('chunks in HTTP/1.0 are served, and their connection is not used again', 
   await upstream.ended()
 })
 
-t.test('a chunk that breaks the rules cuts the response, and the outcome says which', async t => {
+t.test('an invalid chunk aborts the response, and the outcome names the error', async t => {
   const rows = [
     ['5 a\r\nhello', 'a chunk size is followed by a forbidden character'],
     ['0x5\r\nhello', 'a chunk size is followed by a forbidden character'],
@@ -122,7 +122,7 @@ t.test('a chunk that breaks the rules cuts the response, and the outcome says wh
   }
 })
 
-t.test('a response is dated unless it is; 426 says which protocol it wants', async t => {
+t.test('a missing Date is added, and a 426 keeps its Upgrade header', async t => {
   const harness = await createHarness(t)
   const rows = [
     [

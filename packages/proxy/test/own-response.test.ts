@@ -15,7 +15,7 @@ function code(error: unknown): string {
   return error instanceof WaiterError ? error.code : String(error)
 }
 
-t.test('an answer of our own has a date, a length and its fields', async t => {
+t.test('a local response has a date, a length and its headers', async t => {
   const harness = await createHarness(t)
   const { client, exchange } = await request(harness, get('/'))
   exchange.respond({ status: 201, headers: [['Content-Type', 'text/plain; charset=utf-8']], body: 'grüß' })
@@ -52,7 +52,7 @@ t.test('big and binary bodies, HEAD, 204 and 304', async t => {
   }
 })
 
-t.test('fields that would break out of their line, or belong to the engine, are refused', async t => {
+t.test('headers that could inject a line, or are reserved for the engine, are rejected', async t => {
   const harness = await createHarness(t)
   const rows: readonly (readonly [string, string])[] = [
     ['x', 'a\r\nset-cookie: b'],
@@ -93,14 +93,14 @@ t.test('renderHeader', async t => {
 
 t.test('an unread body', async t => {
   const harness = await createHarness(t)
-  t.test('that is small is swallowed, and the connection goes on', async t => {
+  t.test('that is small is discarded, and the connection stays open', async t => {
     const { client, exchange } = await request(harness, 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nabc')
     exchange.respond({ status: 403, headers: [] })
     t.notMatch(await client.until('\r\n\r\n'), /connection: close/)
     client.write(`def${get('/next')}`)
     t.equal((await harness.nextExchange()).head.path, '/next')
   })
-  t.test('that is chunked is swallowed, too', async t => {
+  t.test('that is chunked is discarded too', async t => {
     const { client, exchange } = await request(
       harness,
       'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nab',
@@ -142,7 +142,7 @@ t.test('an unread body', async t => {
   })
 })
 
-t.test('a body is handed on in pieces, as fast as they are taken', async t => {
+t.test('a body is delivered in pieces, with back-pressure', async t => {
   const harness = await createHarness(t)
   const sent = Buffer.alloc(3_000_000, 'abcdefg')
   const { client, exchange } = await request(
@@ -198,7 +198,7 @@ t.test('readBody', async t => {
     t.equal((await exchange.readBody(1)).length, 0, 'no body is an empty one')
   })
 
-  t.test('tells a waiting client to go on', async t => {
+  t.test('sends 100 Continue to a waiting client', async t => {
     const { client, exchange } = await request(harness, post('Content-Length: 2\r\nExpect: 100-continue', ''))
     const body = exchange.readBody(100)
     await client.until('HTTP/1.1 100 Continue\r\n\r\n')
@@ -208,7 +208,7 @@ t.test('readBody', async t => {
     t.notMatch(await client.until('HTTP/1.1 200'), /close/)
   })
 
-  t.test('refuses what is too large, announced or not; the owner answers', async t => {
+  t.test('rejects an oversized body, declared or not, and the owner responds', async t => {
     for (const text of [post('Content-Length: 11', ''), post('Transfer-Encoding: chunked', 'b\r\nhello world\r\n')]) {
       const { client, exchange } = await request(harness, text)
       await t.rejects(exchange.readBody(10), { code: 'WTR_BODY_TOO_LARGE', status: 413 })
@@ -265,7 +265,7 @@ t.test('respondStream', async t => {
     t.match(client.text, /connection: close\r\n\r\nabc$/)
   })
 
-  t.test('tells when the client leaves', async t => {
+  t.test('reports when the client disconnects', async t => {
     const { client, exchange } = await request(harness, get('/'))
     const writer = exchange.respondStream({ status: 200, headers: [] })
     await client.until('\r\n\r\n')
@@ -282,7 +282,7 @@ t.test('respondStream', async t => {
     await late
   })
 
-  t.test('has back-pressure, and cuts a client when the owner ignores it', async t => {
+  t.test('has back-pressure, and disconnects the client if the owner ignores it', async t => {
     const { client, exchange } = await request(harness, get('/'))
     const writer = exchange.respondStream({ status: 200, headers: [] })
     await client.until('\r\n\r\n')
@@ -341,7 +341,7 @@ t.test('an answer to a finished exchange is ignored', async t => {
   t.match(client.text, /first$/)
 })
 
-t.test('forwarding twice at once, or after the body was read, is the owner’s mistake', async t => {
+t.test('forwarding twice at once, or after the body was read, is a usage error', async t => {
   const harness = await createHarness(t)
   const { exchange, client } = await harness.forwarded(get('/'))
   t.throws(() => exchange.forward(harness.target(() => undefined)))

@@ -8,7 +8,7 @@ const head = (...fields: string[]): string =>
 const peek = (exchange: Exchange): Promise<number | undefined> =>
   new Promise(resolve => exchange.peekBody(octet => resolve(octet)))
 
-t.test('the first octet of a body, however it comes', async t => {
+t.test('peekBody reports the first octet for any framing', async t => {
   const rows: [string, string[], number | undefined][] = [
     ['with a length', [head('Content-Length: 3'), 'a', '=1'], 0x61],
     ['in the same segment', [`${head('Content-Length: 3')}a=1`], 0x61],
@@ -25,7 +25,7 @@ t.test('the first octet of a body, however it comes', async t => {
   }
 })
 
-t.test('a client that waits for leave to send gets it, and the body reaches the backend', async t => {
+t.test('a client that expects 100 Continue gets it, and the body reaches the backend', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(head('Content-Length: 3', 'Expect: 100-continue'))
@@ -72,7 +72,7 @@ t.test('data that arrives after the peek is kept for the reader of the body', as
   t.equal(Buffer.from(await exchange.readBody(10)).toString(), 'a=1')
 })
 
-t.test('a client that leaves ends the look', async t => {
+t.test('a disconnect ends a pending peek', async t => {
   const harness = await createHarness(t)
   const client = await harness.client()
   client.write(head('Content-Length: 3'))

@@ -62,7 +62,7 @@ t.test('a retry by the owner avoids connections that may be dead, and is not ret
   exchange.respond({ status: 502, headers: [] })
 })
 
-t.test('a response that has begun is not asked for again', async t => {
+t.test('a request is not retried once its response has begun', async t => {
   const harness = await createHarness(t)
   for (const beginning of ['HTTP/1.1 200 OK\r\nContent-Le', 'HTTP/1.1 102 Processing\r\n\r\n']) {
     const { client, exchange, outcome, upstream } = await harness.forwarded(get('/'))
@@ -74,7 +74,7 @@ t.test('a response that has begun is not asked for again', async t => {
   }
 })
 
-t.test('a POST takes no connection that its backend may be about to close', async t => {
+t.test('a POST avoids connections that the backend may be about to close', async t => {
   type Row = readonly [name: string, fields: readonly string[], idleMs: number, isReused: boolean]
   const rows: readonly Row[] = [
     ['just used', [], 300, true],
@@ -94,7 +94,7 @@ t.test('a POST takes no connection that its backend may be about to close', asyn
   }
 })
 
-t.test('a GET takes any: it can be sent again', async t => {
+t.test('a GET uses any pooled connection, because it can be retried', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
   harness.clock.advanceSync(3_500)
@@ -104,7 +104,7 @@ t.test('a GET takes any: it can be sent again', async t => {
   t.match(await outcome, { kind: 'completed' })
 })
 
-t.test('how long a backend keeps connections is learnt when it closes one, and again when it changes', async t => {
+t.test('the keep-alive timeout of a backend is learned when it closes a connection, and updated later', async t => {
   const harness = await createHarness(t)
   const { client, upstream } = await warmUp(harness)
   harness.clock.advanceSync(500)

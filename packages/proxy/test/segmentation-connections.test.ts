@@ -70,7 +70,7 @@ async function relay(harness: Harness, response: Buffer, cuts: readonly number[]
   return `${result.kind} ${detail}\n${client.error === null ? text : 'reset'}`
 }
 
-t.test('any segmentation of a response, sound or not, comes to the same', async t => {
+t.test('any segmentation of a response, valid or not, gives the same result', async t => {
   const harness = await createHarness(t)
   const prng = createPrng(20_261_125)
   const kinds = new Map<string, number>()
@@ -145,7 +145,7 @@ t.test('any segmentation of an upgrade and of what follows it arrives as it was 
   t.equal(harness.exchanges.length, 40, 'nothing in a tunnel is taken for a request')
 })
 
-t.test('a conversation at its limits is judged alike in one piece and byte by byte', async t => {
+t.test('messages at the size limits get the same result whole and byte by byte', async t => {
   const rows: readonly (readonly [what: string, bytes: string, status: number])[] = [
     ['a head one byte too long', `GET / HTTP/1.1\r\nHost: a\r\nX: ${'y'.repeat(700 - 32 + 1)}\r\n\r\n`, 431],
     ['a head as long as it may be', `GET / HTTP/1.1\r\nHost: a\r\nX: ${'y'.repeat(700 - 32)}\r\n\r\n`, 204],

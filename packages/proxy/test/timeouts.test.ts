@@ -35,7 +35,7 @@ t.test('a head that takes too long is answered 408, even when its bytes keep dri
   await client.ended()
 })
 
-t.test('a connection at rest is closed silently, a new one as well as a used one', async t => {
+t.test('an idle connection is closed silently, whether new or used', async t => {
   const harness = await createHarness(t)
   harness.onExchange = exchange => exchange.respond({ status: 200, headers: [], body: 'hi' })
   const fresh = await harness.client()
@@ -62,7 +62,7 @@ t.test('a backend that never answers: response-timeout, and the owner answers', 
   await upstream.ended()
 })
 
-t.test('an interim response is no answer', async t => {
+t.test('an interim response does not satisfy the response timeout', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/'), { responseTimeoutMs: 2_000 })
   upstream.write('HTTP/1.1 102 Processing\r\n\r\n')
@@ -84,7 +84,7 @@ t.test('a backend that cannot be connected to: connect-timeout', async t => {
   await client.until('502')
 })
 
-t.test('a backend that falls silent in the middle of its body breaks the client’s connection', async t => {
+t.test('a backend that stalls in the middle of its body aborts the client connection', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(get('/'), { streamIdleTimeoutMs: 3_000 })
   upstream.write('HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n')
@@ -101,7 +101,7 @@ t.test('a backend that falls silent in the middle of its body breaks the client�
 
 const POST_1000 = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\n'
 
-t.test('a client that falls silent within its body is answered 408; one that is only slow is served', async t => {
+t.test('a client that stalls within its body gets 408, and a merely slow one is served', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(`${POST_1000}x`, {
     responseTimeoutMs: 600_000,
@@ -162,7 +162,7 @@ t.test('the minimum rate also holds over HTTP/2, and ends with the body', async 
   }
 })
 
-t.test('the backend speaks while the client is silent: an interim response, then the response', async t => {
+t.test('the backend sends an interim and a final response while the client is idle', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(`${POST_1000}x`, {
     responseTimeoutMs: 600_000,
@@ -213,7 +213,7 @@ t.test('over HTTP/2', async t => {
     t.match((await response)[0], { ':status': 408 })
   })
 
-  await t.test('a call in both directions lives while one of the ends speaks', async t => {
+  await t.test('a bidirectional call stays open while either side sends data', async t => {
     const { stream, outcome, upstream } = await begin({ 'content-type': 'application/grpc' })
     harness.clock.advanceSync(600_000)
     upstream.write('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n')
@@ -229,7 +229,7 @@ t.test('over HTTP/2', async t => {
   })
 })
 
-t.test('the backend’s time does not run while the client is still sending', async t => {
+t.test('the response timeout does not run while the client is still sending', async t => {
   const harness = await createHarness(t)
   const { client, exchange, outcome, upstream } = await harness.forwarded(
     'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nhi',
@@ -347,7 +347,7 @@ t.test('the backend gets its full timeout if a client expects 100 but sends its 
   t.match(await outcome, { kind: 'completed', status: 200 })
 })
 
-t.test('a client that does not read: memory stays bounded, and in the end it is cut', async t => {
+t.test('a client that does not read uses bounded memory, and is eventually disconnected', async t => {
   const harness = await createHarness(t, { writeBufferBytesMax: 64 * 1024 })
   const { client, outcome, upstream } = await harness.forwarded(get('/'), { streamIdleTimeoutMs: 3_000 })
   client.socket.pause()
@@ -423,7 +423,7 @@ t.test('a backend that stops reading the request body: failed, not retryable', a
   await client.ended()
 })
 
-t.test('a backend that took long to read the body has its whole time for an answer', async t => {
+t.test('a backend that read the body slowly still gets its full response timeout', async t => {
   const harness = await createHarness(t)
   const total = 8 * 1024 * 1024
   const { client, outcome, upstream } = await harness.forwarded(

@@ -65,7 +65,7 @@ t.test('callbacks may arm, release and fire neighbours of the same slot', async 
   t.equal(wheel.size, 0)
 })
 
-t.test('a process that slept long wakes up and fires everything once', async t => {
+t.test('after a long pause every expired timer fires once', async t => {
   let nowMs = 0
   const wheel = new TimerWheel({ nowMs: () => nowMs, every: () => () => undefined })
   let fired = 0

@@ -13,7 +13,7 @@ t.test('a 426 keeps its upgrade field for the client', async t => {
   t.match(await client.until('\r\n\r\n'), /\r\nconnection: upgrade\r\nupgrade: websocket\r\n/)
 })
 
-t.test('after a 101 that was asked for, bytes pass both ways unread', async t => {
+t.test('after a requested 101, bytes are relayed both ways without parsing', async t => {
   const harness = await createHarness(t)
   const statuses: number[] = []
   const { client, exchange, outcome, upstream } = await harness.forwarded(UPGRADE, {
@@ -77,7 +77,7 @@ t.test('an unsolicited 101 is a failure', async t => {
   }
 })
 
-t.test('h2c is not upgraded to: the request is served as it is', async t => {
+t.test('an h2c upgrade is ignored, and the request is served normally', async t => {
   const harness = await createHarness(t)
   const { exchange, upstream } = await harness.forwarded(
     get('/', 'Connection: Upgrade, HTTP2-Settings', 'Upgrade: h2c', 'HTTP2-Settings: AAMAAABk'),
@@ -118,7 +118,7 @@ t.test('a client that dies ends the tunnel', async t => {
   await upstream.ended()
 })
 
-t.test('an idle tunnel ends; traffic in either direction keeps it', async t => {
+t.test('an idle tunnel is closed, and traffic in either direction keeps it open', async t => {
   const harness = await createHarness(t)
   const { client, outcome, upstream } = await harness.forwarded(UPGRADE, { tunnelIdleTimeoutMs: 2_000 })
   upstream.write(`${SWITCH}\r\n`)

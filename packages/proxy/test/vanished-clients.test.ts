@@ -46,7 +46,7 @@ async function watch(samples: readonly Sample[], requestOf: (first: object) => o
   return { cutAt, reads }
 }
 
-t.test('a client is cut after three checks without an acknowledgement', async t => {
+t.test('a client is disconnected after three checks without an acknowledgement', async t => {
   // biome-ignore format: one case per line
   const rows: readonly (readonly [name: string, samples: readonly Sample[], cutAt: number])[] = [
     ['vanished', [[5, 10], [7, 20], [7, 30]], 3],
@@ -85,7 +85,7 @@ t.test('the parser finds connections with unanswered retransmissions or window p
   )
 })
 
-t.test('keep-alive outlasts a network gap of 30 s, and cuts a vanished client within 100 s', async t => {
+t.test('keep-alive outlasts a network gap of 30 s, and disconnects an unreachable client within 100 s', async t => {
   for (const status of [0, -1]) {
     let [idleMs, intervalMs, count] = [0, 0, 0]
     const recorder = (unitMs: number) => ({
@@ -112,7 +112,7 @@ const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` }
 const canDrop = spawnSync('unshare', [...NAMESPACE, 'ip', 'rule', 'add', 'blackhole'], { env }).status === 0
 
 t.test(
-  'with dropped packets, vanished clients are cut and live ones stay',
+  'with dropped packets, unreachable clients are disconnected and live ones stay',
   { skip: !canDrop && 'needs unshare and iproute2' },
   async t => {
     const program = new URL('./support/drop-packets.ts', import.meta.url).pathname

@@ -19,7 +19,7 @@ const entry = (index: number, term: number): Entry => ({ kind: 'normal', index, 
 const promises = (responses: readonly Message[]): string[] =>
   responses.flatMap(message => (message.type === 'MsgAppResp' ? `${message.to} ${message.index}` : []))
 
-t.test('D5 an answer of an earlier term does not make durable what has come back under the same name', async t => {
+t.test('D5 a storage response from an earlier term does not mark a rewritten entry as durable', async t => {
   const node = follower()
   const base = entry(1, 1)
   node.raw.step(append(2, 2, base, entry(2, 2)))
@@ -44,7 +44,7 @@ t.test('D5 an answer of an earlier term does not make durable what has come back
   }
 })
 
-t.test('D4 a snapshot that was stored counts also when the term has changed since', async t => {
+t.test('D4 a stored snapshot counts even if the term has changed since', async t => {
   const node = follower()
   const snapshot = { index: 9, term: 2, conf: CONF, data: encodeText('state') }
   node.raw.step({ type: 'MsgSnap', from: 2, to: 1, term: 2, snapshot })
@@ -55,26 +55,23 @@ t.test('D4 a snapshot that was stored counts also when the term has changed sinc
   t.equal(node.status.applied, 9)
 })
 
-t.test(
-  'D6 a membership change is handed out when its commit index is durable, and nothing before it waits',
-  async t => {
-    const node = follower()
-    const change = { changes: [{ kind: 'remove', id: 3 }], transition: 'auto', context: NO_DATA } as const
-    const remove: Entry = { kind: 'confChange', index: 3, term: 1, change }
-    node.raw.step(append(2, 1, entry(1, 1), entry(2, 1), remove, entry(4, 1)))
-    node.handle()
-    for (const message of node.appendNext()) if (message.to === 1) node.raw.step(message)
-    node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 1, commit: 4, readRound: 0 })
-    node.handle()
-    const handedOut = () => node.applyWork.flatMap(({ entries }) => entries.map(({ index }) => index))
-    t.strictSame(handedOut(), [1, 2])
-    t.notOk(node.raw.hasReady(), 'it rests until the disk answers')
-    t.equal(node.appendWork[0]?.hardState?.commit, 4)
-    for (const message of [...node.applyNext(), ...node.appendNext()]) if (message.to === 1) node.raw.step(message)
-    node.handle()
-    t.strictSame(handedOut(), [2, 3, 4])
-  },
-)
+t.test('D6 a membership change waits until its commit index is durable, and earlier entries do not wait', async t => {
+  const node = follower()
+  const change = { changes: [{ kind: 'remove', id: 3 }], transition: 'auto', context: NO_DATA } as const
+  const remove: Entry = { kind: 'confChange', index: 3, term: 1, change }
+  node.raw.step(append(2, 1, entry(1, 1), entry(2, 1), remove, entry(4, 1)))
+  node.handle()
+  for (const message of node.appendNext()) if (message.to === 1) node.raw.step(message)
+  node.raw.step({ type: 'MsgHeartbeat', from: 2, to: 1, term: 1, commit: 4, readRound: 0 })
+  node.handle()
+  const handedOut = () => node.applyWork.flatMap(({ entries }) => entries.map(({ index }) => index))
+  t.strictSame(handedOut(), [1, 2])
+  t.notOk(node.raw.hasReady(), 'it rests until the disk answers')
+  t.equal(node.appendWork[0]?.hardState?.commit, 4)
+  for (const message of [...node.applyNext(), ...node.appendNext()]) if (message.to === 1) node.raw.step(message)
+  node.handle()
+  t.strictSame(handedOut(), [2, 3, 4])
+})
 
 t.test('local messages are not accepted from the network', async t => {
   const { raw } = follower()
@@ -162,7 +159,7 @@ class Jumble {
   }
 }
 
-t.test('D1 D2 with writes and applications at any pace the nodes agree', async t => {
+t.test('D1 D2 the nodes agree at any speed of writing and applying', async t => {
   let writes = 0
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e9 }), seed => {

@@ -74,7 +74,7 @@ for (const [rule, story, conf, changes, want] of [
   })
 }
 
-t.test('C4 leaving drops the outgoing half and lets learners be', async t => {
+t.test('C4 leaving a joint configuration drops the outgoing voters and adds the pending learners', async t => {
   const joint = confOf([1], { votersOutgoing: [1, 2], learners: [3], learnersNext: [2], autoLeave: true })
   t.equal(text(leaveJoint(joint)), 'voters=(1) learners=(2 3)')
   t.equal(text(leaveJoint(confOf([1]))), 'cannot leave a configuration that is not joint')
@@ -90,7 +90,7 @@ t.test('C4 which changes pass through a joint configuration', async t => {
   t.notOk(isLeaveJoint(change([], 'explicit')))
 })
 
-t.test('C6 what is wrong with a configuration', async t => {
+t.test('C6 invalid configurations are rejected with a reason', async t => {
   t.match(confStateFault(confOf([1], { learners: [1] })), /both learner and voter/)
   t.match(confStateFault(confOf([1], { votersOutgoing: [2], learnersNext: [3] })), /not an outgoing voter/)
   t.match(confStateFault(confOf([1], { learnersNext: [2] })), /waits to be a learner/)

@@ -55,7 +55,7 @@ t.test('V2 a learner votes when asked', async t => {
 })
 
 for (const role of ['follower', 'preCandidate', 'candidate', 'leader'] as const) {
-  t.test(`V3 in any state a vote in a later term needs a log as good: ${role}`, async t => {
+  t.test(`V3 a vote in a later term requires an up-to-date log: ${role}`, async t => {
     for (const [index, logTerm, isGranted] of [
       [3, 2, true],
       [9, 1, false],
@@ -88,7 +88,7 @@ for (const role of ['follower', 'preCandidate', 'candidate', 'leader'] as const)
   })
 }
 
-t.test('V4 a granted pre-vote carries the asked term, a refused one its own', async t => {
+t.test('V4 a granted pre-vote carries the requested term, and a rejected one the term of the voter', async t => {
   const node = new TestNode(1, {
     conf: confOf([1, 2, 3]),
     entries: entriesOf(3),
@@ -192,7 +192,7 @@ t.test('E5 an isolated leader steps down, and one in contact with a quorum stays
   t.strictSame(cluster.leaders, [])
 })
 
-t.test('E5 learners do not keep a leader in office', async t => {
+t.test('E5 learners do not count toward check-quorum', async t => {
   const conf = confOf([1, 2, 3], { learners: [4] })
   const cluster = new TestCluster(0)
   for (const id of [1, 2, 3, 4]) cluster.add(id, { conf })
@@ -249,7 +249,7 @@ t.test('E8 a candidate follows a leader of its term', async t => {
   }
 })
 
-t.test('E8 a lost vote makes a follower, a split one waits', async t => {
+t.test('E8 a candidate steps down after a lost vote, and waits after a split vote', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3, 4, 5]) }, { preVote: false })
   node.raw.campaign()
   node.drain()
@@ -261,7 +261,7 @@ t.test('E8 a lost vote makes a follower, a split one waits', async t => {
   t.match(node.status, { role: 'follower', hardState: { term: 1, vote: 1 } })
 })
 
-t.test('E8 an answer of an older term does not count', async t => {
+t.test('E8 a response from an older term is ignored', async t => {
   const node = new TestNode(
     1,
     { conf: confOf([1, 2, 3]), hardState: { term: 5, vote: 0, commit: 0 } },
@@ -273,7 +273,7 @@ t.test('E8 an answer of an older term does not count', async t => {
   t.equal(node.status.role, 'candidate')
 })
 
-t.test('E8 duelling candidates: the better log wins, the other gives in', async t => {
+t.test('E8 of two competing candidates the one with the better log wins', async t => {
   const cluster = new TestCluster(3, { preVote: false, checkQuorum: false })
   cluster.filter = ({ from, to }) => !(from * to === 3)
   cluster.elect(1)
@@ -323,7 +323,7 @@ function abandonedJointCluster(): TestCluster {
   return cluster
 }
 
-t.test('E9 a group is not left to a joint configuration that only outsiders know to be over', async t => {
+t.test('E9 a candidate learns from removed voters that a joint configuration has ended', async t => {
   const cluster = abandonedJointCluster()
   cluster.elect(5)
   t.equal(cluster.node(5).status.role, 'follower', 'no node campaigns while a committed change is unapplied')
@@ -333,7 +333,7 @@ t.test('E9 a group is not left to a joint configuration that only outsiders know
   t.equal(cluster.node(4).status.hardState.commit, cluster.node(5).status.lastIndex)
 })
 
-t.test('E9 a commit index is believed only for an entry that is here, and only for a membership change', async t => {
+t.test('E9 a reported commit index is accepted only for a known entry, and only for a membership change', async t => {
   const answer = (index: number, logTerm: number): Message => ({
     type: 'MsgPreVoteResp',
     from: 1,
@@ -416,7 +416,7 @@ t.test('E11 a single voter whose log adds other voters is not elected without th
   t.equal(careless.status.role, 'leader', 'without the rule it leads, even beside another leader')
 })
 
-t.test('E11 the configurations on the way are counted one by one', async t => {
+t.test('E11 a candidate must win in each intermediate configuration', async t => {
   const joint = confOf([1, 2, 3], { votersOutgoing: [1], autoLeave: true })
   const changes = [change([2, 3].map(id => ({ kind: 'addVoter', id }) as const)), change([])]
   t.strictSame(RULES.electorates(confOf([1]), changes), [confOf([1]), joint, confOf([1, 2, 3])])
@@ -437,7 +437,7 @@ for (const [size, first] of [
   [3, 2],
   [5, 2],
 ] as const) {
-  t.test(`E10 a leader that is gone is followed by another without a tick: ${size} voters`, async t => {
+  t.test(`E10 a leader that has exited is replaced without a tick: ${size} voters`, async t => {
     const cluster = new TestCluster(size)
     cluster.elect(1)
     cluster.isolate(1)
@@ -522,11 +522,11 @@ t.test('E10 a report about a node other than the leader is ignored', async t => 
 })
 
 for (const [story, options] of [
-  ['without pre-vote, where one rumour would unseat it', { preVote: false }],
-  ['without check-quorum, where those who hear it would vote for another', { checkQuorum: false }],
-  ['where reads rely on its lease', { readOnly: 'leaseBased' }],
+  ['without pre-vote, where one false report would depose the leader', { preVote: false }],
+  ['without check-quorum, where connected nodes would vote for another', { checkQuorum: false }],
+  ['if reads rely on the leader lease', { readOnly: 'leaseBased' }],
 ] as const) {
-  t.test(`E10 the leader is waited for ${story}`, async t => {
+  t.test(`E10 followers wait for the election timeout ${story}`, async t => {
     const cluster = new TestCluster(3, options)
     cluster.elect(1)
     tellGone(cluster, 1, [2, 3])
@@ -535,7 +535,7 @@ for (const [story, options] of [
   })
 }
 
-t.test('E10 a learner forgets it and does not campaign', async t => {
+t.test('E10 a learner forgets the leader and does not campaign', async t => {
   const cluster = new TestCluster(3)
   cluster.add(4, { conf: confOf([1, 2, 3], { learners: [4] }) })
   cluster.node(4).raw.step({ type: 'MsgHeartbeat', from: 1, to: 4, term: 1, commit: 0, readRound: 0 })

@@ -13,7 +13,7 @@ const progress = (match: number, next: number, limits: { messages?: number; byte
     maxInflightBytes: limits.bytes ?? Number.POSITIVE_INFINITY,
   })
 
-t.test('P4 the window equals a plain list', async () => {
+t.test('P4 the in-flight window behaves like a plain list', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('add' as const), bytes: fc.nat({ max: 20 }) }),
     fc.record({ kind: fc.constant('free' as const), ahead: fc.nat({ max: 5 }) }),
@@ -50,7 +50,7 @@ t.test('P4 the window equals a plain list', async () => {
   )
 })
 
-t.test('P4 more than the window is a bug of the caller', async t => {
+t.test('P4 exceeding the in-flight window fails an assertion', async t => {
   const window = new Inflights(1, 100)
   window.add(1, 1)
   t.throws(() => window.add(2, 1), /more than 1 append messages/)
@@ -70,7 +70,7 @@ t.test('P2 probing sends once and waits', async t => {
   t.strictSame([follower.match, follower.next], [7, 8])
 })
 
-t.test('P2 replicating sends on until the window is full', async t => {
+t.test('P2 replication continues until the window is full', async t => {
   const follower = progress(0, 1, { messages: 2 })
   follower.becomeReplicate()
   follower.sentEntries(2, 10)
@@ -124,7 +124,7 @@ t.test('P1 whatever happens, match stays below next', async () => {
   )
 })
 
-t.test('S5 after a snapshot the follower is probed behind it', async t => {
+t.test('S5 after a snapshot the follower is probed from the snapshot index', async t => {
   const follower = progress(1, 2)
   follower.becomeSnapshot(10)
   t.ok(follower.isPaused)
@@ -134,7 +134,7 @@ t.test('S5 after a snapshot the follower is probed behind it', async t => {
   t.equal(follower.pendingSnapshot, 0)
 })
 
-t.test('S5 after a failed snapshot the follower is probed where it was', async t => {
+t.test('S5 after a failed snapshot the follower is probed at its old position', async t => {
   const follower = progress(1, 2)
   follower.becomeSnapshot(10)
   follower.pendingSnapshot = 0

@@ -76,7 +76,7 @@ for (const [story, prepare, expected, want] of [
   })
 }
 
-t.test('K3 a retried write is answered as the first time, and applied once', async t => {
+t.test('K3 a retried write returns its first result, and is applied once', async t => {
   const map = new Applier()
   const session = map.open()
   const command = { session, sequence: 1, firstPending: 1, expected: 0 }
@@ -86,7 +86,7 @@ t.test('K3 a retried write is answered as the first time, and applied once', asy
   t.match(map.machine.get('a'), { value: 'y', version: 2 })
 })
 
-t.test('K3 a retried conflict stays one, though it would fit now', async t => {
+t.test('K3 a retried conflict stays a conflict, even if the version matches now', async t => {
   const map = new Applier()
   const session = map.open()
   map.write('a', 'x')
@@ -97,14 +97,14 @@ t.test('K3 a retried conflict stays one, though it would fit now', async t => {
   t.equal(map.machine.get('a'), undefined)
 })
 
-t.test('K3 without a session every attempt counts', async t => {
+t.test('K3 without a session every attempt is applied', async t => {
   const map = new Applier()
   map.write('a', 'x')
   map.write('a', 'x')
   t.equal(map.machine.version, 2)
 })
 
-t.test('K4 the least recently used session is forgotten', async t => {
+t.test('K4 the least recently used session is evicted', async t => {
   const map = new Applier({ limits: { maxSessions: 2 } })
   const first = map.open()
   const second = map.open()
@@ -156,7 +156,7 @@ t.test('K6 lists by literal prefix, in key order', async t => {
   t.strictSame(keys('c'), [])
 })
 
-t.test('K7 a watcher gets every change below its prefix, in order and in portions', async t => {
+t.test('K7 a watcher gets every change under its prefix, in order and in batches', async t => {
   const map = new Applier()
   for (const [key, value] of [
     ['a/1', 'x'],
@@ -263,7 +263,7 @@ t.test('K8 a restored machine behaves like the original', async () => {
   )
 })
 
-t.test('K8 commands survive their encoding', async () => {
+t.test('K8 commands round-trip through their encoding', async () => {
   fc.assert(
     fc.property(command, one => JSON.stringify(decodeCommand(encodeCommand(one))) === JSON.stringify(one)),
     SEED,
@@ -280,7 +280,7 @@ t.test('K8 an entry is applied once, and in order', async t => {
   t.strictSame(machine.apply(3, new Uint8Array(0))?.result, { kind: 'nothing' })
 })
 
-t.test('K8 a state is captured in pieces, and read from pieces that are cut anywhere', async t => {
+t.test('K8 a state is captured in pieces, and restored from pieces of any size', async t => {
   const map = new Applier()
   const long = 'ä'.repeat(100_000)
   for (let at = 0; at < 5; at++) map.write(`k${at}`, `${at}${long}`)
@@ -317,7 +317,7 @@ t.test('K8 damaged bytes are noticed', async t => {
   t.throws(() => new ByteReader(new Uint8Array(9).fill(0xff)).varint(), /too large/)
 })
 
-t.test('K8 numbers and texts survive', async () => {
+t.test('K8 numbers and strings round-trip', async () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.maxSafeNat(), fc.string())), list => {
       const writer = new ByteWriter(1)
@@ -329,7 +329,7 @@ t.test('K8 numbers and texts survive', async () => {
   )
 })
 
-t.test('K8 a snapshot travels in bounded pieces and is put together again', async () => {
+t.test('K8 a snapshot is split into bounded chunks and reassembled', async () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 100 }),
@@ -353,7 +353,7 @@ t.test('K8 a snapshot travels in bounded pieces and is put together again', asyn
   )
 })
 
-t.test('K8 pieces that do not belong end the assembly', async t => {
+t.test('K8 an invalid chunk aborts the reassembly', async t => {
   const chunks = [...cutSnapshot(encodeText('0123456789'), 4)]
   const [first, second] = [chunks[0]!, chunks[1]!]
   const fails = (bad: object, why: RegExp, maxBytes = 100) => {

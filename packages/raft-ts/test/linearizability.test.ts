@@ -35,7 +35,7 @@ for (const [story, history, want] of [
   })
 }
 
-t.test('X4 a conflict needs a moment at which it was one', async t => {
+t.test('X4 a conflict is valid only if the version differed at some moment', async t => {
   const conflict = (invoke: number, end: number, current: number | undefined): Operation => ({
     client: 2,
     invoke,
@@ -64,7 +64,7 @@ function tryAllOrders(history: readonly Operation[], state = 0): boolean {
   })
 }
 
-t.test('X4 agrees with trying all orders', async t => {
+t.test('X4 the checker agrees with a brute-force search', async t => {
   const action = fc.oneof(
     fc.record({ kind: fc.constant('read' as const), version: fc.nat({ max: 2 }) }),
     fc.record({

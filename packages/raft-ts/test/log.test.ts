@@ -132,7 +132,7 @@ t.test('L1 any sequence of appends leaves what an array would hold', async () =>
   )
 })
 
-t.test('L4 the hint is the last place whose term fits', async () => {
+t.test('L4 the conflict hint is the last index whose term could match', async () => {
   const terms = fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 10 }).map(list => list.sort((a, b) => a - b))
   fc.assert(
     fc.property(terms, fc.nat({ max: 10 }), fc.nat({ max: 6 }), (list, index, term) => {
@@ -147,7 +147,7 @@ t.test('L4 the hint is the last place whose term fits', async () => {
   )
 })
 
-t.test('L4 a compacted place has no term to offer', async t => {
+t.test('L4 a compacted index gives no term in the hint', async t => {
   const storage = new MemoryStorage({ snapshot: { index: 5, term: 3, conf: confOf([1]), data: NO_DATA } })
   const log = new RaftLog(storage, 1e9)
   t.strictSame(log.findConflictByTerm(4, 1), { index: 4, term: 0 })
@@ -195,7 +195,7 @@ t.test('F3 committed entries come in batches of bounded size, at least one', asy
   t.equal(tiny.nextCommitted().length, 1)
 })
 
-t.test('F3 sizes count what etcd would write', async t => {
+t.test('F3 entry sizes follow the encoding of etcd', async t => {
   t.equal(entryBytes(entry(1, 1)), 6)
   t.equal(entryBytes(entry(1, 1, 10)), 18)
   t.equal(entryBytes(entry(300, 200, 200)), 2 + 3 + 3 + 1 + 2 + 200)
@@ -203,7 +203,7 @@ t.test('F3 sizes count what etcd would write', async t => {
   t.equal(limitEntries([entry(1, 1), entry(1, 2)], 0).length, 1)
 })
 
-t.test('F3 a slice over the durable and the fresh part keeps its limit', async () => {
+t.test('F3 a slice across stable and unstable entries respects its size limit', async () => {
   fc.assert(
     fc.property(fc.nat({ max: 6 }), fc.nat({ max: 6 }), fc.nat({ max: 80 }), (stable, fresh, maxBytes) => {
       const all = Array.from({ length: stable + fresh }, (_, at) => entry(1, at + 1, 4))
@@ -233,7 +233,7 @@ t.test('D4 a received snapshot replaces the durable log; an older one does not',
   t.equal(storage.snapshot()?.index, 3)
 })
 
-t.test('D4 compaction keeps to the snapshot', async t => {
+t.test('D4 compaction does not go beyond the snapshot', async t => {
   const storage = new MemoryStorage({ conf: confOf([1]), entries: entriesOf(1, 1, 1, 1, 1) })
   t.throws(() => storage.compact(3), /beyond the snapshot/)
   storage.saveSnapshot(4, confOf([1]), NO_DATA)

@@ -63,7 +63,7 @@ t.test('C5 a second change waits for the first', async t => {
   )
 })
 
-t.test('C5 in a joint configuration only leaving is taken, outside of one it is not', async t => {
+t.test('C5 leaving is the only change allowed in a joint configuration, and is rejected outside one', async t => {
   const cluster = new TestCluster(3)
   const leader = cluster.elect(1)
   t.match(leader.raw.proposeConfChange(change([])), { kind: 'refused', reason: /no joint configuration/ })
@@ -76,7 +76,7 @@ t.test('C5 in a joint configuration only leaving is taken, outside of one it is 
   })
 })
 
-t.test('C5 a new leader waits until it has applied what its log may hold', async t => {
+t.test('C5 a new leader accepts no change until it has applied its existing log', async t => {
   const cluster = new TestCluster(3)
   cluster.filter = message => message.type !== 'MsgApp'
   const leader = cluster.elect(1)
@@ -97,7 +97,7 @@ t.test('C5 a new leader waits until it has applied what its log may hold', async
   t.match(second.raw.proposeConfChange(change([{ kind: 'addVoter', id: 2 }])), { kind: 'refused' })
 })
 
-t.test('C5 C6 a change that could not be applied is refused, and the group goes on', async t => {
+t.test('C5 C6 an invalid change is rejected, and the group keeps working', async t => {
   const cluster = new TestCluster(3)
   const leader = cluster.elect(1)
   const all = [1, 2, 3].map(id => ({ kind: 'remove', id }) as const)
@@ -131,7 +131,7 @@ function changesApplied(options: Partial<RaftOptions>): { isKnown: boolean; must
   return applied
 }
 
-t.test('D6 the disk knows that a membership change is committed before it is applied', async t => {
+t.test('D6 the commit of a membership change is durable before the change is applied', async t => {
   const known = { isKnown: true, mustSync: true }
   t.strictSame(changesApplied({}), [known, known])
   t.strictSame(changesApplied({ maxApplyBytes: 1 }), [known, known], 'also when the commit index was sent long before')
@@ -166,7 +166,7 @@ t.test('C7 a smaller quorum commits at once', async t => {
   t.equal(leader.status.hardState.commit, leader.status.lastIndex)
 })
 
-t.test('C7 a newcomer is fed from the log, or by a snapshot', async t => {
+t.test('C7 a new member catches up from the log or from a snapshot', async t => {
   for (const isCompacted of [false, true]) {
     const cluster = new TestCluster(1)
     const leader = cluster.elect(1)
@@ -184,7 +184,7 @@ t.test('C7 a newcomer is fed from the log, or by a snapshot', async t => {
   }
 })
 
-t.test('C8 a leader that is removed commits that without itself and steps down', async t => {
+t.test('C8 a removed leader commits its removal without its own vote and steps down', async t => {
   const cluster = new TestCluster(3)
   const leader = cluster.elect(1)
   leader.raw.proposeConfChange(change([{ kind: 'remove', id: 1 }]))
@@ -208,7 +208,7 @@ t.test('C8 a demoted leader steps down', async t => {
   t.equal(leader.status.role, 'follower')
 })
 
-t.test("C8 with etcd's behaviour it leads on", async t => {
+t.test('C8 in etcd mode a removed leader keeps leading', async t => {
   const cluster = new TestCluster(3, { stepDownOnRemoval: false })
   const leader = cluster.elect(1)
   leader.raw.proposeConfChange(change([{ kind: 'remove', id: 1 }]))

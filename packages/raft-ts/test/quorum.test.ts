@@ -57,7 +57,7 @@ for (const [story, voters, acked, want] of [
   })
 }
 
-t.test('Q1 Q3 committed indexes equal the dumb count', async () => {
+t.test('Q1 Q3 committed indexes match a naive count', async () => {
   fc.assert(
     fc.property(ids, ids, acks, (voters, votersOutgoing, acked) => {
       const lookUp = (id: number) => acked[id]
@@ -71,7 +71,7 @@ t.test('Q1 Q3 committed indexes equal the dumb count', async () => {
   )
 })
 
-t.test('Q2 votes equal the dumb count', async () => {
+t.test('Q2 vote results match a naive count', async () => {
   fc.assert(
     fc.property(ids, votes, (voters, cast) => majorityVote(voters, asMap(cast)) === dumbVote(voters, cast)),
     SEED,

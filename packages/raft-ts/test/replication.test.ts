@@ -74,7 +74,7 @@ for (const [rule, story, previous, sends, commit, want, ends, committed] of [
   })
 }
 
-t.test('L3 an old append below the commit index changes nothing and is answered with it', async t => {
+t.test('L3 a stale append below the commit index changes nothing and gets the commit index in response', async t => {
   const node = new TestNode(1, {
     conf: confOf([1, 2]),
     entries: entriesOf(1, 1, 1),
@@ -149,7 +149,7 @@ t.test('P2 a follower is probed with one message until it answers', async t => {
   t.equal(sent.length, 3, 'replicating needs no answers')
 })
 
-t.test('P3 an old refusal moves nothing', async t => {
+t.test('P3 a stale rejection changes nothing', async t => {
   const node = leaderAlone()
   node.drain()
   node.raw.step(ack(2, 1))
@@ -216,7 +216,7 @@ t.test('P5 an unreachable follower is probed again', async t => {
   t.match(node.status.progress[1], { state: 'replicate' }, 'even an old acknowledgement is a sign')
 })
 
-t.test('F1 followers and candidates drop proposals and say who leads', async t => {
+t.test('F1 followers and candidates drop proposals and name the leader', async t => {
   const cluster = new TestCluster(3)
   t.strictSame(cluster.propose(2, 'x'), { kind: 'dropped', reason: 'noLeader', leader: 0 })
   cluster.elect(1)
@@ -275,7 +275,7 @@ t.test("D1 followers may commit before the leader's disk does", async t => {
   node.finish(ready)
 })
 
-t.test('D2 promises wait for the disk, appends need not', async t => {
+t.test('D2 votes and acknowledgements wait for the disk, but appends do not', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   node.raw.step({ type: 'MsgVote', from: 2, to: 1, term: 1, index: 0, logTerm: 0, isTransfer: false })
   const vote = node.raw.ready()
@@ -313,7 +313,7 @@ t.test('D2 a commit index alone needs no sync', async t => {
   t.notOk(ready.mustSync)
 })
 
-t.test('D5 a finished write does not vouch for what replaced it meanwhile', async t => {
+t.test('D5 a completed write does not mark entries that replaced it as durable', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   node.raw.step(appendFrom(2, 1, { entries: entriesOf(1, 1) }))
   const first = node.raw.ready()
@@ -328,7 +328,7 @@ t.test('D5 a finished write does not vouch for what replaced it meanwhile', asyn
   t.equal(node.storage.lastIndex(), 1)
 })
 
-t.test('D6 the state machine proves more than the commit hint', async t => {
+t.test('D6 the applied index overrides an older commit index on disk', async t => {
   const conf = confOf([1, 2])
   const node = new TestNode(
     1,
@@ -347,7 +347,7 @@ t.test('D6 the state machine proves more than the commit hint', async t => {
   )
 })
 
-t.test('D2 ready and advance take turns', async t => {
+t.test('D2 ready and advance must alternate', async t => {
   const node = leaderAlone()
   t.throws(() => node.raw.advance(), /without ready/)
   const ready = node.raw.ready()
@@ -359,7 +359,7 @@ t.test('D2 ready and advance take turns', async t => {
   t.notOk(node.raw.hasReady())
 })
 
-t.test('F1 strangers and local messages are not taken from the network', async t => {
+t.test('F1 responses from unknown peers and local messages from the network are ignored', async t => {
   const node = leaderAlone()
   node.drain()
   t.strictSame(node.raw.step(ack(9, 1)), { kind: 'ignored', reason: 'unknownPeer' })

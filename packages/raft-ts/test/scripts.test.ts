@@ -8,7 +8,7 @@ const isRewriting = RAFT_REWRITE_SCRIPTS === '1'
 const folder = new URL('./scripts/', import.meta.url)
 const names = readdirSync(folder).filter(name => name.endsWith('.txt'))
 
-t.test('there are scripts', async t => {
+t.test('the conformance scripts exist', async t => {
   t.ok(names.length >= 8, `${names.length} scripts`)
 })
 

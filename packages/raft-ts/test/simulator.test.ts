@@ -35,13 +35,13 @@ for (const mutant of MUTANTS) {
   })
 }
 
-t.test('X2 there are twenty, each with a name and a story', async t => {
+t.test('X2 there are twenty planted bugs, each with a name and a description', async t => {
   t.equal(MUTANTS.length, 20)
   t.equal(new Set(MUTANTS.map(({ name }) => name)).size, 20)
   for (const { name, story, rules, driverRules } of MUTANTS) t.ok(story !== '' && (rules ?? driverRules), name)
 })
 
-t.test('X1 equal seeds give equal runs, other seeds others', async t => {
+t.test('X1 equal seeds give equal runs, and different seeds give different runs', async t => {
   const hashes = new Set<string>()
   for (const seed of [11, 12, 13, 14, 15]) {
     const [first, second] = [simulate({ seed }), simulate({ seed })]
@@ -107,7 +107,7 @@ t.test('D8 a failed sync ends the node, and nothing is acknowledged', async t =>
   t.strictSame(replies, [])
 })
 
-t.test('D2 a crash keeps what was synced and any prefix of what was not', async t => {
+t.test('D2 a crash keeps the synced data and any prefix of the unsynced data', async t => {
   const { world, leader } = quietWorld()
   while (world.nowMs < 2000) world.runNext()
   const seen = new Set<number>()

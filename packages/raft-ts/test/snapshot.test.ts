@@ -56,7 +56,7 @@ t.test('S3 another snapshot replaces the log and the configuration', async t => 
   t.match(node.drain(), [{ type: 'MsgAppResp', index: 3 }], 'the same again changes nothing')
 })
 
-t.test('S3 a change that is being applied when a snapshot comes does not touch its members', async t => {
+t.test('S3 a change that is being applied when a snapshot arrives does not alter its configuration', async t => {
   const node = new TestNode(1, { conf: confOf([1, 2, 3]) })
   const remove = change([{ kind: 'remove', id: 3 }])
   const entries = [{ kind: 'confChange', index: 1, term: 2, change: remove }] as const
@@ -150,7 +150,7 @@ t.test('S5 while a snapshot is in flight nothing else is sent', async t => {
   t.match(leader.status.progress[2], { state: 'probe', next: 5, isPaused: true })
 })
 
-t.test('S5 a failed snapshot is tried again after the next sign of life', async t => {
+t.test('S5 a failed snapshot is retried after the next response of the follower', async t => {
   const cluster = withSlowFollower()
   const leader = cluster.node(1)
   const alive: Message = { type: 'MsgHeartbeatResp', from: 3, to: 1, term: 1, readRound: 0 }
@@ -163,7 +163,7 @@ t.test('S5 a failed snapshot is tried again after the next sign of life', async 
   t.match(leader.drain(), [{ type: 'MsgSnap', to: 3 }])
 })
 
-t.test('S5 an answer that reaches the log ends the wait, report or not', async t => {
+t.test('S5 an acknowledgement within the log ends the snapshot state, even without a report', async t => {
   const cluster = withSlowFollower()
   const leader = cluster.node(1)
   leader.raw.step({ type: 'MsgHeartbeatResp', from: 3, to: 1, term: 1, readRound: 0 })

@@ -10,7 +10,7 @@ t.test('T1 an up-to-date successor takes over at once, without a pre-vote', asyn
   t.equal(cluster.node(2).status.hardState.term, 2)
 })
 
-t.test('T1 a slow successor first gets everything', async t => {
+t.test('T1 a lagging successor catches up first', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(3)
@@ -22,7 +22,7 @@ t.test('T1 a slow successor first gets everything', async t => {
   t.strictSame(cluster.leaders, [3])
 })
 
-t.test('T1 also by snapshot', async t => {
+t.test('T1 a successor may catch up by snapshot', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(3)
@@ -35,7 +35,7 @@ t.test('T1 also by snapshot', async t => {
   t.strictSame(cluster.leaders, [3])
 })
 
-t.test('T1 a follower passes the wish on', async t => {
+t.test('T1 a follower forwards the transfer request', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.node(3).raw.transferLeader(3)
@@ -52,7 +52,7 @@ t.test('T2 nodes vote even if they have contact with the leader', async t => {
   t.strictSame(cluster.leaders, [4])
 })
 
-t.test('T3 C4 a joint configuration that had to wait for a transfer is left when that is given up', async t => {
+t.test('T3 C4 a joint configuration that waited for a transfer is left when the transfer is aborted', async t => {
   const cluster = new TestCluster(3)
   const leader = cluster.elect(1)
   cluster.isolate(3)
@@ -64,7 +64,7 @@ t.test('T3 C4 a joint configuration that had to wait for a transfer is left when
   t.strictSame(leader.conf.votersOutgoing, [])
 })
 
-t.test('T3 a transfer to a dead node is given up after T ticks', async t => {
+t.test('T3 a transfer to a dead node is aborted after T ticks', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(3)
@@ -78,7 +78,7 @@ t.test('T3 a transfer to a dead node is given up after T ticks', async t => {
   t.match(cluster.propose(1, 'x'), { kind: 'appended' })
 })
 
-t.test('T4 proposals are dropped meanwhile', async t => {
+t.test('T4 proposals are dropped during a transfer', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(3)
@@ -86,7 +86,7 @@ t.test('T4 proposals are dropped meanwhile', async t => {
   t.match(cluster.propose(1, 'x'), { kind: 'dropped', reason: 'transferring' })
 })
 
-t.test('T4 a newer wish replaces an older, and the leader itself ends it', async t => {
+t.test('T4 a newer transfer replaces an older one, and a transfer to the leader cancels it', async t => {
   const cluster = new TestCluster(3)
   cluster.elect(1)
   cluster.isolate(2, 3)
@@ -101,7 +101,7 @@ t.test('T4 a newer wish replaces an older, and the leader itself ends it', async
   }
 })
 
-t.test('T4 a learner or a stranger cannot be chosen', async t => {
+t.test('T4 a learner or a non-member cannot be the target', async t => {
   const cluster = new TestCluster(0)
   const conf = confOf([1, 2], { learners: [3] })
   for (const id of [1, 2, 3]) cluster.add(id, { conf })

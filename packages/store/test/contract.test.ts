@@ -12,7 +12,7 @@ t.test('memory', t =>
   run(t, { create: async () => createMemoryStore({ watchLimits }), watchQueueChangesMax }, 'memory'),
 )
 
-t.test('the suite notices broken promises', async t => {
+t.test('the contract suite detects faulty stores', async t => {
   const spoil = (change: (store: KeyValueStore) => Partial<KeyValueStore>) => async () => {
     const store = createMemoryStore({ watchLimits })
     return { ...store, ...change(store) }

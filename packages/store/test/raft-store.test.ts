@@ -13,7 +13,7 @@ async function* snapshotOf(entries: readonly Versioned[], version: number): Asyn
   yield* machine.capture()
 }
 
-t.test('every member takes writes, and every member reads what any has written', async t => {
+t.test('every member accepts writes, and every member reads the writes of all others', async t => {
   const group = await RaftGroup.start()
   t.teardown(() => group.closeAll())
   for (const id of group.ids) {
@@ -22,7 +22,7 @@ t.test('every member takes writes, and every member reads what any has written',
   }
 })
 
-t.test('a forwarded write whose answer is lost is tried again and applied once', async t => {
+t.test('a forwarded write whose response is lost is retried and applied once', async t => {
   let lost = 0
   const spoil = async (send: () => Promise<ProposeOutcome>): Promise<ProposeOutcome> => {
     const outcome = await send()
@@ -147,7 +147,7 @@ t.test('a group begins in a term that was not used before', async t => {
   t.ok((await group.leader()).node.status().hardState.term > 42)
 })
 
-t.test('a session that the group has forgotten is replaced by a new one', async t => {
+t.test('an evicted session is replaced by a new one', async t => {
   const group = await RaftGroup.start({ ids: [1] })
   t.teardown(() => group.closeAll())
   const store = group.store(1)
@@ -158,7 +158,7 @@ t.test('a session that the group has forgotten is replaced by a new one', async 
   t.strictSame(await store.compareAndSet('b', 0, '2'), { kind: 'written', version: 2 })
 })
 
-t.test('more writes at once than the group remembers results: all are written', async t => {
+t.test('all writes succeed even if more are in flight than a session can cache', async t => {
   const group = await RaftGroup.start()
   t.teardown(() => group.closeAll())
   const follower = await group.follower()
@@ -168,30 +168,27 @@ t.test('more writes at once than the group remembers results: all are written', 
   t.ok(outcomes.every(({ kind }) => kind === 'written'))
 })
 
-t.test(
-  'a write that waits for a leader that does not answer goes to the next one as soon as that is known',
-  async t => {
-    let isSilent = true
-    let silenced = 0
-    const spoil = async (send: () => Promise<ProposeOutcome>): Promise<ProposeOutcome> => {
-      if (!isSilent) return await send()
-      silenced++
-      void send()
-      return await new Promise(() => undefined)
-    }
-    const group = await RaftGroup.start({ spoil, patienceMs: 20_000 })
-    t.teardown(() => group.closeAll())
-    const leader = await group.leader()
-    const [writer, next] = [...group.stores.values()].filter(store => store !== leader) as [RaftStore, RaftStore]
-    const writing = writer.compareAndSet('a', 0, '1')
-    while (silenced === 0) await new Promise(resolve => setImmediate(resolve))
-    isSilent = false
-    await leader.node.transferLeader(next.node.id)
-    t.match(await writing, { kind: 'written', version: 1 })
-  },
-)
+t.test('a write to an unresponsive leader moves to the next leader as soon as it is known', async t => {
+  let isSilent = true
+  let silenced = 0
+  const spoil = async (send: () => Promise<ProposeOutcome>): Promise<ProposeOutcome> => {
+    if (!isSilent) return await send()
+    silenced++
+    void send()
+    return await new Promise(() => undefined)
+  }
+  const group = await RaftGroup.start({ spoil, patienceMs: 20_000 })
+  t.teardown(() => group.closeAll())
+  const leader = await group.leader()
+  const [writer, next] = [...group.stores.values()].filter(store => store !== leader) as [RaftStore, RaftStore]
+  const writing = writer.compareAndSet('a', 0, '1')
+  while (silenced === 0) await new Promise(resolve => setImmediate(resolve))
+  isSilent = false
+  await leader.node.transferLeader(next.node.id)
+  t.match(await writing, { kind: 'written', version: 1 })
+})
 
-t.test('a named write is applied once, wherever it is put, and refused when its session is forgotten', async t => {
+t.test('a write with an id is applied once on any member, and rejected after its session is evicted', async t => {
   const group = await RaftGroup.start()
   t.teardown(() => group.closeAll())
   const [first, second] = [...group.stores.values()] as [RaftStore, RaftStore]

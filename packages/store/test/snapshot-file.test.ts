@@ -67,7 +67,7 @@ t.test('input that is not a snapshot is not buffered without limit', async t => 
   )
 })
 
-t.test('a file is made in pieces, and is the same', async t => {
+t.test('a file that is written in pieces has the same content', async t => {
   const entries = Array.from({ length: 20 }, (_, at) => ({ key: `tokens/${at}`, value: `{"cmd":"grüß ${at}"}` }))
   const lines = entries.map(entry => Buffer.from(renderSnapshotEntry(entry)))
   const pieces: Uint8Array[] = []

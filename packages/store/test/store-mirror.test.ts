@@ -60,7 +60,7 @@ for (const [name, before, after, wanted] of RESTORES)
     await t.resolves(until(`${wanted} deleted=again`))
   })
 
-t.test('a mirror does not go back with a node that lags and has no majority', async t => {
+t.test('a mirror does not roll back to the state of a lagging node without a majority', async t => {
   const { content, switchTo } = await follow(t, await storeOf('a=old a=new b=new'))
   const asked = createRecorder<string>()
   const list = (prefix: string): never => {

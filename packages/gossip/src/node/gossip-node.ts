@@ -163,7 +163,9 @@ export class GossipNode implements AsyncDisposable {
     })
     this.#udp.on('message', (packet, from) => this.#receive(packet, from))
     // Send errors are only logged, because the probes detect unreachable hosts.
-    this.#udp.on('error', error => this.#options.log.warn({ error: error.message }, 'gossip: a packet was not sent'))
+    this.#udp.on('error', error =>
+      this.#options.log.warn({ error: error.message }, 'gossip: failed to send a UDP packet'),
+    )
     this.#settle()
   }
 

@@ -10,7 +10,7 @@ let wallShiftMs = 0
 const clocks = { nowMs: (): number => nowMs, wallMs: (): number => nowMs + wallShiftMs }
 const pair = () => [new Envelope([key], clocks), new Envelope([key], clocks)] as const
 
-t.test('a packet comes out as it went in, once', async t => {
+t.test('a sealed packet is accepted once, and its replay is rejected', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
   t.equal(packet.length, ENVELOPE_BYTES + 5)
@@ -19,7 +19,7 @@ t.test('a packet comes out as it went in, once', async t => {
   t.not(sender.seal('hello').compare(packet), 0, 'no two are the same')
 })
 
-t.test('no bit of it can be changed, and nothing be cut off or added', async t => {
+t.test('a modified, truncated or extended packet is rejected', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
   for (let at = 0; at < packet.length; at++) {
@@ -35,7 +35,7 @@ t.test('no bit of it can be changed, and nothing be cut off or added', async t =
   t.strictSame(receiver.open(packet), { body: 'hello' }, 'the true one still counts')
 })
 
-t.test('an old packet, or one from the future, does not count', async t => {
+t.test('a packet with a timestamp too far in the past or future is rejected', async t => {
   const [sender, receiver] = pair()
   const packet = sender.seal('hello')
   for (const awayMs of [-60_001, 60_001]) {
@@ -55,7 +55,7 @@ t.test('a packet from before a restart is refused after it', async t => {
   t.strictSame(restarted.open(sender.seal('new')), { body: 'new' })
 })
 
-t.test('a wall clock that is set changes nothing between nodes that share it', async t => {
+t.test('a jump of a shared wall clock does not disrupt packets', async t => {
   const [sender, receiver] = pair()
   t.teardown(() => {
     wallShiftMs = 0
@@ -72,7 +72,7 @@ t.test('a wall clock that is set changes nothing between nodes that share it', a
   }
 })
 
-t.test('a packet that was forgotten in a flood of valid packets cannot be replayed', async t => {
+t.test('a packet whose nonce was evicted by a flood cannot be replayed', async t => {
   const [sender] = pair()
   const receiver = new Envelope([key], clocks, 1_000)
   nowMs += 30_000
@@ -99,7 +99,7 @@ t.test('keys differ by secret, cluster and purpose', async t => {
   t.strictSame(new Envelope([others[0]!], clocks).open(sender.seal('x')), { refusal: 'key' })
 })
 
-t.test('a source may send so much a second; unknown sources share when there are too many', async t => {
+t.test('packets are rate-limited per source, and excess sources share one limit', async t => {
   const rate = new RateLimit(2)
   t.strictSame(
     [1, 2, 3].map(() => rate.admits('a', 0)),
@@ -111,7 +111,7 @@ t.test('a source may send so much a second; unknown sources share when there are
   t.notOk(rate.admits('one more', 2_000))
 })
 
-t.test('frames come out whole, however the bytes arrive; too long ones end it', async t => {
+t.test('frames are reassembled from any segmentation, and oversized ones are rejected', async t => {
   const texts = ['', 'a', 'ü'.repeat(1_000)]
   const bytes = Buffer.concat(texts.map(encodeFrame))
   for (const step of [1, 3, 1_000, bytes.length]) {

@@ -45,7 +45,7 @@ for (const [what, more] of [
   })
 }
 
-t.test('older secrets open, so that secrets can be exchanged one process after another', async t => {
+t.test('older secrets are still accepted, which allows a rolling secret rotation', async t => {
   const newer = 'the next secret, long enough too'
   await using old = await start('old', { secrets: [SECRET, newer] })
   await using fresh = await start('fresh', { secrets: [newer, SECRET], seeds: [old.address] })
@@ -89,7 +89,7 @@ t.test('values beyond the limits are refused', async t => {
   t.equal(node.row('node')?.size, 0)
 })
 
-t.test('a port that is taken, and a secret that can be guessed, are explained', async t => {
+t.test('a port in use and a weak secret give helpful errors', async t => {
   const taken = createServer().listen(0, '127.0.0.1')
   await once(taken, 'listening')
   const { port } = taken.address() as { port: number }
@@ -101,7 +101,7 @@ t.test('a port that is taken, and a secret that can be guessed, are explained', 
   await t.rejects(start('node', { secrets: ['short'] }), { code: 'GOSSIP_BAD_OPTIONS' })
 })
 
-t.test('leaving alone, and stopping twice, are no trouble', async t => {
+t.test('leaving without peers and stopping twice both succeed', async t => {
   const node = await start('node')
   await node.leave()
   await node.stop()

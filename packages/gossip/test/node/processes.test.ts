@@ -54,7 +54,7 @@ t.test('a paused process loses its stream, returns, and suspects no member becau
   )
 })
 
-t.test('a process that leaves is gone without suspicion; its successor is taken at once', async t => {
+t.test('a leaving process is not suspected, and its successor is accepted at once', async t => {
   await using stack = new AsyncDisposableStack()
   const [first, second, third] = await three(stack)
   third.set('life', 'first')

@@ -70,7 +70,7 @@ export class VanishedClients {
         if (clients.length > 0) this.#judge(clients, await this.#readTable(name), before)
       }
     } catch (error) {
-      const message = 'cannot read the TCP table; a client that vanishes during a stream is noticed late'
+      const message = 'cannot read /proc/net/tcp; detecting unreachable clients during a stream will take longer'
       if (!this.#hasWarned) this.#context.log.warn({ error: String(error) }, message)
       this.#hasWarned = true
     } finally {

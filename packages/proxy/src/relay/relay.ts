@@ -515,7 +515,10 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     try {
       this.#target.onOutcome(outcome)
     } catch (error) {
-      this.#owner.context.log.error({ error: String(error), outcome: outcome.kind }, 'onOutcome threw')
+      this.#owner.context.log.error(
+        { error: String(error), outcome: outcome.kind },
+        'proxy: the onOutcome callback threw',
+      )
     }
   }
 }

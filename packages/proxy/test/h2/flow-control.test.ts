@@ -120,7 +120,7 @@ t.test('a source is notified when all its data has been sent', async t => {
   t.equal(recorder!.events.filter(it => it === 'drain').length, 1)
 })
 
-t.test('a socket that takes nothing holds DATA in the streams, not heads', async t => {
+t.test('a blocked socket holds back DATA in the streams, but not headers', async t => {
   const rig = readyRig('server', { limits: { outputBytesMax: 40 * KIB } })
   const streams = responding(rig, 2)
   rig.push(windowUpdate(0, 2 ** 20), windowUpdate(1, 2 ** 20), windowUpdate(3, 2 ** 20))
@@ -208,7 +208,7 @@ t.test('a paused stream holds one window and delivers it in order', async t => {
   t.equal(rig.connection.heldBytes, 0)
 })
 
-t.test('a handler may pause in the middle of what was held', async t => {
+t.test('a handler may pause while buffered data is being delivered', async t => {
   const rig = readyRig('server')
   const seen: string[] = []
   rig.push(headers(1, POST, 0))
@@ -230,7 +230,7 @@ t.test('a handler may pause in the middle of what was held', async t => {
   t.strictSame(recorder.events, ['end'])
 })
 
-t.test('paused streams stop the connection only when they hold much', async t => {
+t.test('paused streams block the connection only when they exceed the buffer limit', async t => {
   const rig = readyRig('server', {
     limits: { streamWindowBytes: 100_000, connectionWindowBytes: 100_000, receiveBufferBytesMax: 60_000 },
   })
@@ -251,7 +251,7 @@ t.test('paused streams stop the connection only when they hold much', async t =>
   t.ok(all.length > 0, 'and the rest when it was delivered')
 })
 
-t.test('one write per turn, however many streams speak', async t => {
+t.test('all streams share one write per event loop turn', async t => {
   const rig = readyRig('server')
   const streams = responding(rig, 50)
   const before = rig.io.writeCalls

@@ -74,7 +74,7 @@ const emptyFrame = fc.constantFrom(
   { bytes: frame(0x42, 0, 0), told: '66 0 0 ' },
 )
 
-t.test('any segmentation of the same bytes tells the same frames', async t => {
+t.test('any segmentation of the same bytes yields the same frames', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(
@@ -91,7 +91,7 @@ t.test('any segmentation of the same bytes tells the same frames', async t => {
   )
 })
 
-t.test('byte by byte, behind a preface', async t => {
+t.test('frames after a preface are parsed byte by byte', async t => {
   const bytes = Buffer.concat([
     PREFACE,
     frame(4, 0, 0),
@@ -121,7 +121,7 @@ t.test('the reserved bit of a stream id is ignored', async t => {
   t.strictSame(read(bytes, []).frames, ['0 0 7 78'])
 })
 
-t.test('nothing is read behind a connection fault or a refusal', async t => {
+t.test('nothing is read after a connection error or a rejected frame', async t => {
   const bad = read(Buffer.concat([frame(6, 0, 0, Buffer.alloc(7)), frame(4, 0, 0)]), [])
   t.strictSame(bad.faults, ['connection 6 0 PING is not 8 octets long'])
   t.strictSame(bad.frames, [])
@@ -137,7 +137,7 @@ t.test('a frame with a stream fault is skipped in any segmentation', async t => 
   }
 })
 
-t.test('any bytes at all end in frames or one fault, never in an exception', async t => {
+t.test('arbitrary bytes yield frames or one protocol error, never an exception', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.array(fc.nat(400), { maxLength: 5 }), (octets, cuts) => {

@@ -105,7 +105,7 @@ t.test('requests that are answered by the engine', async t => {
   }
 })
 
-t.test('one value larger than the list limit is refused, not cut', async t => {
+t.test('one value larger than the list limit is rejected, not truncated', async t => {
   const rig = readyRig('server')
   const flat = [...GET, 'x-large', 'v'.repeat(70_000)]
   const bytes = headers(1, flat).subarray(9)
@@ -119,7 +119,7 @@ t.test('one value larger than the list limit is refused, not cut', async t => {
   t.strictSame(rig.refusals, ['431 header fields of more than 65536 bytes, 32 for each one included'])
 })
 
-t.test('an answer of the engine ends an upload', async t => {
+t.test('an error response from the engine ends an upload', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, [':method', 'POST', ...S, ':path', `/${'x'.repeat(8192)}`, ...A], 0))
   t.strictSame(
@@ -208,7 +208,7 @@ t.test('expectations', async t => {
   }
 })
 
-t.test('other shapes of valid heads', async t => {
+t.test('less common forms of valid heads are accepted', async t => {
   t.equal(headOf(...M, ...S, ...P, ...A, 'host', 'a.example:80').host, 'a.example', 'the port of the scheme')
   t.equal(headOf(...M, ...S, ...P, 'host', 'h.example').authority, 'h.example', 'host instead of :authority')
   t.equal(headOf(...M, ...S, ...P, ...A, 'host', 'A.EXAMPLE').host, 'a.example', 'both, in other case')

@@ -33,7 +33,7 @@ t.test('integers of RFC 7541 appendix C.1', async t => {
   }
 })
 
-t.test('integers survive every prefix', async t => {
+t.test('integers round-trip with every prefix length', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 28 }), fc.integer({ min: 4, max: 8 }), (value, bits) => {
@@ -47,7 +47,7 @@ t.test('integers survive every prefix', async t => {
   )
 })
 
-t.test('integers that are too large or cut are refused', async t => {
+t.test('integers that are too large or truncated are rejected', async t => {
   const reader = new IntegerReader()
   const read = (text: string): number => reader.read(hex(text), 0, hex(text).length, 7)
   t.equal(read('7f'), IntegerFault.TRUNCATED)
@@ -202,7 +202,7 @@ t.test('the Huffman code is complete and canonical', async t => {
   }
 })
 
-t.test('Huffman survives any octets', async t => {
+t.test('Huffman coding round-trips any octets', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), octets => {
@@ -259,7 +259,7 @@ t.test('any bytes either decode or fail, and never throw', async t => {
   )
 })
 
-t.test('a bomb is decoded to its end but not collected', async t => {
+t.test('a compression bomb is decoded to its end but not collected', async t => {
   const decoder = newDecoder({ listBytesMax: 10_000 })
   const value = 'v'.repeat(3000)
   const first = encodeBlock(new HpackEncoder(4096), fieldsOf('x-big', value))
@@ -271,7 +271,7 @@ t.test('a bomb is decoded to its end but not collected', async t => {
   t.equal(decoder.excess, '')
 })
 
-t.test('more fields than allowed are no error of HPACK', async t => {
+t.test('too many fields are not a compression error', async t => {
   const decoder = newDecoder({ fieldsMax: 3 })
   t.equal(decodeHex(decoder, '82828282')?.length, 3)
   t.match(decoder.excess, /more than 3 header fields/)
@@ -369,7 +369,7 @@ t.test('the encoder indexes only suitable fields', async t => {
   t.equal(secret[0], 0x10, 'never indexed stays never indexed')
 })
 
-t.test('a name that differs every time stops being indexed', async t => {
+t.test('a header whose value changes every time stops being indexed', async t => {
   const encoder = new HpackEncoder(4096)
   for (let i = 0; i < 20; i++) encodeBlock(encoder, fieldsOf('x-nonce', `nonce-${i}`))
   const before = encoder.tableBytes

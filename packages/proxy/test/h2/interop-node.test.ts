@@ -183,7 +183,7 @@ t.test('node client: a drain lets streams finish and then closes', async t => {
   t.match(server.ends, [{ code: ErrorCode.NO_ERROR, detail: 'drained' }])
 })
 
-t.test('node client: a slow reader holds us back', async t => {
+t.test('node client: a slow reader causes back-pressure', async t => {
   const recorder = new Recorder()
   let responding: Http2Stream | null = null
   const { session } = await withNodeClient(t, stream => {
@@ -290,7 +290,7 @@ t.test('node server: reset, early answer and goaway', async t => {
   t.equal(client.connection.canRequest, false)
 })
 
-t.test('node server: a paused response holds the server back', async t => {
+t.test('node server: a paused response applies back-pressure to the server', async t => {
   const client = await withNodeServer(t, stream => {
     stream.respond({ ':status': 200 })
     stream.end(pattern(2 * MIB, 5))

@@ -66,7 +66,7 @@ t.test('a client receives interim, head, data, trailers and end', async t => {
   t.equal(rig.connection.streamCount, 0)
 })
 
-t.test('answers without a body end with their head', async t => {
+t.test('responses without a body end with their head', async t => {
   const rows = [
     ['HEAD', [':method', 'HEAD', ...GET.slice(2)], '200'],
     ['204', GET, '204'],
@@ -115,7 +115,7 @@ t.test('a head longer than a frame is continued', async t => {
   t.equal(newDecoder().decode(all, 0, all.length)![1]!.value.length, 40_000)
 })
 
-t.test('a peer that takes large frames gets a long head in one', async t => {
+t.test('a peer that accepts large frames gets a long head in one frame', async t => {
   const rig = readyRig('server')
   rig.push(settings([5, 1_000_000]), headers(1, GET))
   rig.frames()
@@ -125,7 +125,7 @@ t.test('a peer that takes large frames gets a long head in one', async t => {
   t.strictSame(rest, [])
 })
 
-t.test('an answer before the request has ended stops the upload without an error', async t => {
+t.test('a response before the end of the request stops the upload without an error', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0), data(1, 'begin'))
   rig.requests[0]!.sendHead(fieldsOf(':status', '413'), true)
@@ -212,7 +212,7 @@ t.test('GOAWAY from a server', async t => {
   t.strictSame(rig.ends, [{ by: 'peer', code: ErrorCode.NO_ERROR, detail: 'drained' }])
 })
 
-t.test('a client drains: no new requests, and it closes behind the last', async t => {
+t.test('a draining client sends no new requests, and closes after the last one', async t => {
   const rig = readyRig('client')
   rig.push(settings([8, 1], [1, 0]))
   t.equal(rig.connection.peerAllowsConnectProtocol, true)
@@ -228,7 +228,7 @@ t.test('a client drains: no new requests, and it closes behind the last', async 
   t.equal(rig.io.hasEnded, true)
 })
 
-t.test('a connection that is cut says nothing and tells every stream', async t => {
+t.test('a destroyed connection sends no GOAWAY and notifies every stream', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, POST, 0))
   rig.connection.destroy('worker stops')
@@ -298,7 +298,7 @@ t.test('the preface is distinguished from HTTP/1.1 as early as possible', async 
   t.equal(guess('GET'), 'not-h2')
 })
 
-t.test('a callback that throws does not silence the other connections', async t => {
+t.test('a callback that throws does not block the output of other connections', async t => {
   const runs: (() => void)[] = []
   const scheduler = new TurnScheduler(run => void runs.push(run))
   const flushed: string[] = []

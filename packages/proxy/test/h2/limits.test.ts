@@ -64,7 +64,7 @@ const FLOODS: readonly (readonly [title: string, allowed: number, next: (round: 
 ]
 
 for (const [title, allowed, next] of FLOODS) {
-  t.test(`a flood is cut: ${title}`, async t => {
+  t.test(`a flood closes the connection: ${title}`, async t => {
     const rig = readyRig('server')
     const rounds = floodUntilOver(rig, next, 30_000)
     t.equal(rounds, allowed, 'exactly the burst is allowed at once')
@@ -72,7 +72,7 @@ for (const [title, allowed, next] of FLOODS) {
   })
 }
 
-t.test('the same at a decent pace is no flood', async t => {
+t.test('the same frames at a moderate rate are not a flood', async t => {
   const rig = readyRig('server')
   for (let round = 0; round < 2000; round++) {
     rig.push(headers(round * 2 + 1, POST, 0), cancel(round * 2 + 1))
@@ -97,7 +97,7 @@ t.test('a bucket allows its burst and then its rate', async t => {
   )
 })
 
-t.test('a peer that does not read our answers is cut', async t => {
+t.test('a peer that does not read our acknowledgements is disconnected', async t => {
   const rig = readyRig('server', { limits: { unsentControlFramesMax: 50 } })
   rig.io.isStuck = true
   for (let i = 0; i < 51; i++) {
@@ -148,7 +148,7 @@ t.test('unread responses do not pile up', async t => {
   t.equal(rig.requests.length, 18)
 })
 
-t.test('an honest peer is served on a transport that is never quite empty', async t => {
+t.test('a well-behaved peer is served on a transport whose buffer is never empty', async t => {
   const rig = readyRig('server', { limits: { concurrentStreamsMax: 4, unsentControlFramesMax: 20 } })
   rig.onRequest = stream => {
     stream.sendHead(fieldsOf(':status', '204'), true)
@@ -176,7 +176,7 @@ t.test('a client obeys the limit of the server', async t => {
   t.equal(ask(), true, 'a stream that ended makes room')
 })
 
-t.test('a client trusts a silent server with 100 streams', async t => {
+t.test('a client opens up to 100 streams before the SETTINGS of the server arrive', async t => {
   const rig = new RigClass('client')
   let opened = 0
   while (rig.connection.request(fieldsOf(...GET), true, new Recorder()) !== null) opened += 1
@@ -219,7 +219,7 @@ t.test('a busy connection does not time out', async t => {
   t.equal(rig.connection.isOver, false, 'a stream may rest as long as its owner lets it')
 })
 
-t.test('a peer that takes no bytes is cut', async t => {
+t.test('a peer that does not read is disconnected', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, GET))
   rig.io.isStuck = true
@@ -233,7 +233,7 @@ t.test('a peer that takes no bytes is cut', async t => {
   t.match(rig.recorders[0]!.events.at(-1), /^reset connection/)
 })
 
-t.test('a stream whose window stays shut is cut, the others go on', async t => {
+t.test('a stream whose window stays closed is reset, and the others continue', async t => {
   const rig = readyRig('server')
   rig.push(headers(1, GET), headers(3, GET))
   rig.push(frame(FrameType.WINDOW_UPDATE, 0, 0, uint32(1_000_000)))

@@ -175,7 +175,7 @@ function judge(plan: Plan, index: number, atServer: Recorder | undefined, atClie
   return problems
 }
 
-t.test('our client and our server understand each other, whatever the bodies, pauses, resets and segments', async t => {
+t.test('our client and server interoperate for any bodies, pauses, resets and segmentation', async t => {
   const limits = {
     streamWindowBytes: 70_000,
     connectionWindowBytes: 90_000,

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { Http2Stream } from '../../src/h2/index.ts'
 import { StreamTable } from '../../src/h2/stream-table.ts'
 
-t.test('a stream table does what a Map does, whatever comes and goes', async t => {
+t.test('a stream table behaves like a Map under random insertions and deletions', async t => {
   const step = fc.tuple(fc.boolean(), fc.oneof(fc.nat(40), fc.nat(5000)))
   t.doesNotThrow(() =>
     fc.assert(
@@ -29,7 +29,7 @@ t.test('a stream table does what a Map does, whatever comes and goes', async t =
   )
 })
 
-t.test('ids that fall into the same slot find each other behind a gap', async t => {
+t.test('colliding ids are still found after a deletion', async t => {
   const table = new StreamTable()
   const [first, second, third] = [1, 33, 65].map(id => ({ id }) as Http2Stream)
   for (const stream of [first!, second!, third!]) table.add(stream)

@@ -57,29 +57,26 @@ async function start(t: Parameters<typeof createPairing>[0]): Promise<Pairing> {
   return pairing
 }
 
-t.test(
-  'rapid reset: streams opened and cancelled by the hundred end the connection, and every slot comes back',
-  async t => {
-    const pairing = await start(t)
-    const { code, text } = await attack(
-      pairing,
-      repeat(1000, index =>
-        Buffer.concat([
-          frame(Type.HEADERS, END_HEADERS | END_STREAM, 2 * index + 1, GET),
-          frame(Type.RST_STREAM, 0, 2 * index + 1, uint32(ErrorCode.CANCEL)),
-        ]),
-      ),
-    )
-    t.equal(code, ErrorCode.ENHANCE_YOUR_CALM)
-    t.match(text, /cancelled/)
-    await pairing.when(() => pairing.outcomes.length === pairing.exchanges.length)
-    t.ok(pairing.exchanges.length < 500, 'it ended long before the thousandth')
-    t.strictSame(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['client-gone']))
-    t.equal(pairing.proxy.stats().activeExchanges, 0)
-  },
-)
+t.test('rapid reset: hundreds of cancelled streams close the connection, and every slot is released', async t => {
+  const pairing = await start(t)
+  const { code, text } = await attack(
+    pairing,
+    repeat(1000, index =>
+      Buffer.concat([
+        frame(Type.HEADERS, END_HEADERS | END_STREAM, 2 * index + 1, GET),
+        frame(Type.RST_STREAM, 0, 2 * index + 1, uint32(ErrorCode.CANCEL)),
+      ]),
+    ),
+  )
+  t.equal(code, ErrorCode.ENHANCE_YOUR_CALM)
+  t.match(text, /cancelled/)
+  await pairing.when(() => pairing.outcomes.length === pairing.exchanges.length)
+  t.ok(pairing.exchanges.length < 500, 'it ended long before the thousandth')
+  t.strictSame(new Set(pairing.outcomes.map(({ kind }) => kind)), new Set(['client-gone']))
+  t.equal(pairing.proxy.stats().activeExchanges, 0)
+})
 
-t.test('CONTINUATION without end', async t => {
+t.test('an endless CONTINUATION sequence is rejected', async t => {
   const pairing = await start(t)
   const { code } = await attack(pairing, [
     frame(Type.HEADERS, END_STREAM, 1, GET),
@@ -108,7 +105,7 @@ t.test('a header bomb: one entry of the table, referred to ten thousand times, i
   t.ok(pairing.proxy.stats().refusedTotal > 0)
 })
 
-t.test('a head that is too large gets an answer that names the limit; HEAD only its status', async t => {
+t.test('an oversized head gets a response that names the limit, or only the status for HEAD', async t => {
   const pairing = await createPairing(t, 'h2', 'http')
   const headers = Object.fromEntries(Array.from({ length: 101 }, (_, index) => [`x-${index}`, 'y']))
   const answer = await pairing.ask({ headers })
@@ -162,7 +159,7 @@ t.test('more streams than allowed are refused, the others served', async t => {
   t.strictSame(new Set((await Promise.all(answers)).map(({ status }) => status)), new Set([200]))
 })
 
-t.test('the preface in any pieces; slow, it is given up; nearly it, it is HTTP/1.1 and refused', async t => {
+t.test('the preface may be fragmented, a slow one times out, and a near match is rejected as HTTP/1.1', async t => {
   const pairing = await createPairing(t, 'h2', 'http', { headTimeoutMs: 300 })
   for (const sizes of [[1], [3, 5, 7], [16, 8], [23, 1]]) {
     const socket = connect({ port: pairing.port, host: '127.0.0.1', noDelay: true })
@@ -193,7 +190,7 @@ t.test('the preface in any pieces; slow, it is given up; nearly it, it is HTTP/1
   t.match(String(answer), /^HTTP\/1\.1 (400|505) /)
 })
 
-t.test('a backend that refuses a stream has not seen it; one that goes away keeps what it promised', async t => {
+t.test('a refused stream counts as not sent, and streams accepted before GOAWAY complete', async t => {
   // Says hello, then refuses the first stream, and answers the next by GOAWAY for all streams.
   let requests = 0
   const server = createServer(socket => {
@@ -268,7 +265,7 @@ async function startLeaving(t: Test, goneAfterBytes: number, leavingCount: numbe
   return { port: (server.address() as AddressInfo).port, connections, isLeft }
 }
 
-t.test('GOAWAY below a stream whose body was partly sent: it is sent again, whole, whatever the method', async t => {
+t.test('a stream that GOAWAY left unprocessed is retried with its whole body, for any method', async t => {
   for (const client of ['h1', 'h2'] as const) {
     const backend = await startLeaving(t, 30_000, 1)
     const pairing = await createPairing(t, client, 'h2c')
@@ -285,7 +282,7 @@ t.test('GOAWAY below a stream whose body was partly sent: it is sent again, whol
   }
 })
 
-t.test('GOAWAY behind more of a body than is kept: the request fails, and says why', async t => {
+t.test('GOAWAY after more body than the retry buffer holds fails the request with a reason', async t => {
   const backend = await startLeaving(t, 70_000, 1)
   const pairing = await createPairing(t, 'h1', 'h2c')
   pairing.backendPort = backend.port

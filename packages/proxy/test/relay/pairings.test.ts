@@ -174,7 +174,7 @@ t.test('h2 to h2c: a gRPC client whose backend dies gets UNAVAILABLE', async t =
   t.match(await pairing.outcome(), { kind: 'failed-mid-response' })
 })
 
-t.test('h1 to h2c: trailers behind a body with a length, for a client that asks for them', async t => {
+t.test('h1 to h2c: trailers after a body with a length reach a client that asks for them', async t => {
   const pairing = await createPairing(t, 'h1', 'h2c')
   pairing.handler = (_request, response) => {
     response.writeHead(200, { 'content-length': '5' })

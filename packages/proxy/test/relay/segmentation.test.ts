@@ -292,7 +292,7 @@ function randomHttp2Requests(prng: Prng, count: number): Buffer {
   return Buffer.concat(frames)
 }
 
-t.test('HTTP/2 frames from a client: any segmentation comes to the same on every stream', async t => {
+t.test('HTTP/2 frames from a client: any segmentation gives the same result on every stream', async t => {
   const harness = await createHarness(t)
   const prng = createPrng(SEED + 1)
   const run = async (bytes: Buffer, answers: readonly Answer[], cuts: { client: Cuts; backend: Cuts }) => {
@@ -353,7 +353,7 @@ function randomHttp2Answer(prng: Prng): (streamId: number) => Buffer {
   }
 }
 
-t.test('HTTP/2 frames from a backend: any segmentation reaches an HTTP/1.1 client as the same', async t => {
+t.test('HTTP/2 frames from a backend: any segmentation gives an HTTP/1.1 client the same response', async t => {
   const harness = await createHarness(t)
   const prng = createPrng(SEED + 2)
   const run = async (requests: string, answers: readonly ((streamId: number) => Buffer)[], cuts: Cuts) => {

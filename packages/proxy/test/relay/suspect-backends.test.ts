@@ -80,7 +80,7 @@ async function startDownload(t: Test, protocol: 'http' | 'h2c') {
 }
 
 for (const protocol of ['http', 'h2c'] as const) {
-  t.test(`a download from a ${protocol} backend goes on while the backend answers probes`, async t => {
+  t.test(`a download from a ${protocol} backend continues while the backend answers probes`, async t => {
     const { clock, outcomes, download, probeAfter, answer, suspect } = await startDownload(t, protocol)
     await answer(await probeAfter(suspect))
     await answer(await probeAfter(() => clock.advanceSync(5_200)))

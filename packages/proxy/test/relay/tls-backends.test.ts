@@ -6,7 +6,7 @@ const certificate = await makeCertificate({ names: ['backend.example'] })
 
 for (const client of ['h1', 'h2'] as const) {
   for (const backend of ['https', 'h2'] as const) {
-    t.test(`${client} to ${backend}: bodies go both ways, and connections serve again`, async t => {
+    t.test(`${client} to ${backend}: bodies flow both ways, and connections are reused`, async t => {
       const pairing = new Pairing(client, backend)
       pairing.certificate = certificate
       await pairing.start()
@@ -28,7 +28,7 @@ for (const client of ['h1', 'h2'] as const) {
     })
   }
 
-  t.test(`${client}: a backend that agrees on HTTP/1.1 only is no HTTP/2 backend`, async t => {
+  t.test(`${client}: a backend that negotiates only HTTP/1.1 is not used for HTTP/2`, async t => {
     const pairing = new Pairing(client, 'https')
     pairing.certificate = certificate
     await pairing.start()

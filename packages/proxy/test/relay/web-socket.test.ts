@@ -84,7 +84,7 @@ t.test('HTTP/2 to HTTP/1.1: an extended CONNECT becomes an upgrade; bytes go bot
   t.equal(pairing.proxy.stats().activeExchanges, 0)
 })
 
-t.test('a handshake that is not accepted as it must be, or not at all', async t => {
+t.test('an invalid or rejected WebSocket handshake opens no tunnel', async t => {
   const pairing = await createPairing(t, 'h2', 'http')
   pairing.backendPort = await startBackend(t, (request, socket) => switchProtocols(request, socket, 'wrong'))
   const wrong = await openOverHttp2(pairing)
@@ -130,7 +130,7 @@ t.test('the tunnel breaks with its backend, and the backend notices a client tha
   t.match(await pairing.outcome(1), { kind: 'completed', status: 101, tunnelEnd: 'client' })
 })
 
-t.test('draining closes WebSockets of HTTP/2 clients with 1001, and takes the others along', async t => {
+t.test('draining closes both sides of a WebSocket of an HTTP/2 client with 1001', async t => {
   const pairing = await createPairing(t, 'h2', 'http')
   const atBackend = Promise.withResolvers<Buffer>()
   pairing.backendPort = await startBackend(t, (request, socket) => {

@@ -15,7 +15,7 @@ t.test('a certificate reports its names and its expiry', async t => {
   t.strictSame(loadCertificate({ ...pem, names: ['x.example'] }).names, ['x.example'], 'or for what it is told to')
 })
 
-t.test('nothing that prints it shows the key', async t => {
+t.test('printing a certificate never shows its key', async t => {
   const secret = pem.key.split('\n')[1] as string
   const certificate = loadCertificate(pem)
   for (const text of [inspect(certificate, { depth: 9, showHidden: true }), JSON.stringify(certificate)])

@@ -51,7 +51,7 @@ function failureOf(port: number, options: ConnectionOptions): Promise<string> {
   })
 }
 
-t.test('a request over TLS is a request, and is known to be secure', async t => {
+t.test('a request over TLS is served and marked as secure', async t => {
   const { harness, port } = await createTlsHarness(t)
   const client = new RawPeer(await shakeHands(t, port))
   client.write(get('/a') + get('/b'))
@@ -96,7 +96,7 @@ t.test('long bodies pass both ways, with back-pressure', async t => {
   t.match(await outcome, { kind: 'completed', status: 200 })
 })
 
-t.test('each gets the certificate of the name it asks for', async t => {
+t.test('each client gets the certificate for its SNI name', async t => {
   const { port } = await createTlsHarness(t)
   const rows: [sentence: string, servername: string | undefined, certificate: typeof first][] = [
     ['its name', 'second.example', second],
@@ -111,7 +111,7 @@ t.test('each gets the certificate of the name it asks for', async t => {
   }
 })
 
-t.test('TLS 1.2 and 1.3; HTTP/2, else HTTP/1.1', async t => {
+t.test('TLS 1.2 and 1.3 work, and ALPN prefers HTTP/2 to HTTP/1.1', async t => {
   const { port } = await createTlsHarness(t)
   for (const version of ['TLSv1.2', 'TLSv1.3'] as const) {
     const socket = await shakeHands(t, port, {
@@ -168,7 +168,7 @@ t.test('a client cannot hold a handshake open', async t => {
   t.match(harness.proxy.stats(), { tlsHandshakesFailedTotal: 3, clientConnections: 0 })
 })
 
-t.test('with too many handshakes the oldest unfinished one goes, and honest clients get through', async t => {
+t.test('with too many handshakes the oldest is dropped, and well-behaved clients get through', async t => {
   const { harness, port } = await createTlsHarness(t, { handshakesMax: 5, handshakeTimeoutMs: 60_000 })
   const crowd: RawPeer[] = []
   for (let index = 0; index < 20; index++) {
@@ -206,7 +206,7 @@ t.test('garbage is refused, and a plain HTTP client is asked to use HTTPS', asyn
   t.equal(harness.exchanges.length, 0)
 })
 
-t.test('connections that are too many are dropped before they cost a handshake', async t => {
+t.test('excess connections are dropped before their handshake', async t => {
   const { harness, port } = await createTlsHarness(t, { clientConnectionsMax: 2 })
   for (const path of ['/a', '/b']) {
     new RawPeer(await shakeHands(t, port)).write(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`)
@@ -217,7 +217,7 @@ t.test('connections that are too many are dropped before they cost a handshake',
   t.match(harness.proxy.stats(), { clientConnections: 2, droppedConnectionsTotal: 1 })
 })
 
-t.test('slow heads and slow bodies are cut on TLS as well', async t => {
+t.test('slow heads and slow bodies also time out over TLS', async t => {
   const { harness, port } = await createTlsHarness(t)
   const slowHead = new RawPeer(await shakeHands(t, port))
   slowHead.write('GET / HT')
@@ -251,7 +251,7 @@ t.test('a response that breaks off does not look complete', async t => {
   await client.closed()
 })
 
-t.test('draining ends handshakes and resting connections, and lets requests finish', async t => {
+t.test('draining closes handshakes and idle connections, and lets requests finish', async t => {
   const { harness, port } = await createTlsHarness(t)
   const busy = new RawPeer(await shakeHands(t, port))
   busy.write(get('/'))

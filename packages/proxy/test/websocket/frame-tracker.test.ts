@@ -14,7 +14,7 @@ function frame(opcode: number, length: number, isMasked = false, lengthBytes?: 0
   return Buffer.concat([header, Buffer.alloc(length, 0x88)])
 }
 
-t.test('it stands between frames exactly where one ends, however the bytes come', async t => {
+t.test('frame boundaries are detected exactly, in any segmentation', async t => {
   const length = fc.constantFrom(0, 1, 2, 125, 126, 127, 300, 65_535, 65_536)
   const frames = fc.array(
     fc.record({
@@ -59,7 +59,7 @@ t.test('a stop takes effect at the end of the current frame', async t => {
   t.ok(tracker.isAtBoundary)
 })
 
-t.test('a close frame is known from its header on', async t => {
+t.test('a close frame is detected from its header', async t => {
   const tracker = new FrameTracker()
   const close = renderCloseFrame(CloseCode.GOING_AWAY, 'bye', true)
   tracker.advance(close, 0, 5, false)

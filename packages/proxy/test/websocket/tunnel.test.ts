@@ -88,7 +88,7 @@ t.test('messages of all kinds and sizes pass both ways, compressed or not', asyn
   }
 })
 
-t.test('over TLS as well', async t => {
+t.test('messages also pass over TLS', async t => {
   const { client, backend, harness } = await join(t, { isSecure: true })
   t.ok(await echo(client, backend, randomBytes(1024 * 1024)))
   t.ok(await echo(backend, client, randomBytes(1024 * 1024)))
@@ -111,7 +111,7 @@ t.test('pings are answered by the other end', async t => {
   }
 })
 
-t.test('of several subprotocols the backend chooses', async t => {
+t.test('the backend chooses among several subprotocols', async t => {
   const { client, backend } = await join(t, { protocols: ['chat.v2', 'chat.v1'] })
   t.equal(client.protocol, 'chat.v2')
   t.equal(backend.protocol, 'chat.v2')
@@ -144,7 +144,7 @@ t.test('a backend that dies is an abnormal closure', async t => {
   t.match(await outcome, { kind: 'completed', tunnelEnd: 'upstream' })
 })
 
-t.test('a client that dies is one for the backend', async t => {
+t.test('a client that dies is an abnormal closure for the backend', async t => {
   const { client, backend, outcome } = await join(t)
   const seen = closeOf(backend)
   client.terminate()
@@ -190,7 +190,7 @@ t.test('an upgrade that completes during a drain is closed at once', async t => 
   t.match(await outcome, { tunnelEnd: 'drain' })
 })
 
-t.test('never in the middle of a frame: the rest of it comes first, or nothing at all', async t => {
+t.test('a close frame is never inserted in the middle of another frame', async t => {
   for (const isFinished of [true, false]) {
     const harness = await createHarness(t)
     const { client, upstream, outcome } = await harness.forwarded(
@@ -224,7 +224,7 @@ t.test('both sides get the reason when an idle tunnel is closed', async t => {
   t.match(await outcome, { tunnelEnd: 'idle' })
 })
 
-t.test('and when they have been there for too long, however busy', async t => {
+t.test('a WebSocket is closed at its maximum age, even if it is busy', async t => {
   const { harness, client, backend, outcome } = await join(t, { limits: { webSocketAgeMsMax: 300_000 } })
   const closes = [closeOf(client), closeOf(backend)]
   for (let ms = 0; ms < 290_000; ms += 50_000) {

@@ -24,7 +24,7 @@ t.test('three real processes lose nothing under kill -9, SIGSTOP and partitions'
   t.ok(hasHadAll(), JSON.stringify(total))
 })
 
-t.test('a planted bug is found by it', async t => {
+t.test('the chaos test finds a planted bug', async t => {
   // Processes are not deterministic: a run on a busy machine may be too slow to meet the bug, so it has more than one.
   const RUNS_MAX = 6
   let found: { stdout: string; status: number | null } | undefined
@@ -40,7 +40,7 @@ for (const [words, why] of [
   [['--seed', 'x'], /--seed must be a whole number, not x/],
   [['--plant', 'rose'], /no planted bug named rose/],
 ] as const) {
-  t.test(`a mistake is explained: ${words.join(' ')}`, async t => {
+  t.test(`a usage error is explained: ${words.join(' ')}`, async t => {
     const { stderr, status } = run(...words)
     t.equal(status, 2)
     t.match(stderr, why)

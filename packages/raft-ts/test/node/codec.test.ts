@@ -85,7 +85,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ type: of('MsgReadIndexResp'), ...envelope, readId: text, index: number }),
 )
 
-t.test('messages of every type come out as they went in', async t => {
+t.test('messages of every type round-trip', async t => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), messages => {
       // fast-check makes some records without a prototype. Their clones are plain objects.
@@ -95,7 +95,7 @@ t.test('messages of every type come out as they went in', async t => {
   )
 })
 
-t.test('bytes that are cut off or changed are refused, or are another message, but nothing else happens', async t => {
+t.test('truncated or modified bytes are rejected or decode to another message, without a crash', async t => {
   fc.assert(
     fc.property(message, fc.nat(), fc.integer({ min: 0, max: 255 }), (original, position, value) => {
       const bytes = encodeMessages([original])

@@ -63,7 +63,7 @@ async function knowledgeOf(disks: ReadonlyMap<NodeId, FaultDisk>): Promise<strin
   return JSON.stringify(await Promise.all(known))
 }
 
-t.test('D1 D2 D3 D4 D6 D10 whatever call the power fails at and whatever survives, nothing is lost', async t => {
+t.test('D1 D2 D3 D4 D6 D10 a power failure at any disk call loses nothing, whichever writes survive', async t => {
   const [seen, tried] = [new Set<string>(), new Set<string>()]
   let ways = 0
   let call = 1

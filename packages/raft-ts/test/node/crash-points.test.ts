@@ -42,13 +42,13 @@ async function nodeDiesAt(t: Judge, k: number, loss: Loss): Promise<void> {
 
 const LOSSES: readonly Loss[] = ['everything unsynced is lost', 'any part is lost', 'nothing is lost']
 
-t.test('D2 D6 the power fails again while they come back', async t => {
+t.test('D2 D6 a second power failure during recovery loses nothing', async t => {
   const { calls } = await countCalls()
   for (let k = 1; k <= calls; k += 3) await powerFailsAt(t, k, 'any part is lost', 1 + (k % 7))
   t.ok(calls > 50, `${calls} places`)
 })
 
-t.test('D2 D6 whatever call one node dies at, it comes back, agrees and has lost nothing', async t => {
+t.test('D2 D6 a node that crashes at any disk call recovers, agrees and has lost nothing', async t => {
   const { calls, atStart } = await countCalls()
   // Before that call, no other node runs that could survive.
   for (let k = atStart + 1; k <= calls; k++) await nodeDiesAt(t, k, LOSSES[k % LOSSES.length]!)

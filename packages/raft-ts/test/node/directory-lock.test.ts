@@ -26,7 +26,7 @@ async function kill(child: ReturnType<typeof spawn>): Promise<void> {
   await exited
 }
 
-t.test('D11 a directory in use is refused, with its holder named; kill -9 gives it back', async t => {
+t.test('D11 a locked directory is rejected with the name of its holder, and kill -9 releases it', async t => {
   const directory = mkdtempSync(join(tmpdir(), 'raft-lock-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   const { child, said } = hold(directory)
@@ -57,7 +57,7 @@ t.test('D11 of several processes that start at the same instant exactly one gets
   await Promise.all(holders.map(({ child }) => kill(child)))
 })
 
-t.test('D11 an open that fails gives the directory back', async t => {
+t.test('D11 a failed open releases the directory', async t => {
   const directory = mkdtempSync(join(tmpdir(), 'raft-lock-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, '0000000000000001.wal'), 'nonsense')

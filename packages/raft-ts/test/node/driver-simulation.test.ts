@@ -34,7 +34,7 @@ t.test('D2 D8 the real driver and log survive crashes, stalls, full disks and pa
   t.ok(acknowledged > SEEDS * 5 && terms > SEEDS, `${acknowledged} acknowledged writes, ${terms} terms`)
 })
 
-t.test('X1 equal seeds give equal lives of the real driver', async t => {
+t.test('X1 equal seeds give equal runs of the real driver', async t => {
   for (const seed of [FIRST, FIRST + 1]) {
     const [once, again] = [await live(seed), await live(seed)]
     t.equal(once.trace, again.trace)

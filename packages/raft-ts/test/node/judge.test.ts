@@ -125,7 +125,7 @@ for (const [story, evidence, violation] of [
     /member 1 ends with l at version 3 \(four\)/,
   ],
 ] as const) {
-  t.test(`it is noticed: ${story}`, async t => {
+  t.test(`the checker detects: ${story}`, async t => {
     t.match(judge(evidence as Evidence).violations.join('\n'), violation)
   })
 }

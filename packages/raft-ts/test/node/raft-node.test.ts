@@ -89,7 +89,7 @@ t.test('reads of one turn share one round', async t => {
   await cluster.stopAll()
 })
 
-t.test('a leader that is cut off serves no read and loses its leadership', async t => {
+t.test('a partitioned leader serves no reads and loses its leadership', async t => {
   const cluster = await withLeader()
   cluster.network.isolate(1, [2, 3])
   const read = failure(cluster.node(1).read({ timeoutMs: 5000 }))
@@ -105,7 +105,7 @@ t.test('a leader that is cut off serves no read and loses its leadership', async
   await cluster.stopAll()
 })
 
-t.test('deadlines and signals end the wait and say what may have happened', async t => {
+t.test('timeouts and abort signals end the wait and report the possible outcome', async t => {
   const cluster = await withLeader()
   cluster.network.isolate(1, [2, 3])
   const aborted = new AbortController()
@@ -134,7 +134,7 @@ t.test('queues are bounded: the excess is dropped at once', async t => {
   await cluster.stopAll()
 })
 
-t.test('callers that wait are bounded, readers too', async t => {
+t.test('pending requests are limited, including reads', async t => {
   const cluster = new TestCluster({ limits: { maxOpenRequests: 2 } })
   await cluster.startAll()
   const leader = await cluster.elect(1)
@@ -179,7 +179,7 @@ t.test('leadership is transferred, and all nodes learn of it', async t => {
   await cluster.stopAll()
 })
 
-t.test('a transfer to a dead node gives up', async t => {
+t.test('a transfer to a dead node times out', async t => {
   const cluster = await withLeader()
   cluster.crash(3)
   const transferred = failure(cluster.node(1).transferLeader(3, { timeoutMs: 1500 }))
@@ -231,7 +231,7 @@ t.test('D8 a failed sync ends the node, is reported to all callers and acknowled
   await cluster.stopAll()
 })
 
-t.test('a full disk ends the node; the others go on, and it comes back when there is room', async t => {
+t.test('a full disk stops the node, the others continue, and it recovers when there is space', async t => {
   const cluster = await withLeader()
   const { disk } = cluster.member(1)
   disk.failAt = { call: disk.calls + 1, code: 'ENOSPC' }
@@ -247,7 +247,7 @@ t.test('a full disk ends the node; the others go on, and it comes back when ther
   await cluster.stopAll()
 })
 
-t.test('a whole group restarts from its disks with all it had', async t => {
+t.test('a whole group restarts from its disks without losing data', async t => {
   const cluster = await withLeader()
   for (const key of ['a', 'b', 'c']) await cluster.node(1).propose(put(key))
   for (const id of [1, 2, 3]) {
@@ -265,7 +265,7 @@ t.test('a whole group restarts from its disks with all it had', async t => {
   await cluster.stopAll()
 })
 
-t.test('D4 a follower that was away beyond compaction is sent a snapshot, and survives a crash with it', async t => {
+t.test('D4 a follower behind the compacted log gets a snapshot, and keeps it across a crash', async t => {
   const limits = { snapshotEveryEntries: 10, trailingEntries: 2 }
   const cluster = await withLeader({ limits, segmentBytesMax: 300 })
   cluster.crash(3)
@@ -288,7 +288,7 @@ t.test('D4 a follower that was away beyond compaction is sent a snapshot, and su
   await cluster.stopAll()
 })
 
-t.test('a snapshot comes after as much log as the last one was large, and little log is kept before it', async t => {
+t.test('the snapshot interval grows with the snapshot size, and few trailing entries are kept', async t => {
   const limits = { snapshotEveryBytes: 1_000, trailingEntries: 50 }
   const cluster = await withLeader({ limits })
   const node = cluster.node(1)
@@ -355,18 +355,21 @@ t.test('C6 an impossible membership change is refused permanently', async t => {
   await cluster.stopAll()
 })
 
-t.test('D6 who is left after a change of voters leads again after a power failure, however quiet it was', async t => {
-  const cluster = new TestCluster({ ids: [1, 2] })
-  await cluster.startAll()
-  await cluster.elect(1)
-  await cluster.node(1).changeMembers({ changes: [{ kind: 'remove', id: 2 }], transition: 'auto', context: NO_DATA })
-  for (const id of [1, 2]) cluster.crash(id)
-  cluster.member(1).disk.restart('everything unsynced is lost', { next: () => 0, below: () => 0 })
-  const node = await cluster.start(1)
-  await cluster.until('it leads alone', () => node.role === 'leader')
-  t.strictSame(node.conf.voters, [1])
-  await cluster.stopAll()
-})
+t.test(
+  'D6 the remaining voters elect a leader after a power failure, even without writes since the change',
+  async t => {
+    const cluster = new TestCluster({ ids: [1, 2] })
+    await cluster.startAll()
+    await cluster.elect(1)
+    await cluster.node(1).changeMembers({ changes: [{ kind: 'remove', id: 2 }], transition: 'auto', context: NO_DATA })
+    for (const id of [1, 2]) cluster.crash(id)
+    cluster.member(1).disk.restart('everything unsynced is lost', { next: () => 0, below: () => 0 })
+    const node = await cluster.start(1)
+    await cluster.until('it leads alone', () => node.role === 'leader')
+    t.strictSame(node.conf.voters, [1])
+    await cluster.stopAll()
+  },
+)
 
 t.test('stopping fails pending calls, and a stopped node refuses new ones', async t => {
   const cluster = await withLeader()
@@ -381,7 +384,7 @@ t.test('stopping fails pending calls, and a stopped node refuses new ones', asyn
   await cluster.stopAll()
 })
 
-t.test('stopping does not wait for ever for a disk that hangs', async t => {
+t.test('stopping does not wait forever for a hung disk', async t => {
   const cluster = await withLeader()
   cluster.member(1).disk.syncGate = new Promise(() => undefined)
   const waiting = failure(cluster.node(1).propose(put('a')))
@@ -400,7 +403,7 @@ t.test('a group may begin in a later term', async t => {
   await cluster.stopAll()
 })
 
-t.test('E10 a leader whose process has ended is replaced while no time passes', async t => {
+t.test('E10 a leader whose process has exited is replaced without a tick', async t => {
   const cluster = await withLeader()
   cluster.crash(1)
   cluster.network.tellGone(1)

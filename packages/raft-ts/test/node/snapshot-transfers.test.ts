@@ -40,7 +40,7 @@ async function* all(): AsyncGenerator<SnapshotChunk> {
 
 const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
 
-t.test('a sender that falls silent does not keep the next one out', async t => {
+t.test('a stalled sender does not block the next transfer', async t => {
   const transfers = transfersOf()
   const receiving = transfers.receive(message, thenSilence(chunk(0, 3)))
   const ended = t.rejects(receiving, { code: 'RAFT_SNAPSHOT_FAILED', message: /Nothing moved for too long/ })
@@ -52,7 +52,7 @@ t.test('a sender that falls silent does not keep the next one out', async t => {
   transfers.done()
 })
 
-t.test('a slow sender is waited for as long as pieces come', async t => {
+t.test('a slow transfer continues as long as chunks arrive', async t => {
   const transfers = transfersOf()
   const steps = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   async function* slowly(): AsyncGenerator<SnapshotChunk> {
@@ -72,7 +72,7 @@ t.test('a slow sender is waited for as long as pieces come', async t => {
   await t.resolves(receiving)
 })
 
-t.test('a receiver that falls silent is given up', async t => {
+t.test('a transfer to a stalled receiver is aborted', async t => {
   const storage = new MemoryLogStorage(new MemoryDisk())
   await storage.saveSnapshot(snapshot, [BYTES])
   const transfers = transfersOf(storage)

@@ -64,7 +64,7 @@ const beat = (from: number, to = 1, commit = 1): Message => {
   return { type: 'MsgHeartbeat', from, to, term: 9, commit, readRound: 0 }
 }
 
-t.test('there is no security by default, and no weak key', async t => {
+t.test('security must be configured explicitly, and weak keys are rejected', async t => {
   const options = { id: 1, group: 'test', listen: { host: HOST, port: 0 } } as TcpTransportOptions
   t.throws(() => new TcpTransport(options), { code: 'RAFT_BAD_OPTIONS', message: /`security` is missing/ })
   const weak: TransportSecurity = { kind: 'sharedKey', key: Buffer.from('swordfish') }
@@ -112,8 +112,8 @@ t.test('the reason for a refusal is reported, once a second', async t => {
     other.transport.send([beat(2)])
     await other.inbox.until(() => other.inbox.unreachable.length >= attempt)
   }
-  const [line] = lines.filter(text => text.includes('refused'))
-  t.match(line, /raft transport: a connection was refused .*"reason":"A peer says it is node 2, but .*node-3/)
+  const [line] = lines.filter(text => text.includes('rejected'))
+  t.match(line, /raft transport: rejected an incoming connection .*"reason":"A peer says it is node 2, but .*node-3/)
   t.ok(lines.length <= 3, lines.join('\n'))
 })
 
@@ -145,7 +145,7 @@ const messages = (...all: readonly Message[]): Buffer => frame(2, encodeMessages
 
 const closed = (socket: Socket): Promise<unknown> => once(socket.resume(), 'close')
 
-t.test('a member speaks in its own name only, but may pass on requests', async t => {
+t.test('a member may send only under its own id, but may forward requests', async t => {
   const { inbox, address } = await started(t, 1, TRUSTED)
   const socket = connect(address)
   const forged = [beat(3), beat(2, 7), { ...beat(3), type: 'MsgVoteResp', reject: false } as Message]
@@ -156,7 +156,7 @@ t.test('a member speaks in its own name only, but may pass on requests', async t
   socket.destroy()
 })
 
-t.test('a newer connection of a peer takes the place of the older', async t => {
+t.test('a newer connection of a peer replaces the older one', async t => {
   const { inbox, address } = await started(t, 1, TRUSTED)
   const [older, newer] = [connect(address), connect(address)]
   older.write(Buffer.concat([hello(), messages(beat(2, 1, 1))]))
@@ -182,7 +182,7 @@ for (const [story, bytes] of [
   ['a snapshot without a head', Buffer.concat([hello(2, 1), frame(5, Buffer.alloc(3))])],
   ['a snapshot that is another message', Buffer.concat([hello(2, 1), frame(4, encodeMessages([beat(2)]))])],
 ] as const) {
-  t.test(`it ends the connection: ${story}`, async t => {
+  t.test(`the transport closes the connection: ${story}`, async t => {
     const { inbox, address } = await started(t, 1, TRUSTED, { limits: { maxFrameBytes: 1024 } })
     const socket = connect(address)
     socket.write(bytes)
@@ -191,7 +191,7 @@ for (const [story, bytes] of [
   })
 }
 
-t.test('no bytes whatsoever bring it down', async t => {
+t.test('arbitrary bytes never crash the transport', async t => {
   const { transport, inbox, address } = await started(t, 1, TRUSTED)
   const junk = fc.array(
     fc.oneof(
@@ -218,7 +218,7 @@ t.test('no bytes whatsoever bring it down', async t => {
   await inbox.until(() => inbox.messages.length > before)
 })
 
-t.test('connections that say nothing are closed, and do not keep members out', async t => {
+t.test('silent connections are closed, and do not lock members out', async t => {
   for (const security of [TRUSTED, SHARED]) {
     const limits = { ...LIMITS, maxPendingConnections: 4, connectTimeoutMs: 300 }
     const { inbox, address } = await started(t, 1, security, { limits })

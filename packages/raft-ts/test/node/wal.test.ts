@@ -31,7 +31,7 @@ const log: Logger = { ...silentLogger, warn: (fields, message) => lines.push(`${
 
 const lastSegment = (disk: FaultDisk): string => disk.names().findLast(name => name.endsWith('.wal'))!
 
-t.test('a log of a newer release is refused, and not called damaged', async t => {
+t.test('a log of a newer release is rejected, and not reported as corrupt', async t => {
   const disk = new FaultDisk()
   await (await open(disk)).close()
   const head = encodeSegmentHead({ format: 2, sequence: 1, salt: 1, term: 0, vote: 0, commit: 0 })
@@ -39,7 +39,7 @@ t.test('a log of a newer release is refused, and not called damaged', async t =>
   await t.rejects(open(disk), { message: /\.wal has format 2: a newer release wrote it/ })
 })
 
-t.test('D2 a last record that is cut off anywhere is repaired, with a line in the log', async t => {
+t.test('D2 a last record that is truncated anywhere is repaired, with a warning', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 3, 0)
@@ -53,14 +53,14 @@ t.test('D2 a last record that is cut off anywhere is repaired, with a line in th
     const again = await open(disk, { log })
     t.equal(again.reader.lastIndex(), 3)
     // A whole checkpoint of the torn batch may stand; only what is broken is cut off.
-    if (disk.bytesOf(lastSegment(disk)).length < length) t.match(lines[0], /cut off an unfinished write.*"offset"/)
+    if (disk.bytesOf(lastSegment(disk)).length < length) t.match(lines[0], /truncated an unfinished write.*"offset"/)
     await append(again, 4, 5, 3)
     t.equal(again.reader.lastIndex(), 5)
     await again.close()
   }
 })
 
-t.test('D6 whatever is left of a batch, it leaves no doubt about more than one membership change', async t => {
+t.test('D6 any prefix of a batch has at most one membership change that is not known to be committed', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 1, 0)
@@ -82,28 +82,25 @@ t.test('D6 whatever is left of a batch, it leaves no doubt about more than one m
   }
 })
 
-t.test(
-  'D10 a byte that went bad in what was durable stops the node, naming file and byte, whichever it is',
-  async t => {
-    const disk = new FaultDisk()
-    const wal = await open(disk)
-    for (let index = 1; index <= 4; index++) await append(wal, index, index, index - 1)
-    const durable = disk.bytesOf(lastSegment(disk)).length
-    await append(wal, 5, 5, 4)
-    await wal.close()
-    const whole = Buffer.from(disk.bytesOf(lastSegment(disk)))
-    for (let at = 0; at < durable; at++) {
-      const damaged = Buffer.from(whole)
-      damaged[at] = damaged[at]! ^ 0x40
-      disk.setBytes(lastSegment(disk), damaged)
-      const error = await failure(open(disk))
-      t.match(error, { code: 'RAFT_LOG_CORRUPT', message: /0000000000000001\.wal is damaged at byte \d+/ })
-      t.match(error.message, /join again with an empty directory and a new id/)
-      t.ok((error.details.offset as number) <= at, `byte ${at}: ${error.details.offset}`)
-      t.strictSame(disk.bytesOf(lastSegment(disk)), damaged, 'nothing is changed')
-    }
-  },
-)
+t.test('D10 any corrupt byte in durable data stops the node, with the file and offset', async t => {
+  const disk = new FaultDisk()
+  const wal = await open(disk)
+  for (let index = 1; index <= 4; index++) await append(wal, index, index, index - 1)
+  const durable = disk.bytesOf(lastSegment(disk)).length
+  await append(wal, 5, 5, 4)
+  await wal.close()
+  const whole = Buffer.from(disk.bytesOf(lastSegment(disk)))
+  for (let at = 0; at < durable; at++) {
+    const damaged = Buffer.from(whole)
+    damaged[at] = damaged[at]! ^ 0x40
+    disk.setBytes(lastSegment(disk), damaged)
+    const error = await failure(open(disk))
+    t.match(error, { code: 'RAFT_LOG_CORRUPT', message: /0000000000000001\.wal is damaged at byte \d+/ })
+    t.match(error.message, /join again with an empty directory and a new id/)
+    t.ok((error.details.offset as number) <= at, `byte ${at}: ${error.details.offset}`)
+    t.strictSame(disk.bytesOf(lastSegment(disk)), damaged, 'nothing is changed')
+  }
+})
 
 t.test('damage in an earlier file, a missing file and a missing snapshot stop the node', async t => {
   const make = async (): Promise<FaultDisk> => {
@@ -148,7 +145,7 @@ t.test('a log that ends before its own commit index stops the node', async t => 
   t.match(error.message, /in \/raft ends at entry 0, but says itself that 3 was committed/)
 })
 
-t.test('bytes that a client chose never look like a record of the log', async t => {
+t.test('client data is never mistaken for a log record', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 2, 0)
@@ -168,7 +165,7 @@ t.test('bytes that a client chose never look like a record of the log', async t 
   t.equal((await open(victim)).reader.lastIndex(), 2, 'torn, not damaged')
 })
 
-t.test('D8 a failed sync fails every later call with the same error, and the disk is not asked again', async t => {
+t.test('D8 a failed sync fails every later call with the same error, without touching the disk', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 1, 0)
@@ -241,7 +238,7 @@ async function refusedDisk(): Promise<FaultDisk> {
   return disk
 }
 
-t.test('D8 what a disk refused is written anew before it is trusted, whenever the power fails meanwhile', async t => {
+t.test('D8 data from a failed sync is rewritten before it is trusted, even across power failures', async t => {
   let isOpened = false
   for (let call = 1; !isOpened; call++) {
     const disk = await refusedDisk()
@@ -262,7 +259,7 @@ t.test('D8 what a disk refused is written anew before it is trusted, whenever th
   }
 })
 
-t.test('a log that says itself that it is durable is not written anew', async t => {
+t.test('a log that records its own durability is not rewritten', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk)
   await append(wal, 1, 2, 0)
@@ -316,7 +313,7 @@ t.test(
   },
 )
 
-t.test('writes that overlap share one sync; old files go when a snapshot covers them', async t => {
+t.test('overlapping writes share one sync, and old files are deleted when a snapshot covers them', async t => {
   const disk = new FaultDisk()
   const wal = await open(disk, { segmentBytesMax: 2000 })
   const before = wal.metrics.syncs

@@ -200,7 +200,7 @@ export class LocalCopy {
     this.#lost = 0
     this.#missing = []
     this.#missingAt = ''
-    this.#log.info({}, 'the loss of tokens is resolved; Waiter follows Redis again')
+    this.#log.info({}, 'the token loss in Redis is resolved; serving from Redis again')
   }
 
   #noteLoss(missing: readonly Versioned[], at: string): void {
@@ -220,7 +220,7 @@ export class LocalCopy {
     if (keys.length === 0) return
     this.#log.warn(
       { count: keys.length, keys: keys.slice(0, KEYS_LOGGED_MAX) },
-      'an operator has forced a restore or accepted a loss; this cluster drops the tokens that Redis lacks',
+      'an operator has forced a restore or accepted a loss; this cluster drops the tokens that are missing from Redis',
     )
   }
 
@@ -234,7 +234,7 @@ export class LocalCopy {
     else
       this.#log.warn(
         { count: differing.size, keys: [...differing].slice(0, KEYS_LOGGED_MAX) },
-        'Redis has restarted or failed over; these keys differ, because it lost writes or others wrote meanwhile',
+        'Redis has restarted or failed over; these keys differ from the local copy because of lost or concurrent writes',
       )
   }
 }

@@ -44,7 +44,7 @@ t.test('a write whose reply is lost is acknowledged, and applied once', needsRed
   t.equal(await put(store, 'after', ''), before + 2)
 })
 
-t.test('a late repetition through another client has the first outcome', needsRedis, async t => {
+t.test('a late retry through another client gets the first outcome', needsRedis, async t => {
   const { target, store } = await start(t)
   const other = await openStore(t, target)
   const writes = [{ key: 'a', expected: 0, value: 'one' }]
@@ -94,7 +94,7 @@ t.test('an older copy of the data is restored while Redis runs', needsRedis, asy
   t.ok((entry?.version ?? 0) > second)
 })
 
-t.test('a backup is no failover', needsRedis, async t => {
+t.test('a backup is not mistaken for a failover', needsRedis, async t => {
   const { redis, store, log } = await start(t)
   const version = await put(store, 'a', 'one')
   const replicationId = async () => /master_replid:\w+/.exec(await redis.call('INFO', 'replication'))?.[0]
@@ -191,7 +191,7 @@ t.test('a write that Redis refuses changes nothing', needsRedis, async t => {
   t.strictSame(await listAll(await openStore(t, target)), [])
 })
 
-t.test('a copy is loaded while others write, and again when the stream has moved on', needsRedis, async t => {
+t.test('a copy is loaded during concurrent writes, and reloaded after the stream is trimmed', needsRedis, async t => {
   const { redis, target, store, log } = await start(t)
   await store.compareAndSetAll(Array.from({ length: 1_100 }, (_, at) => ({ key: `${at}`, expected: 0, value: 'old' })))
   const entries = await listAll(store)

@@ -65,7 +65,7 @@ for (const [name, lose] of Object.entries(LOSSES))
       await t.resolves(untilMirrored({ ...BOTH, a: 'changed' }))
     })
 
-t.test('an evicted stream and a deleted last entry are no loss', needsRedis, async t => {
+t.test('an evicted stream and a deleted last entry do not count as data loss', needsRedis, async t => {
   const { redis, open, openFilled, untilSaved } = await start(t)
   const first = await openFilled()
   await redis.call('DEL', 'test:{store}:changes')
@@ -78,7 +78,7 @@ t.test('an evicted stream and a deleted last entry are no loss', needsRedis, asy
   await t.resolves(untilSaved({ c: 'three' }))
 })
 
-t.test('deletions by another cluster while this one is down are no loss', needsRedis, async t => {
+t.test('deletions by another cluster while this one is down do not count as data loss', needsRedis, async t => {
   const { open, openFilled, openOther, untilSaved } = await start(t)
   await (await openFilled()).close()
   const other = await openOther()
@@ -102,7 +102,7 @@ t.test('a write by a new cluster does not hide the loss, and survives the repair
 })
 
 t.test(
-  'an accepted loss holds for all clusters and after a restart, but not for the next loss',
+  'an accepted loss applies to all clusters and survives a restart, but does not cover the next loss',
   needsRedis,
   async t => {
     const { redis, open, openFilled, openOther, untilSaved } = await start(t)
@@ -136,7 +136,7 @@ for (const isRunning of [true, false])
     )
   })
 
-t.test('a backup of Redis ends the loss, even an older one', needsRedis, async t => {
+t.test('restoring a Redis backup resolves the loss, even if the backup is older', needsRedis, async t => {
   const { redis, open, openFilled, untilSaved } = await start(t)
   const first = await openFilled()
   await redis.call('SAVE')

@@ -70,7 +70,7 @@ export class TcpTransport implements Transport {
         onStranger: (error, socket) => {
           // Do not log resets, because the liveness probes of `GoneWatch` connect and then disconnect immediately.
           if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET')
-            this.#complain('a connection was refused', error, nameOf(socket))
+            this.#complain('rejected an incoming connection', error, nameOf(socket))
         },
       },
     )
@@ -169,7 +169,7 @@ export class TcpTransport implements Transport {
         })
       } catch (error) {
         // The sender is not a peer, or has broken the protocol. It may reconnect.
-        this.#complain('a connection was refused', error, nameOf(socket))
+        this.#complain('rejected an incoming connection', error, nameOf(socket))
         socket.destroy()
       }
     })

@@ -93,7 +93,7 @@ export async function recover(fileSystem: FileSystem, directory: string, log: Lo
   if (replay.isTorn) {
     const file = join(directory, segmentName(sequences.at(-1)!))
     const where = { file, offset: replay.soundBytes, droppedBytes: replay.fileBytes - replay.soundBytes }
-    log.warn(where, 'cut off an unfinished write at the end of the raft log; it was never acknowledged')
+    log.warn(where, 'truncated an unfinished write at the end of the raft log; it was never acknowledged')
   }
   const snapshot = await readNewestSnapshot(fileSystem, directory, snapshotIds)
   const older = snapshotIds.slice(0, -1).map(id => names.find(name => isNamed(name, id))!)

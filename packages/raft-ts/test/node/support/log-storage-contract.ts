@@ -49,7 +49,7 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await third.close()
   })
 
-  t.test(`${name}: D3 writing entry i discards what was at i and after`, async t => {
+  t.test(`${name}: D3 writing entry i discards the existing entries from i on`, async t => {
     const under = create()
     const log = await under.open()
     await log.write({ hardState: state(1, 0, 1), snapshot: undefined, entries: entries(1, 5, 1) })
@@ -103,7 +103,7 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await again.close()
   })
 
-  t.test(`${name}: D4 a received snapshot takes the log's place once a batch names it`, async t => {
+  t.test(`${name}: D4 a received snapshot replaces the log once a batch refers to it`, async t => {
     const under = create()
     const log = await under.open()
     await log.write({ hardState: state(1, 0, 1), snapshot: undefined, entries: entries(1, 10, 1) })
@@ -137,22 +137,19 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await again.close()
   })
 
-  t.test(
-    `${name}: a snapshot that is being read stays readable when a newer one comes; the old name is gone`,
-    async t => {
-      const log = await create().open()
-      await log.write({ hardState: state(1, 0, 9), snapshot: undefined, entries: entries(1, 10, 1) })
-      await log.saveSnapshot({ index: 4, term: 1, conf: CONF }, [Buffer.from('old')])
-      const source = (await log.openSnapshot({ index: 4, term: 1 }))!
-      await log.saveSnapshot({ index: 8, term: 1, conf: CONF }, [Buffer.from('new')])
-      t.equal(await read(source.chunks()), 'old')
-      await source.close()
-      t.equal(await log.openSnapshot({ index: 4, term: 1 }), undefined)
-      await log.close()
-    },
-  )
+  t.test(`${name}: an open snapshot stays readable after a newer one replaces it, but cannot be reopened`, async t => {
+    const log = await create().open()
+    await log.write({ hardState: state(1, 0, 9), snapshot: undefined, entries: entries(1, 10, 1) })
+    await log.saveSnapshot({ index: 4, term: 1, conf: CONF }, [Buffer.from('old')])
+    const source = (await log.openSnapshot({ index: 4, term: 1 }))!
+    await log.saveSnapshot({ index: 8, term: 1, conf: CONF }, [Buffer.from('new')])
+    t.equal(await read(source.chunks()), 'old')
+    await source.close()
+    t.equal(await log.openSnapshot({ index: 4, term: 1 }), undefined)
+    await log.close()
+  })
 
-  t.test(`${name}: any crash leaves a beginning of what was written, never less than what was resolved`, async t => {
+  t.test(`${name}: any crash leaves a prefix of the writes that includes all completed ones`, async t => {
     const isPlayed = create().crashesAnywhere
     t.ok(true, isPlayed ? 'anywhere' : 'only at rest: see the tests above')
     for (let seed = 1; isPlayed && seed <= 60; seed++) await crashSomewhere(t, create(), seed)

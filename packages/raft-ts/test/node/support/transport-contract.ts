@@ -145,7 +145,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     t.strictSame(inbox.messages[0], beat(2))
   })
 
-  t.test(`${name}: a snapshot arrives whole, while messages pass it by`, async t => {
+  t.test(`${name}: a snapshot arrives intact and does not block messages`, async t => {
     const { first, there } = await start(t)
     const content = Buffer.alloc(3_000_001, 'snapshot ')
     const sending = first.sendSnapshot(snapshotMessage, chunksOf(content, 100_000), patient())
@@ -156,7 +156,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     await there.until(() => there.messages.length === 1)
   })
 
-  t.test(`${name}: a refused snapshot says why`, async t => {
+  t.test(`${name}: a rejected snapshot reports the reason`, async t => {
     const { first, there } = await start(t)
     there.refusesWith = 'the disk is full'
     await t.rejects(first.sendSnapshot(snapshotMessage, chunksOf(Buffer.alloc(10), 5), patient()), {
@@ -165,7 +165,7 @@ export function createTransportContract(t: Test, name: string, create: () => Pro
     })
   })
 
-  t.test(`${name}: a snapshot is given up on demand, and fails when the peer is gone`, async t => {
+  t.test(`${name}: a snapshot transfer can be aborted, and fails when the peer is gone`, async t => {
     const { first, second } = await start(t)
     const abort = new AbortController()
     const endless = async function* (): AsyncGenerator<SnapshotChunk> {
