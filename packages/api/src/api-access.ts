@@ -9,9 +9,9 @@ type AccessParts = Pick<
   'admission' | 'asyncRequests' | 'authentication' | 'clientFacts' | 'cors' | 'finder' | 'foreignPages'
 >
 
-/** Who may call a path of the API. */
+/** The access level that an API path requires. */
 type Access =
-  /** Any client. */
+  /** Any client may call the path without authentication. */
   | 'open'
   /** Any authenticated user. */
   | 'user'

@@ -92,7 +92,7 @@ interface HttpWatcherOptions {
   readonly idleTimeoutMs: number
 }
 
-/** One client's stream. */
+/** The event stream of one client that watches instances. */
 class HttpWatcher {
   readonly #options: HttpWatcherOptions
   #writer: StreamWriter | undefined

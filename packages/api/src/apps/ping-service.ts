@@ -168,7 +168,7 @@ function pageHosts(host: string): readonly string[] {
   return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
 }
 
-/** A ping in the queue. */
+/** A ping that waits in the service's request queue for a slot. */
 class PingWaiter extends QueuedRequest {
   readonly outcome: Promise<{ slot: Slot } | { failure: QueueFailure }>
   #resolve: (outcome: { slot: Slot } | { failure: QueueFailure }) => void = () => undefined

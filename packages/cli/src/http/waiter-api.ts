@@ -22,7 +22,7 @@ export interface FilePiece {
   readonly size: number
 }
 
-/** One instance's file. */
+/** Identifies a file in an instance's working directory. */
 export interface FileAddress {
   readonly serviceId: string
   readonly instanceId: string

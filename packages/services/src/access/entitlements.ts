@@ -16,7 +16,7 @@ export interface Entitlements {
 
 /** Anyone could have a principal such as `root@example.com`, but on a host this account has every privilege. */
 const SUPERUSER = 'root'
-/** In descriptions this name means every user, but `*@example.com` is a valid address. */
+/** In descriptions, `*` means every user. It must never become the name of a principal such as `*@example.com`. */
 const EVERY_USER = '*'
 
 /**

@@ -114,7 +114,7 @@ export function actsAsOwner(
   return subject !== undefined && owner !== undefined && entitlements.mayChooseUser(subject, owner)
 }
 
-/** May a user read the values of a source's variables? */
+/** Returns true if a user may read the values of a source's variables. */
 function mayReadSource(
   subject: string | undefined,
   { description, owner }: DescriptionSource,

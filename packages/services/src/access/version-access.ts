@@ -61,7 +61,10 @@ function wasDeletedSince(record: TokenRecord, version: PreviousToken): boolean {
   return false
 }
 
-/** May a user read the `env` of this version? The present owner, editor and run-as user inherit no rights from former owners. */
+/**
+ * Returns true if a user may read this version's `env`. The current owner, editor and run-as user inherit no rights
+ * from former owners.
+ */
 export function mayReadVersion(record: TokenRecord, version: PreviousToken, viewer: TokenViewer): boolean {
   const { requester, entitlements, isPage = false } = viewer
   const owner = formerOwnerOf(record, version)

@@ -111,7 +111,7 @@ interface Declaration {
   readonly check: ValueCheck
   /** One or two sentences for docs/parameters.md. */
   readonly about: string
-  /** May an override change it without making a new service? */
+  /** If true, an override may change the parameter without creating a new service. */
   readonly isOverridable?: true
   /** If true, the header's value is used as plain text. Other parameter headers are parsed as JSON. */
   readonly isTextHeader?: true

@@ -38,7 +38,7 @@ export interface ScalingChoiceInput {
   readonly config: ServicesConfig
 }
 
-/** Whether the description, its profile or the cluster's configuration gives this parameter a value. */
+/** Returns true if the description, its profile or the cluster's configuration sets this parameter. */
 function isParameterSet(
   name: keyof DefaultedParameters,
   description: ServiceDescription,

@@ -40,7 +40,9 @@ export const DEFAULT_REQUEST_TIMEOUT_LIMITS: RequestTimeoutLimits = {
 }
 
 const GRPC_QUEUE_MARGIN_MS = 100
-/** This is long enough for a quiet stream, and short enough to detect a hung backend. */
+/**
+ * The idle timeout of event streams. It is long enough for a quiet stream, and short enough to detect a hung backend.
+ */
 const EVENT_STREAM_TIMEOUT_MS = 3_600_000
 
 export interface RequestTimeoutsInput {

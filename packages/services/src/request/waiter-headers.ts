@@ -34,7 +34,7 @@ export function splitWaiterHeaders(rawHeaders: readonly string[]): SplitHeaders 
   return { waiter, passthrough }
 }
 
-/** Does the name begin with `x-waiter-`, in any case? */
+/** Returns true if the name begins with `x-waiter-`, ignoring case. */
 export function isWaiterHeaderName(name: string): boolean {
   return (
     name.length >= WAITER_HEADER_PREFIX.length &&
@@ -45,7 +45,10 @@ export function isWaiterHeaderName(name: string): boolean {
 
 const MAP_PREFIXES = ['env-', 'param-', 'metadata-']
 
-/** Does this Waiter header (name without prefix) describe a service: a parameter, `env-*`, `param-*` or `metadata-*`? */
+/**
+ * Returns true if a Waiter header (without the prefix) describes a service: a parameter, `env-*`, `param-*` or
+ * `metadata-*`.
+ */
 export function isDescriptionHeader(name: string): boolean {
   return findParameter(name) !== undefined || MAP_PREFIXES.some(prefix => name.startsWith(prefix))
 }

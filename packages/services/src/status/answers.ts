@@ -47,7 +47,7 @@ export type EventKind =
   | 'took-over'
   | 'withdrawn'
 
-/** When something happened, and to which version of the token. */
+/** The time of an event, and the token version that it concerns. */
 export interface Occurrence {
   readonly time: string
   readonly 'service-id': string

@@ -32,7 +32,7 @@ function withoutFinalDots(name: string): string {
   return name.slice(0, end)
 }
 
-/** Looks tokens up. */
+/** The functions that look up tokens by name. */
 export interface TokenFinder<Token> {
   readonly find: (name: string) => Token | undefined
   /** Finds the only token that matches a folded name (`foldHost`), ignoring case and a trailing dot. */

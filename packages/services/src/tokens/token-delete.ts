@@ -29,7 +29,7 @@ export type TokenDeleteDecision = {
   readonly operationResult: 'token-deleted'
 } & ({ readonly kind: 'soft-deleted'; readonly record: TokenRecord } | { readonly kind: 'hard-deleted' })
 
-/** Decides a `DELETE /token`. */
+/** Validates a `DELETE /token` request and decides its outcome. */
 export function decideTokenDelete(input: TokenDeleteInput): Result<TokenDeleteDecision, TokenError> {
   const { token, existing, isHardDelete } = input
   if (existing === undefined || (existing.deleted === true && !isHardDelete)) {

@@ -23,7 +23,7 @@ export interface TokenHistoryEntry {
 export const TOKEN_HISTORY_LENGTH_DEFAULT = 10
 
 export interface TokenHistoryOptions {
-  /** May the requester read the values of this version's variables? */
+  /** Returns true if the requester may read the values of this version's variables. */
   readonly mayRead: (version: PreviousToken) => boolean
   readonly lengthMax: number
   readonly findWithdrawals: FindWithdrawals

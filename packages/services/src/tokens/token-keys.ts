@@ -4,7 +4,7 @@ import { findParameter } from '../description/parameters.ts'
 import { SYSTEM_METADATA, USER_METADATA } from './token-metadata.ts'
 import { editableKeys } from './token-record.ts'
 
-/** What is wrong with one key of a token body. */
+/** A problem with one key of a token body. */
 export type TokenKeyProblem =
   | { readonly kind: 'unknown'; readonly key: string; readonly nearest: string | undefined }
   /** The key is system metadata, which only Waiter writes. */

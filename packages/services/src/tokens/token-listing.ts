@@ -123,7 +123,9 @@ export function renderTokenListing(
   return entries.sort((left, right) => (left.token < right.token ? -1 : 1))
 }
 
-/** One token's entry, or undefined when the query does not select it. A watch uses it for each change. */
+/**
+ * Renders one token's entry, or returns undefined if the query does not select it. A watch calls this for each change.
+ */
 export function renderTokenEntry(
   token: string,
   record: TokenRecord,

@@ -21,7 +21,7 @@ export function tokenError(
 export interface TokenNameSources {
   /** Query parameter `token`. */
   readonly queryToken?: string | undefined
-  /** `x-waiter-token`. */
+  /** The value of the `x-waiter-token` header. */
   readonly headerToken?: string | undefined
   /** The `Host` header or `:authority`. */
   readonly host?: string | undefined

@@ -27,7 +27,7 @@ export function nameText(charsMax: number): ValueCheck {
   }
 }
 
-/** One of the given strings. */
+/** Accepts one of the given strings. */
 export function oneOf(choices: readonly string[]): ValueCheck {
   return (value, name) =>
     choices.some(choice => choice === value) ? undefined : `${name} must be one of ${choices.join(', ')}.`

@@ -16,7 +16,7 @@ export interface ChooseVersionInput {
   readonly nowMs: Millis
 }
 
-/** Which version serves now, and why. */
+/** The version that currently serves, and the reason for that choice. */
 export interface VersionChoice {
   /** The index of the chosen version in `versions`. */
   readonly index: number

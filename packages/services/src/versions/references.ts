@@ -28,7 +28,7 @@ export interface StalenessInput {
 
 /** Describes a stale service, which no token refers to any more. */
 export interface Staleness {
-  /** When its last reference ended. Undefined if that is unknown because the token was removed. */
+  /** When the service's last reference ended. Undefined if that is unknown because the token was removed. */
   readonly sinceMs: Millis | undefined
   /** How long after `sinceMs` the service is kept for fallback: the fallback period plus the stale timeout. */
   readonly keepMs: Millis

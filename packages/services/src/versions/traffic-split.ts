@@ -4,7 +4,7 @@ import { isJsonObject, ownValue } from '../values/json.ts'
  * The token metadata `traffic-split`: the share of requests for the newest version. The previous version gets the rest.
  */
 export interface TrafficSplit {
-  /** 0 to 100, at most two decimals. */
+  /** A percentage from 0 to 100, with at most two decimals. */
   readonly percent: number
   /** Keep a user on one version: by a cookie that Waiter sets, or by the value of a request header. */
   readonly sticky?: 'cookie' | `header:${string}`

@@ -30,7 +30,7 @@ export class Informer<T extends KubeObject> {
     })
   }
 
-  /** Whether all changes have been delivered. */
+  /** True if all changes have been delivered. */
   get isCurrent(): boolean {
     return this.#queue.length === 0
   }

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 const ACCOUNTS = fileURLToPath(new URL('../accounts', import.meta.url))
 const OTHERS_ENTER = 0o001
 
-/** Whether every user may enter a directory. */
+/** Returns true if every user may enter the directory and all its parents. */
 export function isOpenToAll(directory: string): boolean {
   const isOpen = (statSync(directory).mode & OTHERS_ENTER) !== 0
   return isOpen && (directory === '/' || isOpenToAll(dirname(directory)))

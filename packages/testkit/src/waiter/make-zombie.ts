@@ -6,7 +6,7 @@ import { eventually, waitForLine } from '../wait.ts'
 /** A process that has exited but has not been reaped. `/proc` still lists it. */
 export interface Zombie {
   readonly pid: number
-  /** Field 22 of `/proc/PID/stat`. */
+  /** The process's start time, which is field 22 of `/proc/PID/stat`. */
   readonly startTime: string
   /** Lets the zombie be reaped. */
   bury(): Promise<void>
