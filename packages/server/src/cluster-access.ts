@@ -13,7 +13,7 @@ export function callerOf({ settings }: Pick<ChildContext, 'settings'>): Caller {
   }
 }
 
-/** How the launcher calls control nodes. */
+/** Returns the identity and client with which the launcher calls control nodes. */
 export function accessOf(context: ChildContext): ClusterAccess {
   return {
     hostId: context.host.hostId,

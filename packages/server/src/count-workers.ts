@@ -1,13 +1,13 @@
 /** The limit on router processes per node. */
 export const WORKERS_MAX = 64
-/** The most workers that `auto` starts. Each uses about 100 MiB, and is as fast as nginx on its core. */
+/** The maximum number of workers for `auto`. Each uses about 100 MiB, and is as fast as nginx on one core. */
 export const AUTO_WORKERS_MAX = 8
 
 /**
- * Router processes of each node.
+ * Returns the number of router processes per node.
  *
- * @param wanted `auto`: the nodes of this machine share its cores out
- * @param nodes of this machine
+ * @param wanted a count, or `auto` to divide the machine's cores among its nodes @param nodes the number of nodes on
+ * this machine
  */
 export function countWorkers(wanted: number | 'auto', nodes: number, cores: number): number {
   if (wanted !== 'auto') return wanted

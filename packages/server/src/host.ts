@@ -3,10 +3,10 @@ import type { InstanceNetwork } from '@waiter/drivers/process'
 import type { Settings } from './config/schema.ts'
 import type { HostContext } from './process/messages.ts'
 
-/** Names that mean a different machine on each host. */
+/** Loopback addresses, which refer to a different machine on each host. */
 const OWN_MACHINE = new Set(['127.0.0.1', 'localhost', '::1'])
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i
-/** The default for the node ports that other hosts connect to. */
+/** The default first port for traffic between nodes of different hosts. */
 const PORT_DEFAULT = 9190
 /** The ports reserved for a host's control nodes, two for each. */
 const CONTROL_PORTS = 20

@@ -14,16 +14,16 @@ import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
 import type { SupervisorLink } from './reload/supervisor-link.ts'
 import { releaseMemoryWhenIdle } from './process/release-memory.ts'
 
-/** A signal that comes again this soon is the same Ctrl-C, passed on by npm or the shell. */
+/** A repeated signal within this time is treated as the same Ctrl-C, forwarded by npm or the shell. */
 const SAME_SIGNAL_MS = 500
 /** The exit code for invalid arguments, as in the rest of the CLI. */
 const EXIT_USAGE = 2
 
-/** The name of the command, for `--help`. */
+/** The options of `launch`. */
 export interface LaunchOptions {
-  /** For example `npm start --`. */
+  /** The command name shown by `--help`, for example `npm start --`. */
   readonly command: string
-  /** Only under `waiter supervise`. */
+  /** The channel to the supervisor. Set only under `waiter supervise`. */
   readonly supervisor?: SupervisorLink
 }
 
@@ -70,7 +70,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
 
   let cluster: RunningCluster | undefined
   const starting = startCluster({ options, settings, data, logTarget, onOutdated: exitWith, log, predecessor })
-  // The parent was killed, so exit at once too. Instances are adopted next time.
+  // Exit immediately if the parent is killed. The next start adopts the running instances.
   process.on('disconnect', () => process.exit(1))
   stopOnSignal(async () => {
     if (!options.isJson) process.stdout.write('\nStopping Waiter and what it started (Ctrl-C again: at once) …\n')

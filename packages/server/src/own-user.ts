@@ -1,6 +1,6 @@
 import { userInfo } from 'node:os'
 
-/** The user who started Waiter. In a container the user often has a number and no name. */
+/** Returns the name of the user who started Waiter, or the uid if the user has no name, as is common in containers. */
 export function ownUserName(): string {
   try {
     return userInfo().username

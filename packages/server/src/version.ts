@@ -9,5 +9,5 @@ function readVersion(): string {
   return typeof parsed === 'object' && parsed !== null && 'version' in parsed ? String(parsed.version) : 'unknown'
 }
 
-/** Grows when control nodes of different releases cannot be members of one group. */
+/** The cluster protocol version. Increase it when control nodes of different releases cannot be in one Raft group. */
 export const CLUSTER_PROTOCOL = 2

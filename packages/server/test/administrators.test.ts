@@ -36,7 +36,7 @@ t.test('the user who started Waiter is an administrator only if users cannot cho
   t.ok(toEntitlements(load('one-user', '[]')).mayAdminister('ada'))
 })
 
-t.test('entries without a domain are of the trusted one', async t => {
+t.test('entries without a domain belong to the trusted domain', async t => {
   const { mayAdminister } = toEntitlements(load('trusted-header', '[ada]', corp))
   t.ok(mayAdminister('ada@corp.example'))
   t.notOk(mayAdminister('ada@other.example'))

@@ -55,12 +55,12 @@ async function ask(t: Test, settings: BackendTlsSettings, { cert, key }: TestCer
   return (await request({ port: own })).text
 }
 
-t.test('instances that ask for a certificate get ours', async t => {
+t.test('presents the client certificate to instances that request one', async t => {
   const { cert, key, ca } = filesOf(t)
   t.equal(await ask(t, { verify: true, ca, 'server-name': 'backend.example', cert, key }), 'router.example')
 })
 
-t.test('instances that cannot prove who they are get nothing, when that is asked for', async t => {
+t.test('sends nothing to unverified instances if verification is enabled', async t => {
   const { cert, key, ca } = filesOf(t)
   t.match(await ask(t, { verify: true, ca, 'server-name': 'other.example', cert, key }), 'not-sent')
   const stranger = await makeCertificate({ names: ['backend.example'] })
@@ -72,7 +72,7 @@ t.test('instances that cannot prove who they are get nothing, when that is asked
   )
 })
 
-t.test('files that cannot be used are named', async t => {
+t.test('errors name the unusable file', async t => {
   const { cert, key, ca } = filesOf(t)
   const code = 'WTR_CERTIFICATE'
   await t.rejects(loadBackendTls({ verify: false, cert: ca, key }), {

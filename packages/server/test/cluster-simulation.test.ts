@@ -28,7 +28,7 @@ t.test('a whole cluster under faults keeps its promises (simulation/README.md)',
   }
 })
 
-t.test('it keeps them with the adaptive policy, too', async t => {
+t.test('the invariants also hold with the adaptive policy', async t => {
   for (let seed = 1; seed <= SEEDS / 2; seed++)
     t.strictSame((await simulate({ seed, policy: 'adaptive' })).violation, undefined, `seed ${seed}`)
 })
@@ -43,7 +43,7 @@ for (const mutant of MUTANTS) {
   })
 }
 
-t.test('the same seed does the same again: every event, message and grant', async t => {
+t.test('the same seed reproduces every event, message and grant', async t => {
   const [once, again] = [await simulate({ seed: 5, hasDigest: true }), await simulate({ seed: 5, hasDigest: true })]
   t.strictSame(once, again)
   t.not((await simulate({ seed: 6, hasDigest: true })).digest, once.digest, 'and another one something else')

@@ -2,7 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import t from 'tap'
 import { controlEngineFlags } from '../src/process/control-engine-flags.ts'
 
-t.test('a control process has a bound for its old objects, no higher than Node has it', async t => {
+t.test('the heap limit of a control process never exceeds the default of Node', async t => {
   const [flag] = controlEngineFlags([])
   const mb = Number(/^--max-old-space-size=(\d+)$/.exec(flag ?? '')?.[1])
   t.ok(mb > 0 && mb <= 1_536, String(flag))

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { countWorkers } from '../src/count-workers.ts'
 
-t.test('a number is taken as it is; nodes of one machine share its cores out, and each has a worker', async t => {
+t.test('a number is used unchanged; auto divides the cores among nodes, with at least one worker each', async t => {
   for (const [wanted, nodes, cores, workers] of [
     [1, 1, 16, 1],
     [64, 3, 2, 64],

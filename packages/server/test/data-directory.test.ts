@@ -10,7 +10,7 @@ const modeOf = (file: string): string => (statSync(file).mode & 0o777).toString(
 const startTimeOf = (pid: number): string | undefined =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ')[19]
 
-t.test('a new directory', async t => {
+t.test('sets up a new data directory', async t => {
   const path = join(t.testdir(), 'a', 'b')
   const data = openDataDirectory(path)
   t.match(data.clusterSecret, /^[0-9a-f]{64}$/)
@@ -38,7 +38,7 @@ t.test('services of other users reach their own directory, if root runs Waiter',
   check()
 })
 
-t.test('a directory that the system refuses is an error, not an endless attempt', async t => {
+t.test('a directory that cannot be created causes an error, not an endless loop', async t => {
   for (const path of ['/proc/nope', '/proc/nope/deeper'])
     t.throws(() => openDataDirectory(path), {
       code: 'WTR_DATA_DIR',
@@ -97,7 +97,7 @@ t.test('the lock', async t => {
   }
 })
 
-t.test('a container does not see the processes of another, but its lock', async t => {
+t.test("the lock works between containers that cannot see each other's processes", async t => {
   const path = t.testdir()
   const lock = join(path, 'lock')
   const first = openDataDirectory(path)
@@ -113,7 +113,7 @@ t.test('a container does not see the processes of another, but its lock', async 
   openDataDirectory(path).release()
 })
 
-t.test('a place where no directory can be', async t => {
+t.test('reports a path at which no directory can be created', async t => {
   const path = join(t.testdir({ file: '' }), 'file', 'x')
   t.throws(() => openDataDirectory(path), {
     code: 'WTR_DATA_DIR',
@@ -129,7 +129,7 @@ t.test('passwords of services', async t => {
   t.not(passwordFor('a'), createPasswordFor('another secret')('a'))
 })
 
-t.test('a host that joins has the secret of the others, and makes none', async t => {
+t.test("a joining host uses the cluster's secret instead of generating one", async t => {
   const root = t.testdir()
   const secretFile = join(root, 'secret')
   const path = join(root, 'joining')

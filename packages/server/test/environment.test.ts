@@ -49,7 +49,7 @@ t.test('a value may come from a file', async t => {
   t.equal(loadSettings(undefined, { WAITER_CLUSTER_CONFIG__NAME_FILE: value })['cluster-config'].name, 'from-a-file')
 })
 
-t.test('all mistakes are named at once, and variables of the command line are none', t => {
+t.test('all errors are reported at once, and CLI variables are ignored', t => {
   t.throws(() => loadSettings(undefined, { WAITER_PROT: '1', WAITER_PORT: '[1', WAITER_HOST: 'x' }), {
     message: /^environment variable WAITER_PROT: no such key.*\nenvironment variable WAITER_PORT: not a YAML value.*$/,
   })

@@ -26,7 +26,7 @@ t.test('nodes listen only on loopback, unless an address is advertised', async t
   ])
 })
 
-t.test('ports are in one piece, so that a firewall can let them through', async t => {
+t.test('ports form one contiguous range, for a single firewall rule', async t => {
   const { isFixed, grpc, raft, peers, gossip } = planNodePorts(settingsOf('--advertise', 'a.example.com'))
   t.ok(isFixed)
   t.strictSame([grpc(0), raft(0), grpc(1), raft(1)], [9190, 9191, 9192, 9193])
@@ -35,7 +35,7 @@ t.test('ports are in one piece, so that a firewall can let them through', async 
   t.equal(planNodePorts(settingsOf('--advertise', 'a.example.com', '--cluster-port', '0')).grpc(0), 0)
 })
 
-t.test('the command line counts more than the environment, and mistakes in it are named', async t => {
+t.test('the command line overrides the environment, and its errors are reported', async t => {
   const environment = { WAITER_CLUSTER_CONFIG__ADVERTISE: '10.0.0.1', WAITER_CLUSTER_CONFIG__NAME: 'east' }
   const options = overridesOf(parseOptions(['--advertise', '10.0.0.2']) as StartOptions)
   t.match(loadSettings(undefined, environment, options)['cluster-config'], { advertise: '10.0.0.2', name: 'east' })
@@ -45,7 +45,7 @@ t.test('the command line counts more than the environment, and mistakes in it ar
   })
 })
 
-t.test('under its addresses a host is asked for its own API', async t => {
+t.test("requests to a host's own addresses go to the API", async t => {
   const names = toServicesConfig(settingsOf('--host', '::', '--advertise', 'FD00::5')).waiterHostnames
   t.ok(names.includes('[fd00::5]'))
   t.notOk(names.includes('[::]'))

@@ -33,7 +33,7 @@ function noting() {
   return { told, members, gossip }
 }
 
-t.test('a router gossips under its seat, sees the others, and announces its departure', async t => {
+t.test('a router gossips under its node and worker number, sees the others, and announces its departure', async t => {
   const one = noting()
   const two = noting()
   const first = await keepGossip(messageOf(1), one.gossip, silentLogger)

@@ -51,7 +51,7 @@ t.test('defaults are those of the original where the key exists', async t => {
   t.equal(settings['deployment-error-config']['min-hosts'], 1)
 })
 
-t.test('a file changes what it names, and nothing else', async t => {
+t.test('a file overrides only the keys that it sets', async t => {
   t.strictSame(load(t, ''), loadSettings(undefined), 'an empty file')
   t.strictSame(load(t, '# only a comment\n'), loadSettings(undefined), 'a comment')
   const commentedOut = 'cluster-config:\n  # name: x\nscaling:\n  quanta-constraints:\n    # cpus: 1\n'
@@ -205,7 +205,7 @@ t.test('all mistakes of a file are named at once, in the order of its lines', t 
   t.end()
 })
 
-t.test('files that cannot be read', async t => {
+t.test('reports unreadable files', async t => {
   const file = join(t.testdir(), 'none.yaml')
   t.throws(() => loadSettings(file), {
     code: 'WTR_CONFIG',
@@ -242,7 +242,7 @@ t.test('the settings for services and tokens are derived', async t => {
   })
 })
 
-t.test('the defaults of tokens and their cluster', async t => {
+t.test('derives the defaults and the cluster of tokens', async t => {
   const text = `token-config:
   token-defaults: { fallback-period-secs: 60, withdraw-bad-versions: false, forward-authorization: false }
   exclusive-promotion-start-time: 2026-01-02T00:00:00Z
@@ -257,7 +257,7 @@ t.test('the defaults of tokens and their cluster', async t => {
   t.hasStrict(token.defaults, { 'forward-authorization': false })
 })
 
-t.test('an identity provider, by its issuer or by its addresses', async t => {
+t.test('an identity provider is configured by its issuer or by its URLs', async t => {
   const load = (config: string) =>
     toIdentityProvider(
       loadSettings(undefined, { WAITER_AUTHENTICATOR_CONFIG__KIND: 'jwt', WAITER_AUTHENTICATOR_CONFIG__JWT: config })[

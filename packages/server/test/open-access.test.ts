@@ -2,7 +2,7 @@ import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { findOpenAccess } from '../src/launcher/open-access.ts'
 
-t.test('the warning that strangers may run commands', t => {
+t.test('warns about remote access without authentication', t => {
   const keys = `{ keys: [{ user: alice, sha256: ${'a'.repeat(64)} }] }`
   const withKeys = {
     WAITER_AUTHENTICATOR_CONFIG__KIND: 'api-keys',

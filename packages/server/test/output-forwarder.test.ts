@@ -3,7 +3,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import t from 'tap'
 import { FORWARDED_LINES_PER_SECOND_MAX, OutputForwarder } from '../src/telemetry/output-forwarder.ts'
 
-t.test('a flood is cut for the rest of the second, with one warning', async t => {
+t.test('excess output is dropped for the rest of the second, with one warning', async t => {
   const lines: string[] = []
   let nowMs = 0
   let warnings = 0

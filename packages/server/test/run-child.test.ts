@@ -21,7 +21,7 @@ const start = { kind: 'start-control', nodeId: 'a', settings: { log: { level: 'i
 fork(new URL('child.mjs', import.meta.url)).send(start)
 `
 
-t.test('news for a parent that has just died is not reported as a bug', async t => {
+t.test('a message to a parent that has just died is not reported as a bug', async t => {
   const directory = t.testdir({ 'child.mjs': CHILD, 'parent.mjs': PARENT })
   const parent = fork(join(directory, 'parent.mjs'), { silent: true })
   t.equal(await text(parent.stderr), 'sent\n')

@@ -4,7 +4,7 @@ import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { showSettings } from '../src/config/show-settings.ts'
 
-t.test('what is in force is shown, also where the configuration says nothing', async t => {
+t.test('shows the effective values, including defaults', async t => {
   const settings = loadSettings(undefined)
   const { defaults, token } = createServicesConfig()
   t.strictSame(showSettings(settings)['service-description-defaults'], defaults)
@@ -14,7 +14,7 @@ t.test('what is in force is shown, also where the configuration says nothing', a
   t.hasProps(showSettings(settings), Object.keys(settings), 'and nothing is left out')
 })
 
-t.test('what the configuration says is shown, without secrets', async t => {
+t.test('shows configured values, without secrets', async t => {
   const settings = {
     ...loadSettings(undefined),
     'service-description-defaults': { 'max-instances': 7 },

@@ -58,7 +58,7 @@ t.test('a child that dies is started again, under its former address', async t =
   t.equal(given.length, 2, 'and then not again')
 })
 
-t.test('a child that dies again and again is given more and more time', async t => {
+t.test('a crash-looping child is restarted with back-off', async t => {
   const { child, log } = supervise(t)
   await child.start()
   const deaths = () => log.records.items.filter(({ message }) => message.includes('a child process died'))
@@ -84,7 +84,7 @@ t.test('the cause of a failed start is reported', async t => {
   })
 })
 
-t.test('a stop while it waits for the next start', async t => {
+t.test('a child can be stopped while it waits for a restart', async t => {
   const { child, log, given } = supervise(t)
   await child.start()
   const first = child.pid ?? 0

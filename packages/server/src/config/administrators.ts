@@ -11,7 +11,7 @@ export function toEntitlements(settings: Settings): Entitlements {
   })
 }
 
-/** Fills in the default of `administrators-act-for-others`, so that `/settings` shows the value in force. */
+/** Fills in the default of `administrators-act-for-others`, so that `/settings` shows the effective value. */
 export function withEntitlementDefaults(settings: Settings): Settings {
   const config = settings['entitlement-config']
   const simple = { ...config.simple, 'administrators-act-for-others': actForOthers(settings) }
@@ -23,7 +23,7 @@ function actForOthers(settings: Settings): boolean {
   return configured ?? settings['authenticator-config'].kind === 'one-user'
 }
 
-/** Warnings about configured administrators that match no user, as far as that is known before any login. */
+/** Returns warnings about configured administrators that can already be seen to match no user. */
 export function findIdleAdministrators(settings: Settings): readonly string[] {
   const config = settings['authenticator-config']
   const domain = config['trusted-domain']
@@ -43,7 +43,7 @@ export function findIdleAdministrators(settings: Settings): readonly string[] {
   })
 }
 
-/** Implicit administrators. They exist only if the configuration also names every user. */
+/** Returns the implicit administrators. There are some only if the configuration lists all users. */
 function ownAdministrators(settings: Settings): readonly string[] {
   switch (settings['authenticator-config'].kind) {
     case 'one-user':

@@ -8,19 +8,21 @@ const FILE_SUFFIX = '_FILE'
 /** The size limit of a `_FILE` value. Secrets and lists are small. */
 export const VALUE_FILE_BYTES_MAX: number = 64 * 1024
 
-/** The variables that Waiter gives its instances. One Waiter may be an instance of another. */
+/**
+ * Variables that Waiter sets for its instances. They are ignored, because one Waiter can run as an instance of another.
+ */
 const OF_INSTANCES = new Set(
   'CLUSTER CONCURRENCY_LEVEL CONFIG_TOKEN CPUS MEM_MB METRIC_GROUP PASSWORD SANDBOX SERVICE_ID TOKEN USERNAME'.split(
     ' ',
   ),
 )
-/** The variables of the `waiter` command. */
+/** Variables that configure the `waiter` CLI, not the server. */
 const OF_COMMAND_LINE = new Set(['ADMIN', 'FORCE_CLI_TTY', 'ORIGINAL', 'SITE_CONFIG', 'SSH', 'URL'])
 /** The variables that Kubernetes sets in every container for Services named `waiter` or `waiter-…`. */
 const OF_KUBERNETES = /(?:^|_)(?:SERVICE_(?:HOST|PORT(?:_\w+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/
 const KUBERNETES_VALUE = /^(?:tcp|udp|sctp):\/\//
 
-/** One key of the configuration that an environment variable or an option of the command line sets. */
+/** A configuration key that is set by an environment variable or a command-line option. */
 export interface Override {
   /** The name of the variable, or of the option including its `--`. */
   readonly variable: string
@@ -122,8 +124,9 @@ function toValue(variable: string, shape: SettingShape, text: string): unknown {
 }
 
 /**
- * The cluster derives its keys from these passwords, so every release must read the same text from the same bytes, even
- * from random ones. Only UTF-16 is decoded: its mark (FF FE or FE FF) never began a valid list.
+ * Decodes a password file. Cluster keys are derived from it, so every release must decode the same bytes to the same
+ * text, even random ones. Only UTF-16 is detected, because its byte order mark (FF FE or FE FF) never started a valid
+ * list.
  */
 function decodeKeyMaterial(bytes: Buffer): string {
   return (bytes[0] ?? 0) >= 0xfe ? decodeText(bytes) : bytes.toString('utf8').replace(/^\uFEFF/, '')

@@ -1,4 +1,4 @@
-// These are apart from the schema, so that the control process can use them without loading zod.
+// These defaults are separate from the schema, so that the control process can use them without loading zod.
 
 /** The names of signing algorithms in the configuration and in web tokens. */
 export const ALGORITHMS = {
@@ -17,7 +17,7 @@ export const ALGORITHMS = {
 export const DEFAULT_ALGORITHMS = ['eddsa', 'rs256'] as const
 export const DEFAULT_SCOPES = 'openid profile email'
 /**
- * Addresses of RFC 5322 §3.2.3, but without `/`: it ends the user name, so `ada/x@example.com` would be `ada`. The range
- * `^-~` holds the lower-case letters and seven signs.
+ * Matches email addresses (RFC 5322 §3.2.3), except with `/`. A slash ends the user name, so `ada/x@example.com` would
+ * become `ada`. The range `^-~` covers the lowercase letters and seven symbols.
  */
 export const DEFAULT_SUBJECT_PATTERN = "[A-Z0-9!#$%&'*+=?^-~.-]+@[a-zA-Z0-9.-]+"

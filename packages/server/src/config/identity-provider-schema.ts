@@ -20,7 +20,7 @@ const flag = (fallback: boolean, meaning: string) => z.boolean().default(fallbac
 const positive = (fallback: number, meaning: string) => z.int().min(1).default(fallback).describe(meaning)
 const patterns = z.array(z.string().min(1).max(1_024)).max(64)
 
-/** One identity provider: Waiter accepts its web tokens, and people log in there. */
+/** The schema of an identity provider, whose JWTs Waiter accepts and at which users log in. */
 export const identityProvider = z
   .strictObject({
     'jwks-url': endpoint

@@ -9,11 +9,11 @@ import { type Settings, settingsSchema } from './schema.ts'
 import { findServicesProblems } from './services-config.ts'
 import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.ts'
 
-/** A configuration is written by people; a larger file is a mistake. */
+/** The size limit of the configuration file. A larger file is almost certainly the wrong file. */
 export const CONFIG_BYTES_MAX: number = 1024 * 1024
 const MISTAKES_SHOWN_MAX = 20
 
-/** Where each key was written. */
+/** The parsed configuration, with the location at which each key was set. */
 interface Source {
   /** The contents of the file, as plain data. */
   readonly plain: unknown
@@ -94,7 +94,7 @@ function readSource(file: string, overrides: readonly Override[]): Source {
   const lines = new LineCounter()
   const text = readConfig(file)
   const document = parseDocument(text, { lineCounter: lines, uniqueKeys: true })
-  // Syntax errors after the first one may be caused by it.
+  // Report only the first syntax error and duplicate keys, because later syntax errors may be caused by the first.
   const errors = document.errors.filter((error, index) => index === 0 || error.code === 'DUPLICATE_KEY')
   if (errors.length > 0)
     throw configError(

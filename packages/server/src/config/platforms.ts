@@ -12,7 +12,7 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
   return named.length > 0 ? named : [[config.kind, config]]
 }
 
-/** Finds the mistakes that involve several keys, which the schema cannot see. */
+/** Finds errors that involve several keys, which the schema cannot detect. */
 export function findPlatformProblems(settings: Settings): readonly Problem[] {
   const config = settings['scheduler-config']
   const platforms = listPlatforms(settings)

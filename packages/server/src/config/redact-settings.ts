@@ -15,7 +15,7 @@ export function redactSettings(settings: unknown, shape: SettingShape = SETTINGS
   )
 }
 
-/** The number of secrets stays visible, even if it is zero. */
+/** Redacts a secret value. A list keeps its length, so the number of secrets stays visible. */
 function hide(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(hide)
   return value === undefined || value === null ? value : HIDDEN

@@ -2,7 +2,7 @@ import type { RouterGossipSettings } from '@waiter/router'
 import { DEFAULT_EJECTION, type EjectionConfig } from '@waiter/slots'
 import type { Settings } from './schema.ts'
 
-/** Undefined if gossip is off. */
+/** Returns the router's gossip settings, or undefined if gossip is disabled. */
 export function toGossip({ 'gossip-config': config }: Settings): RouterGossipSettings | undefined {
   if (!config.enabled) return undefined
   return {

@@ -8,7 +8,7 @@ import type { Settings } from './schema.ts'
 import { ownUserName } from '../own-user.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
-/** Names under which a router is always reached for its own API. */
+/** Host names that always address Waiter's own API rather than a service. */
 const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]']
 
 /**
@@ -35,7 +35,7 @@ export function findServicesProblems(settings: Settings): readonly ServicesProbl
   return [...findAccessProblems(settings), ...findProviderProblems(settings), ...findDescriptionProblems(settings)]
 }
 
-/** Settings that would admit no user, or unintended ones. */
+/** Finds access settings that would let in no users, or unintended ones. */
 function findAccessProblems(settings: Settings): readonly ServicesProblem[] {
   const config = settings['authenticator-config']
   const origins = settings['cors-config'].patterns['allowed-origins']

@@ -15,14 +15,14 @@ export interface SettingShape {
   readonly const?: unknown
   readonly minimum?: number
   readonly maximum?: number
-  /** `/settings` does not show it. */
+  /** If true, the value is redacted in `/settings`. */
   readonly secret?: boolean
 }
 
 /** The shape of the whole configuration. */
 export const SETTINGS_SHAPE: SettingShape = z.toJSONSchema(settingsSchema, { io: 'input' }) as SettingShape
 
-/** The shape of one key of a map; undefined when the map cannot have it. */
+/** Returns the shape of a key in a map, or undefined if the map does not allow that key. */
 export function shapeOfKey(shape: SettingShape, key: string): SettingShape | undefined {
   if (shape.properties !== undefined && Object.hasOwn(shape.properties, key)) return shape.properties[key]
   const { additionalProperties } = shape

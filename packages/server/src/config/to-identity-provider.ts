@@ -8,10 +8,13 @@ import {
 import type { IdentityProviderConfig } from './identity-provider-schema.ts'
 
 const MS_PER_S = 1_000
-/** The default up to 0.2.0. A user whose `email` matches it keeps that name, even if the `sub` matches today's default. */
+/**
+ * The default subject pattern up to 0.2.0. A user whose `email` matches it keeps that name, even if `sub` matches the
+ * current default.
+ */
 const PLAIN_ADDRESS = '[a-zA-Z0-9._-]+@[a-zA-Z0-9.-]+'
 
-/** The identity provider, for the router. */
+/** Converts the identity provider's configuration to the router's settings. */
 export function toIdentityProvider(config: IdentityProviderConfig): IdentityProviderSettings {
   const issuers = typeof config.issuer === 'string' ? [config.issuer] : config.issuer
   return {

@@ -49,7 +49,7 @@ export function asClusterNode(
   }
 }
 
-/** Keeps the launcher and the other members informed. */
+/** Notifies the launcher of membership changes, and announces this member's address to the others. */
 export function followMembers(parts: {
   readonly message: ControlStart
   readonly member: RaftMember

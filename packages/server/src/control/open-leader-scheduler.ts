@@ -14,20 +14,20 @@ export type LeaderStore = Pick<KeyValueStore, 'list' | 'compareAndSet'>
 
 /** The options of the scheduler that a new leader opens. */
 export interface LeaderSchedulerOptions {
-  /** The schedulers of all hosts, as one. */
+  /** The combined scheduler of all hosts. */
   readonly hosts: Scheduler
   readonly settings: Settings
   readonly store: LeaderStore
   readonly term: Term
-  /** The group of control nodes that has elected it. */
+  /** The Raft group that elected this leader. */
   readonly group: string
   readonly clusterSecret: string
-  /** Aborts when this node does not lead any more. */
+  /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger
 }
 
-/** What a driver gets. In `settings`, `scheduler-config` has the kind and the section of this platform. */
+/** The options passed to a driver. In `settings`, `scheduler-config` contains this platform's kind and section. */
 export interface DriverOptions extends LeaderSchedulerOptions {
   /** The name of the platform. */
   readonly platform: string
@@ -62,7 +62,8 @@ const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
 }
 
 /**
- * Fails at start-up if no leader could use a platform. It also loads the drivers, so that an election does not wait for that.
+ * Validates every platform's settings at startup. It also preloads the drivers, so that a new leader need not wait for
+ * that.
  *
  * @throws WaiterError `WTR_CONFIG`
  */
@@ -75,7 +76,10 @@ export async function checkLeaderScheduler(settings: Settings): Promise<void> {
     })
 }
 
-/** Even a single remote platform goes behind the composite scheduler, which handles its outages. */
+/**
+ * Opens the leader's scheduler. Even a single remote platform is wrapped in the composite scheduler, which handles
+ * outages.
+ */
 export async function openLeaderScheduler(options: LeaderSchedulerOptions): Promise<Scheduler> {
   const { settings, hosts, clusterSecret } = options
   if (runsOnlyProcesses(settings)) return hosts

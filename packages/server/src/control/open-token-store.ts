@@ -8,8 +8,8 @@ import type { Settings } from '../config/schema.ts'
 import { readPem } from '../tls/read-pem.ts'
 
 /**
- * Loads the tokens from Redis, if `kv-config` asks for it. A control process does this before it joins its Raft group, so
- * that every leader knows the tokens.
+ * Loads the tokens from Redis, if `kv-config` selects it. A control process does this before it joins its Raft group,
+ * so that every leader has the tokens.
  *
  * @throws WaiterError WTR_STORE_UNAVAILABLE or WTR_CERTIFICATE
  */
@@ -43,7 +43,7 @@ async function readTls(settings: NonNullable<RedisSettings['tls']>): Promise<Red
   try {
     const files = [settings['ca-file'], settings['cert-file'], settings['key-file']]
     const [ca, cert, key] = await Promise.all(files.map(file => (file === undefined ? undefined : readPem(file))))
-    // This throws if the key does not fit the certificate.
+    // This throws if the key does not match the certificate.
     createSecureContext({ ca, cert, key })
     return { ca, cert, key, ...(servername === undefined ? {} : { servername }) }
   } catch (error) {

@@ -23,7 +23,7 @@ export interface DataDirectory {
   readonly paths: DataPaths
   /** The identity of this host, from `host.json`. */
   readonly host: HostIdentity
-  /** Shared by the nodes of the cluster; proves membership. Created once, readable by the owner only. */
+  /** The secret with which nodes prove cluster membership. It is created once, and only its owner can read it. */
   readonly clusterSecret: string
   /** Unlocks the directory for the next start. */
   release(): void
@@ -36,7 +36,7 @@ const DIRECTORY_MODE = 0o700
 /** Other users may traverse the directory but not list it. Secret files below have their own permissions. */
 const PASSABLE_MODE = 0o711
 
-/** No Waiter has used this directory yet. It may exist all the same, for example as an empty volume. */
+/** Whether no Waiter has used this directory yet. It may still exist, for example as an empty volume. */
 export function isNewDataDirectory(path: string): boolean {
   return !['host.json', 'members.json'].some(name => existsSync(join(path, name)))
 }

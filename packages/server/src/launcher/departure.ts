@@ -18,8 +18,8 @@ export function moveMsOf({ controls, settings }: Pick<DepartureParts, 'controls'
 }
 
 /**
- * Before a host stops: notifies load balancers, starts its instances on other hosts, and drains them here. Resolves
- * when that is done or has taken too long; everything is served until then.
+ * Drains this host before it stops: notifies load balancers, starts its instances on other hosts, and drains them here.
+ * Resolves when that is done or times out. Requests are served until then.
  */
 export async function depart({ routers, controls, settings, log }: DepartureParts): Promise<void> {
   const noticeMs = settings['shutdown-notice-ms']

@@ -79,8 +79,9 @@ function readOwner(file: string): Owner | undefined {
 }
 
 /**
- * Field 22 of /proc/PID/stat: distinguishes a process from a later one with the same pid. Undefined: no such process,
- * or a zombie, which has ended (in a container whose first process does not reap, zombies stay for ever).
+ * Returns a process's start time (field 22 of /proc/PID/stat), which distinguishes it from a later process with the
+ * same pid. Returns undefined if it does not exist or is a zombie. Zombies stay forever in a container whose init does
+ * not reap.
  */
 function startTimeOf(pid: number): string | undefined {
   try {

@@ -1,7 +1,7 @@
-/** A start takes seconds. Without a majority of the control nodes it never ends. Kubernetes kills a pod after 30 s. */
+/** How long a shutdown waits for startup, which never finishes without a quorum. Kubernetes kills a pod after 30 s. */
 const FINISH_MS_MAX = 25_000
 
-/** Waits for a start that a signal has interrupted. Only a started host can stop its instances in order. */
+/** Waits for startup to finish after a stop signal, because only a started host can stop its instances gracefully. */
 export async function finishStart<Started>(starting: Promise<Started>): Promise<Started> {
   const late = Promise.withResolvers<never>()
   const message = 'Waiter was stopped before it was ready. Instances keep running, and the next start adopts them.'

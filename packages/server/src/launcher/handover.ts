@@ -13,7 +13,7 @@ interface HandoverParts extends DepartureParts, Pick<Handover, 'noteRouterEnded'
   readonly predecessor?: Predecessor | undefined
 }
 
-/** At most two launchers run at a time, so they alternate between two ranges of seats. */
+/** Returns the offset for worker numbers. At most two launchers run at a time, so they alternate between two ranges. */
 export function seatOffsetAfter(predecessor: Predecessor | undefined): number {
   return predecessor?.seatOffset === 0 ? WORKERS_MAX : 0
 }

@@ -17,7 +17,10 @@ import { createHostContext } from '../host.ts'
 import { NODES_DEFAULT } from './options.ts'
 import type { ChildContext, HostContext } from '../process/messages.ts'
 
-/** A running cluster answers at once, but the network of a new pod may need some seconds. */
+/**
+ * How long `--bootstrap` looks for an existing cluster. It responds at once, but a new pod's network may take a few
+ * seconds.
+ */
 const BOOTSTRAP_PATIENCE_MS = 10_000
 
 /** The nodes that this host should run, and the cluster members that it knows. */
@@ -30,7 +33,7 @@ export interface OpenedHost {
   readonly members: Members
 }
 
-/** How this host calls control nodes before it has nodes of its own. */
+/** Creates the context with which this host calls control nodes before it has nodes of its own. */
 export type ContextOf = (host: HostContext, nodeId: string) => ChildContext
 
 /**
@@ -66,7 +69,7 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   let group: string | undefined
   const mayBootstrap = options.bootstrap === name && stored === undefined && controlIds.length > 0
   if (mayBootstrap) {
-    // If this host has only lost its disk, the cluster exists. A second one must not start beside it.
+    // Look for an existing cluster first. This host may only have lost its disk, and must not found a second cluster.
     group = await checkSeeds(() => ask(BOOTSTRAP_PATIENCE_MS), known, log)
     if (group === undefined) log.warn({ seeds: options.join }, 'no existing cluster was found; starting a new one')
   } else if (isJoining) {

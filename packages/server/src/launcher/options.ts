@@ -19,9 +19,9 @@ export interface StartOptions {
   readonly advertise: string | undefined
   /** The prefix of this host's node names. Default: `node`, or the name that the host got when it joined. */
   readonly name: string | undefined
-  /** `host:port` of control nodes of the cluster to join; empty: none. */
+  /** The `host:port` of control nodes of the cluster to join. Empty if the host does not join one. */
   readonly join: readonly string[]
-  /** The name of the host that starts a new cluster if none of those answers at its first start. */
+  /** The name of the host that founds a new cluster if no seed responds on its first start. */
   readonly bootstrap: string | undefined
   /** The path of a file with the cluster's secret. */
   readonly secretFile: string | undefined
@@ -36,7 +36,7 @@ export interface StartOptions {
 
 const DEFAULT_COMMAND = 'npm start --'
 
-/** What `--help` prints. */
+/** Renders the text of `--help`. */
 export function renderUsage(command: string = DEFAULT_COMMAND): string {
   return `Usage: ${command} [options]
 

@@ -12,18 +12,18 @@ import type {
 import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
-/** Enough for a TLS handshake and a request over a slow network. */
+/** How long a replaced router waits for a last request on open connections. It allows for TLS over a slow network. */
 const LINGER_MS = 5_000
 
-/** Where the routers of a node serve. */
+/** The URLs on which a node's routers listen. */
 export interface RouterAddresses {
   readonly http: string
   readonly https: string | undefined
 }
 
 /**
- * Other versions of Node may refuse these flags. Without the first, the young generation grows by some 30 MiB while old
- * objects are marked. Without the second, Node switches an unused context for every read.
+ * V8 and Node flags that other Node versions may reject. Without the first, the young generation grows by about 30 MiB
+ * during old-generation marking. Without the second, Node switches an unused async context on every read.
  */
 const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame']
 
@@ -47,13 +47,13 @@ export const ENGINE_FLAGS: readonly string[] = [
 ]
 
 export interface RouterWorkersOptions {
-  /** File that a worker runs. */
+  /** The path of the worker's entry module. */
   readonly entry: string
   readonly count: number
   readonly bind: Bind
   /** The HTTPS port, or undefined without TLS. */
   readonly securePort: number | undefined
-  /** The rest of a worker's start message. */
+  /** Returns the fields of a worker's start message that this class does not set. */
   readonly startMessage: (worker: number) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'tls'>
   readonly onNews?: (news: ChildNews) => void
   /** Called when a worker has exited. Its replacement gets a new router id. */
@@ -70,12 +70,15 @@ export interface RouterWorkersOptions {
 export class RouterWorkers {
   readonly #options: RouterWorkersOptions
   readonly #children: SupervisedChild[] = []
-  /** Workers that drain. */
+  /** The numbers of the workers that are draining. */
   readonly #draining = new Set<number>()
   /** The address that the workers listen on. If the system picks the port, it is known once the first one listens. */
   #address: string | undefined
   #secureAddress: string | undefined
-  /** New for each start of the node, so that a later leak does not expose recorded traffic. */
+  /**
+   * The secret for TLS session tickets. It is regenerated at each start, so that a later leak does not expose recorded
+   * traffic.
+   */
   readonly #ticketSecret = randomBytes(TICKET_SECRET_BYTES).toString('base64')
 
   constructor(options: RouterWorkersOptions) {
@@ -97,7 +100,7 @@ export class RouterWorkers {
   }
 
   /**
-   * Starts all and waits until they serve.
+   * Starts all workers and waits until they are listening.
    *
    * @throws WaiterError if one fails to start; none is left running then
    */
@@ -139,7 +142,7 @@ export class RouterWorkers {
     await Promise.all(this.#children.map(child => child.stop(graceMs)))
   }
 
-  /** Stops them while new routers serve the same port, and reports each one that has ended. */
+  /** Stops the workers while new routers serve the same port, and reports each exit. */
   async retire(graceMs: number, onEnd: (routerId: string) => void): Promise<void> {
     await Promise.all(
       this.#children.map(async child => {
@@ -211,7 +214,7 @@ function isPortShared(workers: number): boolean {
   return workers > 1 || process.platform === 'linux'
 }
 
-/** The port of `host:port` or of a URL; 0 when there is none yet. */
+/** Returns the port of a `host:port` or URL, or 0 if there is no address yet. */
 export function portOf(address: string | undefined): number {
   return Number(/:(\d+)$/.exec(address ?? '')?.[1] ?? 0)
 }

@@ -2,21 +2,21 @@ import { getHeapStatistics } from 'node:v8'
 
 /** The heap limit of a control process. A leader of 10,000 services keeps about 260 MB (benchmarks/leader/README.md). */
 export const OLD_SPACE_MB = 1_536
-/** V8 grows the young generation in a storm of starts, or for a list of thousands of pods. This limit saves 60 MB. */
+/** Caps the young generation, which V8 grows during a burst of starts or a large pod list. This saves 60 MB. */
 const SEMI_SPACE_MB = 32
-/** Garbage may add this much to the live objects. Each full collection costs such a leader 300 ms or more. */
+/** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
 const GROWTH_PERCENT = 100
 /**
- * In a burst, messages wait long enough to survive a collection. V8 would then allocate all later ones in the old
- * generation, and need a full collection every few seconds.
+ * Disables pretenuring. In a burst, queued messages survive a collection, so V8 would allocate all later ones in the
+ * old generation and need a full collection every few seconds.
  */
 export const NO_PRETENURING = '--no-allocation-site-pretenuring'
 const BYTES_PER_MB = 2 ** 20
 
-/** @param given the operator's flags for Node; a limit among them is kept */
+/** Returns the V8 flags for a control process. Heap limits among the operator's flags (`given`) take precedence. */
 export function controlEngineFlags(given: readonly string[]): readonly string[] {
   const isGiven = (name: string): boolean => given.some(text => text.replaceAll('_', '-').includes(name))
-  // On a small machine Node's own limits are lower.
+  // Never exceed Node's default heap limit, which is lower on a small machine.
   const ownMb = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_MB)
   const flags: string[] = []
   if (!isGiven('max-old-space-size'))

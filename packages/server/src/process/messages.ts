@@ -12,10 +12,7 @@ export interface HostContext {
   readonly hostId: string
   /** Identifies this start of the host. Routers of earlier starts are known to be gone. */
   readonly startId: string
-  /**
-   * The address that nodes listen on, and the one that they advertise. Loopback unless other hosts are to reach this
-   * one.
-   */
+  /** The address that nodes listen on, and the one that they advertise. Both are loopback on a single-host cluster. */
   readonly listen: string
   readonly advertise: string
 }
@@ -44,7 +41,7 @@ export interface ControlStart extends ChildContext {
   /** The last known addresses of this member and the others. */
   readonly known: readonly MemberAddress[]
   readonly schedulerDirectory: string
-  /** Soft limit of open files in the shell that started Waiter; null: unknown. */
+  /** The soft limit on open files in the shell that started Waiter, or null if it is unknown. */
   readonly openFiles: number | null
   /** The gRPC listen address, for routers and other nodes. */
   readonly bind: Bind
@@ -56,12 +53,14 @@ export interface RouterStart extends ChildContext {
   readonly kind: 'start-router'
   /** The number of this worker in its node, from 1. */
   readonly worker: number
-  /** Its number for the leader and for gossip. It differs from that of the worker that it replaces in a reload. */
+  /**
+   * The worker number that the leader and gossip see. In a reload, it differs from that of the worker being replaced.
+   */
   readonly seat: number
   /** The number of workers in the node. */
   readonly workers: number
   readonly bind: Bind & {
-    /** Other workers listen on the same port. */
+    /** Whether other workers listen on the same port. */
     readonly isShared: boolean
   }
   readonly tls:
@@ -73,7 +72,7 @@ export interface RouterStart extends ChildContext {
     | undefined
   /** The content of `/settings`. The launcher prepares it, so that routers need not load the schema. */
   readonly shownSettings: Readonly<Record<string, unknown>>
-  /** Where its request log goes; no other router writes there. */
+  /** The path of this router's request log. No other router writes to it. */
   readonly requestLogFile: string
   /** The directory for snapshots that are being sent or checked. Its files are unlinked. */
   readonly spoolDirectory: string
@@ -81,7 +80,7 @@ export interface RouterStart extends ChildContext {
   readonly controls: readonly MemberAddress[]
   /** Where other routers reach this one to borrow slots. */
   readonly peerBind: Bind
-  /** Where it gossips, by UDP and TCP. */
+  /** The gossip listen address, for UDP and TCP. */
   readonly gossipBind: Bind
 }
 
@@ -91,7 +90,7 @@ export interface StopMessage {
   readonly kind: 'stop'
   /** How long running work may take to finish. */
   readonly graceMs: number
-  /** For a control process: it is the last one, so it also stops its instances. */
+  /** For a control process: true if it is the last one on its host, and so must also stop the instances. */
   readonly stopsInstances: boolean
   /** For a router that is being replaced: how long open connections may send a last request before the grace period. */
   readonly lingerMs: number
@@ -110,13 +109,15 @@ export interface SiblingsMessage {
   readonly addresses: readonly string[]
 }
 
-/** Starts or ends a drain. A router takes as little traffic as possible, and a control process has its host emptied. */
+/**
+ * Starts or cancels a drain. A router then sheds traffic, and a control process has its host's instances moved away.
+ */
 export interface DrainMessage {
   readonly kind: 'drain'
   readonly drains: boolean
 }
 
-/** To a router: another one of this host has ended. Its leader need not wait for that one. */
+/** Tells a router that another router on this host has exited, so that the leader need not wait for a timeout. */
 export interface RouterEndedMessage {
   readonly kind: 'router-ended'
   readonly routerId: string
@@ -128,10 +129,10 @@ export type NewsForChild = MembersMessage | SiblingsMessage | DrainMessage | Rou
 /** Messages from the launcher to a child. */
 export type ToChild = StartMessage | StopMessage | NewsForChild
 
-/** Where a child serves: a URL or `host:port`. */
+/** The addresses on which a child listens, each a URL or `host:port`. */
 export interface ChildAddresses {
   readonly address: string
-  /** URL of HTTPS, if it serves that. */
+  /** The HTTPS URL, if TLS is enabled. */
   readonly secureAddress?: string | undefined
   /** For a control process: its Raft address, and since when it has had that address. */
   readonly raftAddress?: string | undefined
@@ -146,11 +147,11 @@ export interface ChildAddresses {
 export type ChildNews =
   /** This control process has become the leader, or has stopped leading. */
   | { readonly kind: 'leadership'; readonly leads: boolean }
-  /** Another host's control node leads. */
+  /** A control node on another host is the leader. */
   | { readonly kind: 'led-elsewhere' }
   /** A router has begun or ended a drain. */
   | { readonly kind: 'drains'; readonly drains: boolean }
-  /** There is no need to wait any longer for this host's instances. */
+  /** The drain of this host has finished, so the launcher can stop waiting for its instances to move. */
   | { readonly kind: 'departed'; readonly why: string }
   /**
    * The child is stopping its instances. That may take this long, because services can ask for longer grace periods.
@@ -158,7 +159,7 @@ export type ChildNews =
   | { readonly kind: 'stops-instances'; readonly withinMs: number }
   /** The group has removed this member permanently. */
   | { readonly kind: 'removed' }
-  /** This release cannot read the cluster's records. The whole host must end. */
+  /** This release cannot read the cluster's records, so the whole host must shut down. */
   | { readonly kind: 'outdated'; readonly why: string }
   /** The addresses of all control nodes. A higher version wins. */
   | { readonly kind: 'controls'; readonly members: readonly MemberAddress[]; readonly version: number }

@@ -1,14 +1,20 @@
 const CHECK_EVERY_MS = 30_000
-/** Heartbeats and gossip take less than half of this share of a core. */
+/** The CPU share below which the process counts as idle. Heartbeats and gossip use less than half of it. */
 const IDLE_CPU_SHARE_MAX = 0.02
-/** Far above the idle share, so that a light load does not cause one collection after another. */
+/**
+ * The CPU share that counts as busy. It is far above the idle share, so that light load does not cause repeated
+ * collections.
+ */
 const BUSY_CPU_SHARE_MIN = 0.1
-/** The collection stops the process for about 0.1 s. With a larger heap it could take long enough to cause an election. */
+/**
+ * The largest heap that is collected. A collection pauses the process for about 0.1 s; a longer pause could cause an
+ * election.
+ */
 const HEAP_BYTES_MAX = 80 * 1024 * 1024
 
 /**
- * Returns the garbage of the start, or of a busy period, to the system when this process becomes idle. It is up to half
- * of the process's memory, and V8 keeps it for minutes.
+ * Runs a garbage collection when the process becomes idle after startup or a busy period. Garbage can be half of the
+ * process's memory, and V8 would keep it for minutes.
  */
 export function releaseMemoryWhenIdle(collect: () => void = collectGarbage): void {
   let before = process.cpuUsage()
@@ -24,11 +30,14 @@ export function releaseMemoryWhenIdle(collect: () => void = collectGarbage): voi
   }, CHECK_EVERY_MS).unref()
 }
 
-/** Unlike `gc()`, this needs no flag and also shrinks the heap. The session is inside the process: no port is opened. */
+/**
+ * Collects garbage through an in-process inspector session, which opens no port. Unlike `gc()`, it needs no flag and
+ * shrinks the heap.
+ */
 function collectGarbage(): void {
   if (!process.features.inspector) return
   const session = new (process.getBuiltinModule('node:inspector').Session)()
   session.connect()
-  // The inspector holds a lock during the callback, and `disconnect` needs it.
+  // Disconnect later, because the inspector holds a lock during the callback and `disconnect` needs that lock.
   session.post('HeapProfiler.collectGarbage', () => setImmediate(() => session.disconnect()))
 }

@@ -44,17 +44,16 @@ export function runChild<Start extends StartMessage>(
   kind: Start['kind'],
   start: (message: Start, log: Logger, parent: ParentLink) => Promise<ChildRole>,
 ): void {
-  // Node would keep new entries in memory until this process exits, and lose them if it is killed.
+  // Flush the compile cache now. Node would otherwise write it only at exit, and lose it if the process is killed.
   flushCompileCache()
-  // Ctrl-C reaches the whole terminal group, and so does SIGHUP when its window is closed; the parent decides what
-  // follows.
+  // Ignore these signals and let the parent decide. Ctrl-C and a closed terminal signal the whole process group.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
   process.on('disconnect', () => process.exit(EXIT_FAILED))
   let log: Logger | undefined
   const crash = (error: unknown): void => {
     log?.error({ err: error }, 'a bug: this process exits and will be restarted')
     console.error(error)
-    // The logger writes in the background; give it a moment, but never hang.
+    // Give the asynchronous logger a moment to flush before exiting.
     setTimeout(() => process.exit(EXIT_BUG), 100)
   }
   process.on('uncaughtException', crash)

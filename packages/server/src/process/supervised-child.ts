@@ -9,7 +9,7 @@ const RESTART_DELAY_MS_FIRST = 100
 const HEALTHY_AFTER_MS = 10_000
 /** The time that a child gets to exit after its grace period, before SIGKILL. */
 const STOP_SLACK_MS = 2_000
-/** By default glibc gives each thread a heap of its own, which wastes 2 to 3 MiB in a process. */
+/** Limits malloc arenas. By default glibc gives each thread its own, which wastes 2 to 3 MiB per process. */
 export const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 
 /** The flags of a child, and the listeners for its events. */
@@ -64,12 +64,12 @@ export class SupervisedChild {
     return this.#addresses
   }
 
-  /** URL of HTTPS, of a child that serves it. */
+  /** The child's HTTPS URL, if TLS is enabled. */
   get secureAddress(): string | undefined {
     return this.#addresses?.secureAddress
   }
 
-  /** Tells the child something, if it runs. */
+  /** Sends a message to the child if it is running. */
   send(message: NewsForChild): void {
     if (this.#process?.connected) this.#process.send(message satisfies ToChild)
   }
@@ -88,10 +88,8 @@ export class SupervisedChild {
   }
 
   /**
-   * Asks the child to stop within `graceMs`; kills it if it does not. Resolves when it is gone.
-   *
-   * @param stopsInstances see `StopMessage`
-   * @param lingerMs likewise
+   * Asks the child to stop within `graceMs`, and kills it otherwise. Resolves when it has exited. See `StopMessage` for
+   * `stopsInstances` and `lingerMs`.
    */
   async stop(graceMs: number, stopsInstances = false, lingerMs = 0): Promise<void> {
     this.#isStopping = true
@@ -169,7 +167,7 @@ export class SupervisedChild {
           this.#superviseCurrent()
         },
         error => {
-          this.#log.error({ err: error }, 'the restart failed')
+          this.#log.error({ err: error }, 'cannot restart a child process')
           this.#process?.kill('SIGKILL')
           if (!this.#isStopping) this.#restart('failed start')
         },

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import type { FromLauncher, Order, Release, Started, ToLauncher } from './protocol.ts'
 
-/** Longer than a start waits for its first leader. A launcher that takes longer hangs. */
+/** The timeout of a command to a launcher. It is longer than startup waits for the first leader. */
 export const ORDER_MS_MAX = 180_000
 
 /** The supervisor's handle of one launcher. */
@@ -13,7 +13,7 @@ export class LauncherProcess {
   #successor: LauncherProcess | undefined
 
   constructor({ node, entry }: Release, args: readonly string[]) {
-    // In its own process group, so that Ctrl-C reaches only the supervisor, which may be in the middle of a reload.
+    // Use a separate process group, so that Ctrl-C reaches only the supervisor, which may be in the middle of a reload.
     this.#child = fork(entry, args, { execPath: node, execArgv: [], detached: true, stdio: ['ignore', 1, 2, 'ipc'] })
     this.ended = new Promise(resolve => {
       this.#child.once('close', code => resolve(code ?? 1))
@@ -26,7 +26,7 @@ export class LauncherProcess {
     })
   }
 
-  /** Gives one order at a time. Rejects when the launcher fails, ends or hangs. */
+  /** Sends a command; only one may be pending. Rejects if the launcher fails, exits or times out. */
   async ask(order: Order): Promise<Started | undefined> {
     const answer = Promise.withResolvers<Started | undefined>()
     this.#answer = answer
@@ -39,7 +39,7 @@ export class LauncherProcess {
     return await answer.promise.finally(() => clearTimeout(timer))
   }
 
-  /** Resolves when it has ended. It kills routers that exceed `shutdown-grace-ms`. */
+  /** Retires the launcher and waits for it to exit. It kills routers that exceed `shutdown-grace-ms`. */
   async retire(successor: LauncherProcess): Promise<void> {
     this.#successor = successor
     this.#send({ kind: 'retire' })
@@ -51,7 +51,7 @@ export class LauncherProcess {
   }
 
   #send(message: ToLauncher): void {
-    // Sending fails only if it has ended, which `ended` reports.
+    // Ignore send errors. They occur only if the launcher has exited, which `ended` reports.
     if (this.#child.connected) this.#child.send(message, () => undefined)
   }
 }

@@ -9,12 +9,15 @@ import { type Release, THIS_RELEASE } from './protocol.ts'
 /** The size limit of a message, which holds two paths or a list of configuration errors. */
 const MESSAGE_CHARS_MAX = 64 * 1024
 const CLIENTS_MAX = 8
-/** A client sends its request at once. */
+/** The timeout for reading a request. Clients send it immediately after connecting. */
 const REQUEST_MS_MAX = 30_000
-/** The limit of Linux for the path of a socket. */
+/** The maximum length of a Unix socket path on Linux. */
 export const PATH_BYTES_MAX = 107
 
-/** Call it only while the data directory is locked. Waiter serves without the socket if it cannot be created. */
+/**
+ * Listens on the reload socket. The data directory must be locked. If the socket cannot be created, Waiter runs without
+ * it.
+ */
 export async function listenForReloads(dataDirectory: string, reload: (to: Release) => Promise<void>): Promise<void> {
   const answer = async (socket: Socket): Promise<void> => {
     try {
@@ -41,8 +44,8 @@ export async function listenForReloads(dataDirectory: string, reload: (to: Relea
 }
 
 /**
- * `waiter reload`: replaces the Waiter of this data directory by the release that this code belongs to. Resolves when the old
- * processes have ended. The supervisor limits the time of each step.
+ * Implements `waiter reload`: replaces the Waiter running on this data directory with the current release. Resolves
+ * when the old processes have exited. The supervisor enforces a timeout on each step.
  *
  * @throws WaiterError WTR_RELOAD
  */

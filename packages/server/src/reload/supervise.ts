@@ -3,8 +3,8 @@ import { type Release, type Started, THIS_RELEASE } from './protocol.ts'
 import { listenForReloads } from './reload-socket.ts'
 
 /**
- * `waiter supervise`: runs a launcher with these arguments, and replaces it on request. systemd sees one process that stays.
- * It exits when the current launcher does, with the same code.
+ * Implements `waiter supervise`: runs a launcher with these arguments, and replaces it on request, so that systemd sees
+ * one long-lived process. It exits when the current launcher does, with the same code.
  */
 export async function supervise(args: readonly string[]): Promise<void> {
   const supervisor = new Supervisor(args)
@@ -29,12 +29,12 @@ class Supervisor {
       await this.#current.ask({ kind: 'prepare', predecessor: undefined })
       this.#started = await this.#current.ask({ kind: 'start' })
     } catch {
-      // The launcher prints the reason and exits.
+      // If startup failed, the launcher prints the reason and exits.
     }
     if (this.#started !== undefined) await listenForReloads(this.#started.dataDirectory, next => this.#reload(next))
   }
 
-  /** A running reload ends first: in the middle of one, no launcher could stop the instances. */
+  /** Stops the launcher. A reload in progress finishes first, because no launcher can stop the instances during one. */
   stop(): void {
     this.#isStopping = true
     if (!this.#isReloading) this.#current.kill('SIGTERM')
@@ -54,7 +54,7 @@ class Supervisor {
     }
   }
 
-  /** If it fails, the old launcher keeps running. */
+  /** Starts the new launcher. If that fails, the old launcher keeps running. */
   async #startSuccessor(old: LauncherProcess, next: LauncherProcess): Promise<LauncherProcess> {
     let isSuspended = false
     try {
@@ -80,7 +80,10 @@ class Supervisor {
   }
 }
 
-/** Routers without control processes cannot start services. The next start adopts the instances. */
+/**
+ * Exits so that Waiter is restarted, because routers cannot start services without control processes. The next start
+ * adopts the instances.
+ */
 function exitForRestart(error: Error): never {
   process.stderr.write(`waiter: cannot go on after a failed reload: ${error.message}\n`)
   process.exit(1)

@@ -29,7 +29,7 @@ export class SupervisorLink {
     return predecessor
   }
 
-  /** Reports the start, and follows orders from now on. */
+  /** Reports that startup is complete, and handles the supervisor's commands from then on. */
   serve(handover: Handover, dataDirectory: string): void {
     process.on('message', (message: ToLauncher) => {
       follow(message, handover).catch(error => this.fail((error as Error).message))
@@ -61,7 +61,7 @@ async function follow(message: ToLauncher, handover: Handover): Promise<void> {
       return handover.noteRouterEnded(message.routerId)
     case 'retire':
       await handover.retire(routerId => void send({ kind: 'router-ended', routerId }))
-      // Waits until the earlier messages are sent.
+      // Wait until all earlier messages have been sent before exiting.
       await send({ kind: 'done' })
       process.exit(0)
   }

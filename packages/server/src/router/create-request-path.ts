@@ -43,7 +43,7 @@ interface RouterState {
   readonly versions: VersionChooser
 }
 
-/** The parts that decide who sent a request and whether it may pass. */
+/** The components that authenticate and authorize a request. */
 interface Gates {
   readonly isWaiterHost: (host: string) => boolean
   readonly clientFacts: ClientFacts
@@ -142,7 +142,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
   return { isWaiterHost, clientFacts, authentication, foreignPages, cors, consents, interstitials, admission }
 }
 
-/** Is called after the API has been built, because the pipeline passes requests to it. */
+/** Creates the request pipeline. Call it after building the API, because the pipeline passes requests to the API. */
 export function createPipeline(
   options: RouterOptions,
   parts: RequestParts,

@@ -45,7 +45,7 @@ export interface Router {
   readonly exchange: SlotExchange | undefined
   /** Returns the router's metrics for Prometheus. */
   measure(): AsyncIterable<Measures>
-  /** @returns the port */
+  /** Starts listening, and returns the port. */
   listen(options: ListenOptions): Promise<number>
   /** Replaces the certificates of the TLS listeners. */
   setCertificates(certificates: Certificates): void
@@ -83,7 +83,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   let overview: Overview | undefined
   const drain = new Drain({ endProcess, onDrain, log }, isDraining => {
     link?.setDraining(isDraining)
-    // A TCP load balancer moves only new connections to other routers.
+    // Disable keep-alive while draining, because a TCP load balancer sends only new connections to other routers.
     proxy?.setKeepAlive(!isDraining)
   })
   const table: ServiceTable = new ServiceTable({
@@ -138,7 +138,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   const api = createApi(parts)
   const pipeline = createPipeline(options, requestParts, { table, asyncRequests, api })
 
-  // These parts were built before the parts that they notify.
+  // Connect these callbacks last, because their targets are created after the components that call them.
   table.share(exchange)
   table.gossipThrough(gossip)
   table.onServiceChange = serviceId => versions.serviceChanged(serviceId)

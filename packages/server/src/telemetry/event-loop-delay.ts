@@ -1,6 +1,6 @@
 import { createDurations, type Durations, recordDuration } from '@waiter/base'
 
-/** Each sample wakes an idle process. */
+/** The sampling interval. It is long, because each sample wakes an idle process. */
 const SAMPLE_EVERY_MS = 250
 const DELAY_SECONDS = [0.002, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5]
 

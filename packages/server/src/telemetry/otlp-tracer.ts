@@ -10,7 +10,7 @@ import {
 import type { Tracer } from '@waiter/router'
 import { BATCHING, type OtlpOptions, setUpOtlp } from './otlp.ts'
 
-/** Clients choose paths and hosts, and thousands of spans may wait. */
+/** Truncates span attributes, because clients control paths and hosts, and thousands of spans may be queued. */
 const ATTRIBUTE_CHARS_MAX = 512
 
 /** Exports the spans of requests with the OpenTelemetry SDK. */

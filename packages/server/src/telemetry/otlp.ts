@@ -4,17 +4,17 @@ import { type Resource, resourceFromAttributes } from '@opentelemetry/resources'
 import type { Logger } from '@waiter/base'
 import { VERSION } from '../version.ts'
 
-/** It includes retries. A collector that hangs delays the stop of a process by this time. */
+/** The export timeout, including retries. A hung collector delays process shutdown by this long. */
 const EXPORT_MS_MAX = 3_000
 const WARN_EVERY_MS = 60_000
 
-/** Spans or lines wait in a queue of this size. More are dropped. */
+/** The export queue for spans and log lines. Items are dropped when it is full. */
 export const BATCHING = { maxQueueSize: 8_192, scheduledDelayMillis: 1_000 } as const
 
 export interface OtlpOptions {
   readonly endpoint: string
   readonly headers: Readonly<Record<string, string>>
-  /** Names this process. */
+  /** The id of this process in the exported telemetry. */
   readonly instanceId: string
   readonly cluster: string
   readonly log: Logger
@@ -26,7 +26,7 @@ export interface OtlpSetup {
   warn(error: unknown): void
 }
 
-/** What the export of traces and of logs have in common. It also sends the SDK's errors to the log. */
+/** Creates the setup shared by the trace and log exporters. It also routes the SDK's errors to the log. */
 export function setUpOtlp(
   signal: 'traces' | 'logs',
   { endpoint, headers, instanceId, cluster, log }: OtlpOptions,

@@ -4,7 +4,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import type { LineSink } from './line-sink.ts'
 
-/** Each line costs CPU time in a process that may lead the cluster. */
+/** The rate limit for forwarded lines, because each costs CPU time in a process that may be the leader. */
 export const FORWARDED_LINES_PER_SECOND_MAX = 5_000
 
 /** Sends the output of instances to other systems, line by line. */

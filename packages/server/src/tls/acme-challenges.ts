@@ -2,20 +2,20 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Exchange, ProxyServerOptions } from '@waiter/proxy'
 
-/** The name of a challenge is base64url (RFC 8555, section 8.3), so it cannot lead out of its directory. */
+/** A challenge token is base64url (RFC 8555, section 8.3), so it cannot be used for path traversal. */
 const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/[\w-]{1,200}$/
-/** A real answer has about 90 bytes. */
+/** The size limit of a challenge response. A real one has about 90 bytes. */
 export const ANSWER_BYTES_MAX = 1_024
 
 /**
- * Answers HTTP-01 challenges for every host, from the files that an ACME client puts below `webroot`. Without such a file the
- * request takes its usual way, because a service may have an ACME client of its own.
+ * Serves HTTP-01 challenges for every host from the files that an ACME client puts below `webroot`. If there is no such
+ * file, the request is routed normally, because a service may have its own ACME client.
  */
 export function withAcmeChallenges(options: ProxyServerOptions, webroot: string | undefined): ProxyServerOptions {
   if (webroot === undefined) return options
   const answer = async (exchange: Exchange): Promise<void> => {
     const body = await readAnswer(join(webroot, exchange.head.path)).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') options.log.warn({ err: error }, 'cannot read the answer to an ACME challenge')
+      if (error.code !== 'ENOENT') options.log.warn({ err: error }, 'cannot read the response file of an ACME challenge')
       return undefined
     })
     if (exchange.isFinished) return

@@ -3,7 +3,7 @@ import { WaiterError } from '@waiter/base'
 import { loadCertificate, type UpstreamTls } from '@waiter/proxy'
 import { readPem } from './read-pem.ts'
 
-/** How routers speak TLS with instances whose `backend-proto` is `https` or `h2`. */
+/** The TLS settings for connections to instances whose `backend-proto` is `https` or `h2`. */
 export interface BackendTlsSettings {
   readonly verify: boolean
   readonly ca?: string | undefined
@@ -13,7 +13,7 @@ export interface BackendTlsSettings {
 }
 
 /**
- * Reads the files; once, at the start.
+ * Reads the backend TLS files. They are read only once, at startup.
  *
  * @throws WaiterError WTR_CERTIFICATE naming the file and what is wrong with it
  */

@@ -3,10 +3,10 @@ import { type Logger, WaiterError } from '@waiter/base'
 import { type Certificate, type Certificates, loadCertificate, type TlsVersion } from '@waiter/proxy'
 import { readPem } from './read-pem.ts'
 
-/** Warnings about a certificate's expiry begin this long before it. */
+/** How long before a certificate expires the warnings begin. */
 const EXPIRY_NOTICE_MS = 7 * 24 * 3_600_000
 
-/** Where a certificate is kept. */
+/** The file paths of a certificate and its key. */
 export interface CertificateSource {
   readonly cert: string
   readonly key: string
@@ -26,9 +26,9 @@ interface Entry {
   readonly source: CertificateSource
   certificate: Certificate
   loadedAtMs: number
-  /** The stamp of the files that were last tried. */
+  /** The change stamp (inode, size, times) of the files at the last load attempt. */
   triedStamp: string
-  /** The stamp of the files at the last check. */
+  /** The change stamp of the files at the last check. */
   seenStamp: string
   /** Why the current files are not in use, or null if they are. */
   problem: string | null
