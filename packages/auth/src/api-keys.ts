@@ -7,7 +7,7 @@ import { keyProof } from './login-test.ts'
 /** A random key that one user holds; only its digest is configured. */
 export interface ApiKey {
   readonly principal: string
-  /** SHA-256 of the key, in hex. Enough for a random key, which cannot be guessed; not for a password. */
+  /** The SHA-256 of the key, in hex. A fast hash is enough for a random key, though it would not be for a password. */
   readonly sha256: string
 }
 
@@ -37,7 +37,9 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
   const remembered = new BoundedMap<string, Authentication>(REMEMBERED_MAX)
   const digests = new Set(keys.map(({ sha256 }) => sha256))
   const isKey = (text: string): boolean => digests.has(createHash('sha256').update(text).digest('hex'))
-  /** Caches whether other header values hold a key: services have their own tokens, which come with every request. */
+  /**
+   * Caches whether a header value contains an API key, because clients send a service's own tokens with every request.
+   */
   const judged = new BoundedMap<string, boolean>(REMEMBERED_MAX)
 
   const find = (key: string, name: string | undefined): Authentication | undefined => {

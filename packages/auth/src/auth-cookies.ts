@@ -11,7 +11,7 @@ export const EXPIRES_COOKIE = 'x-auth-expires-at'
 export const COOKIE_CHARS_MAX = 4_096
 /** Limits decryption attempts: a sibling host can set cookies with the same name, and decrypting them is costly. */
 const TRIED_MAX = 8
-/** Browsers keep 4,096 characters of name, value and attributes. */
+/** The size limit of a cookie value. Browsers allow 4,096 characters for name, value and attributes together. */
 const BROWSER_CHARS_MAX = 3_900
 /** Size of the cache of decrypted cookies, which lets a returning client cost one map lookup. */
 const REMEMBERED_MAX = 10_000
@@ -120,7 +120,8 @@ export class AuthCookies {
     { value, expiresAtSecs }: Issued,
     { maxAgeSecs, sameSite, isHttps }: { maxAgeSecs: number; sameSite: SameSite; isHttps: boolean },
   ): readonly (readonly [name: string, value: string])[] {
-    // SameSite=None without Secure is refused by browsers; it is for clusters that are reached by https only.
+    // Browsers reject SameSite=None without Secure. That setting is meant for clusters that are reached only over
+    // HTTPS.
     const attributes = `Path=/; Max-Age=${maxAgeSecs}; SameSite=${SAME_SITE[sameSite]}${
       isHttps || sameSite === 'none' ? '; Secure' : ''
     }`

@@ -8,7 +8,7 @@ export type Authentication =
   | {
       readonly kind: 'known'
       readonly identity: Identity
-      /** Epoch milliseconds; infinite when the proof comes with every request. */
+      /** The expiry in epoch milliseconds. It is infinite if the credential is sent with every request. */
       readonly expiresAtMs: number
       /** The authentication method to record in the login cookie, if this method issues one. */
       readonly proof?: string
@@ -25,7 +25,9 @@ export interface Authenticator {
   readonly hasKeys?: true
   /** Request headers that carry credentials. They never reach a backend. */
   readonly privateHeaders: readonly string[]
-  /** Does this `authorization` hold a credential that would authenticate a user? Then it must not reach a backend. */
+  /**
+   * Whether this `authorization` header contains a valid Waiter credential, which must not be forwarded to a backend.
+   */
   holdsCredential(authorization: string): boolean
   /** Authenticates by the request's explicit credential, which overrides a cookie. Undefined if there is none. */
   readShown?(exchange: Exchange): Authentication | undefined

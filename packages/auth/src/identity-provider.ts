@@ -114,7 +114,7 @@ export class IdentityProvider {
   }
 }
 
-/** Logins that follow a discovery document may need the keys of any algorithm. */
+/** Whether logins are configured by a discovery document, in which case keys of any algorithm may be needed. */
 function hasDiscoveredLogins({ openId, endpoints, areAlgorithmsChosen }: IdentityProviderSettings): boolean {
   return openId !== undefined && endpoints.discoveryIssuer !== undefined && !areAlgorithmsChosen
 }

@@ -4,7 +4,7 @@ import type { AuthenticatorSpec } from './create-authentication.ts'
 /** The fields of a login cookie that record how it was obtained. */
 export interface Login {
   readonly principal: string
-  /** How the user authenticated; undefined: release 0.1.0 gave the cookie. */
+  /** How the user authenticated. Undefined for cookies issued by release 0.1.0. */
   readonly proof: string | undefined
   readonly hasWebToken: boolean
 }
@@ -20,7 +20,7 @@ export function keyProof(sha256: string): string {
 
 export interface LoginTestOptions {
   readonly authenticator: AuthenticatorSpec
-  /** Can people log in at an identity provider? */
+  /** Whether users can log in through an identity provider. */
   readonly hasOpenId: boolean
   /** The current or former single user of `one-user`. */
   readonly oneUser: string | undefined

@@ -5,8 +5,8 @@ import { PROOF } from './login-test.ts'
 const SCHEME = 'SingleUser '
 
 /**
- * All requests come from the same user. For tests of clients, `authorization: SingleUser unauthorized` (or `forbidden`)
- * and `x-waiter-single-user` ask for a refusal.
+ * Authenticates every request as the same user. To test clients, a request can force a rejection with `authorization:
+ * SingleUser unauthorized` (or `forbidden`), or with `x-waiter-single-user`.
  */
 export function createOneUser(principal: string, createIdentity: IdentityFactory): Authenticator {
   const known: Authentication = {

@@ -7,7 +7,7 @@ import { bearerTokenOf, type Target } from './web-token/bearer-tokens.ts'
 
 type Known = Extract<Authentication, { kind: 'known' }>
 
-/** Calls about asynchronous requests go to their services. */
+/** Status requests for asynchronous requests use this path prefix, and are forwarded to their services. */
 const ASYNC_PATH = '/waiter-async/'
 
 /** Authenticates a request: first by its explicit credential, then by its cookie, then by the remaining methods. */
@@ -27,7 +27,7 @@ export class RequestAuthentication {
     return this.#authenticator.onlyPrincipal !== null
   }
 
-  /** The single user; null when there are several. */
+  /** The single user in `one-user` mode, otherwise null. */
   get onlyPrincipal(): string | null {
     return this.#authenticator.onlyPrincipal
   }
@@ -71,7 +71,9 @@ export class RequestAuthentication {
     return byCookie?.identity.principal === outcome.identity.principal ? byCookie : outcome
   }
 
-  /** A cookie may belong to an earlier user of the browser. */
+  /**
+   * Prefers an explicit credential of a different user to the cookie, which may belong to the browser's previous user.
+   */
   #readShown(exchange: Exchange, byCookie: Known): Authentication {
     const shown = this.#authenticator.readShown?.(exchange)
     const isSame = shown?.kind === 'known' && shown.identity.principal === byCookie.identity.principal
@@ -79,17 +81,17 @@ export class RequestAuthentication {
   }
 
   /**
-   * Does this `authorization` hold a credential that Waiter would accept from any client on any of its hosts? Then it
-   * must not reach a service.
+   * Whether this `authorization` header contains a credential that Waiter would accept from any client on any of its
+   * hosts. Such a credential must not be forwarded to a service.
    *
-   * @param host to which it was sent
+   * @param host the host to which the request was sent
    */
   holdsCredential(authorization: string, host: string): boolean | Promise<boolean> {
     if (this.#authenticator.holdsCredential(authorization)) return true
     return this.identityProvider?.ownTokens.isOurs(authorization, host) ?? false
   }
 
-  /** Classifies the request's credential, for the rules about hosts (`judgeNaming`). */
+  /** Classifies the request's credential for the host access rules (`judgeNaming`). */
   credentialOf(exchange: Exchange): Credential {
     const { hasKeys = false } = this.#authenticator
     if (hasKeys && this.#authenticator.readShown?.(exchange) !== undefined)
@@ -145,7 +147,7 @@ export class RequestAuthentication {
   }
 }
 
-/** The host of a request that comes from a browser, or asks for a page as browsers do. */
+/** Returns the request's host if it comes from a browser or accepts HTML, otherwise undefined. */
 function browserHostOf({ head }: Exchange): string | undefined {
   return isFromBrowser(head) || (head.get('accept') ?? '').includes('text/html') ? head.host : undefined
 }

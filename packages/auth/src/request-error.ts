@@ -5,7 +5,7 @@ export interface RequestError {
   readonly message: string
   /** Further detail and advice. It appears below the message for people, and in the details for programs. */
   readonly explanation?: string
-  /** For example `waiter.DeploymentError`; chooses the title. */
+  /** The error class, such as `waiter.DeploymentError`. It determines the title of the error page. */
   readonly errorClass?: string
   readonly details?: Readonly<Record<string, unknown>>
   readonly headers?: readonly (readonly [name: string, value: string])[]

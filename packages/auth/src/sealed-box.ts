@@ -11,14 +11,14 @@ const TAG_BYTES = 16
 export interface SealedBox {
   /** @param context data bound to the value, such as its owner; `open` needs the same context */
   seal(value: unknown, context?: string): string
-  /** Undefined for anything that was not sealed by this cluster, for this purpose, in this context. */
+  /** Decrypts a value. Returns undefined unless this cluster sealed it for the same purpose and context. */
   open(sealed: string, context?: string): unknown
 }
 
 export interface SealedBoxOptions {
   /** The cluster's secrets. The first encrypts and all decrypt, which allows secrets to be rotated. */
   readonly secrets: readonly string[]
-  /** Values of another cluster do not open, even if it shares a secret. */
+  /** Part of the key derivation, so that another cluster's values cannot be decrypted even if it shares a secret. */
   readonly clusterName: string
   /** Separates uses, so that a sealed consent cannot be opened as a login. */
   readonly purpose: string
@@ -27,8 +27,8 @@ export interface SealedBoxOptions {
 }
 
 /**
- * AES-256-GCM under keys derived (HKDF) from the cluster's secrets: `v1.<key id>.<nonce, ciphertext and tag>`. The key
- * id is derived, too, and tells nothing about the key.
+ * Encrypts with AES-256-GCM, using keys derived (HKDF) from the cluster's secrets. The format is `v1.<key id>.<nonce,
+ * ciphertext and tag>`. The key id is also derived, and reveals nothing about the key.
  */
 export function createSealedBox(options: SealedBoxOptions): SealedBox {
   const keys = options.secrets.map(secret => deriveKey(secret, options))

@@ -6,14 +6,17 @@ import { PROOF } from './login-test.ts'
 const REMEMBERED_MAX = 10_000
 /** User names are restricted because they appear in headers and logs. */
 const PRINCIPAL = /^[\x21-\x7e]{1,256}$/
-/** Some proxies join two headers by a comma, and one of them may be the client's. Distinguished names have commas, too. */
+/**
+ * Detects two headers that a proxy has joined with a comma; one may be forged. Commas in distinguished names do not
+ * match.
+ */
 const JOINED = /,(?![\w.-]+=)/
 
 /** Options for trusting a header in which an authenticating proxy names the user. */
 export interface TrustedHeaderOptions {
   /** The header's name, in lower case. */
   readonly header: string
-  /** Does the request come from a configured proxy? Any other client could forge the header. */
+  /** Whether the request comes from a configured proxy. Any other client could forge the header. */
   readonly isTrustedAddress: (address: string) => boolean
 }
 

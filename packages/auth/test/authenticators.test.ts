@@ -33,7 +33,7 @@ function outcomeOf(
   return outcome.kind === 'known' ? outcome.identity.principal : outcome.error.status
 }
 
-t.test('one user, and the refusals that clients may ask for', async t => {
+t.test('one-user mode accepts every request, unless the client asks to be rejected', async t => {
   const one = createOneUser('alice@X', createIdentity)
   t.equal(outcomeOf(one, {}), 'alice@X')
   t.equal(outcomeOf(one, { authorization: 'Bearer whatever' }), 'alice@X')
@@ -47,7 +47,7 @@ t.test('one user, and the refusals that clients may ask for', async t => {
   t.match(byHeader(''), { kind: 'refused', error: { status: 400 } })
 })
 
-t.test('of several cookies with the name, one that is good counts', async t => {
+t.test('one valid cookie among several with the same name is enough', async t => {
   const box = createSealedBox({ secrets: ['s'], clusterName: 'waiter', purpose: 'auth cookie', charsMax: 4_096 })
   const cookies = new AuthCookies({
     maxAgeSecs: 60,
@@ -111,7 +111,7 @@ t.test('API keys', async t => {
   })
 })
 
-t.test('a proxy in front names the user', async t => {
+t.test('a trusted proxy identifies the user by header', async t => {
   const isTrustedAddress = createAddressTest(['10.0.0.0/8', '::1'])
   const trusted = createTrustedHeader({ header: 'x-user', isTrustedAddress }, createIdentity)
   t.strictSame(trusted.privateHeaders, ['x-user'])
@@ -187,7 +187,7 @@ t.test('cookies', async t => {
   t.equal(none.read(header), undefined)
 })
 
-t.test('a cookie first, unless a web token speaks for itself', async t => {
+t.test('a cookie takes precedence, except over a bearer token', async t => {
   const box = createSealedBox({ secrets: ['s'], clusterName: 'c', purpose: 'auth cookie', charsMax: 4096 })
   const cookies = new AuthCookies({
     maxAgeSecs: 100,
@@ -217,7 +217,7 @@ t.test('a cookie first, unless a web token speaks for itself', async t => {
   t.strictSame(several.cookiesFor(byToken, true), [], 'nor who shows a token each time')
 })
 
-t.test('what the proxy in front says counts before a cookie', async t => {
+t.test('the trusted header takes precedence over a cookie', async t => {
   const box = createSealedBox({ secrets: ['s'], clusterName: 'c', purpose: 'auth cookie', charsMax: 4096 })
   const isValid = () => true
   const cookies = new AuthCookies({ maxAgeSecs: 100, sameSite: 'lax', box, createIdentity, isValid, nowMs: Date.now })
@@ -231,7 +231,7 @@ t.test('what the proxy in front says counts before a cookie', async t => {
   t.equal(outcomeOf(authentication, { cookie, 'x-user': 'bob' }, '10.0.0.2'), 'alice', 'not what others say')
 })
 
-t.test('a login ends with what it was given for', async t => {
+t.test('a login ends when its key, user or method is removed', async t => {
   const [first, second] = [sha256('first'), sha256('second')]
   const keysOf = (...keys: [principal: string, digest: string][]) =>
     ({ kind: 'api-keys', keys: keys.map(([principal, digest]) => ({ principal, sha256: digest })) }) as const
@@ -266,7 +266,7 @@ t.test('a login ends with what it was given for', async t => {
   for (const [story, actual, expected] of rows) t.equal(actual, expected, story)
 })
 
-t.test('a bounded map forgets its oldest', async t => {
+t.test('a bounded map evicts its oldest entry', async t => {
   const map = new BoundedMap<string, number>(2)
   map.set('a', 1)
   map.set('b', 2)

@@ -40,7 +40,7 @@ async function askService(router: StartedRouter, host: string, headers: Record<s
   return await router.call({ headers: { host, 'x-waiter-queue-timeout': '1', ...HTTPS, ...headers } })
 }
 
-t.test('a good token', async t => {
+t.test('accepts a valid token', async t => {
   const provider = await startProvider(t)
   provider.keys = [createSigningKey('RS256'), createSigningKey('EdDSA'), createSigningKey('ES256')]
   const router = await startWithProvider(t, providerSettings(provider), { kind: 'jwt' })
@@ -64,7 +64,7 @@ t.test('a good token', async t => {
   t.equal(provider.keyFetches, 1)
 })
 
-t.test('tokens that are not believed', async t => {
+t.test('rejects invalid tokens', async t => {
   const provider = await startProvider(t)
   const router = await startWithProvider(t, providerSettings(provider), { kind: 'jwt' })
   const nowSecs = Math.floor(Date.now() / 1_000)
@@ -127,7 +127,7 @@ t.test('tokens that are not believed', async t => {
   t.notMatch(none.text, /JW[ST]|compact/i, 'nothing of the library’s words')
 })
 
-t.test('a type that says more than nothing must be there', async t => {
+t.test('a specific token type is required if configured', async t => {
   const provider = await startProvider(t)
   const router = await startWithProvider(t, providerSettings(provider, { tokenType: 'at+jwt' }), { kind: 'jwt' })
   for (const [typ, status] of [
@@ -139,7 +139,7 @@ t.test('a type that says more than nothing must be there', async t => {
     t.equal((await whoIs(router, bearer(provider.token(HOST, { header: { typ } })))).status, status, String(typ))
 })
 
-t.test('where a token counts', async t => {
+t.test('a token is valid only for its host and service', async t => {
   const provider = await startProvider(t)
   const tokens = {
     hello: {},
@@ -179,7 +179,7 @@ t.test('where a token counts', async t => {
   )
 })
 
-t.test('switches', async t => {
+t.test('bearer tokens can be enabled and disabled', async t => {
   const provider = await startProvider(t)
   const bearerFor = (isForApi: boolean, isForServices: boolean, isChallengeAlways: boolean) =>
     providerSettings(provider, { bearer: { isForApi, isForServices, isChallengeAlways } })
@@ -205,7 +205,7 @@ t.test('switches', async t => {
   )
 })
 
-t.test('other ways in remain', async t => {
+t.test('other authentication methods keep working', async t => {
   const provider = await startProvider(t)
   const settings = providerSettings(provider, { issuers: [], issuerPatterns: ['https://[a-z]+\\.example\\.com'] })
   const router = await startWithProvider(t, settings, { tokens: { hello: {} } })
@@ -225,7 +225,7 @@ t.test('other ways in remain', async t => {
   t.match(await whoIs(router, { cookie, ...bearer('a.b.c') }), { status: 401 }, 'also a bad one')
 })
 
-t.test('keys come and go', async t => {
+t.test('follows key rotation', async t => {
   const provider = await startProvider(t)
   const before = provider.keys[0] as SigningKey
   const router = await startWithProvider(t, providerSettings(provider), { kind: 'jwt' })
@@ -245,7 +245,7 @@ t.test('keys come and go', async t => {
   )
 })
 
-t.test('while the provider is down', async t => {
+t.test('handles an outage of the provider', async t => {
   const provider = await startProvider(t)
   provider.failure = 503
   const router = await startWithProvider(t, providerSettings(provider))
@@ -258,7 +258,7 @@ t.test('while the provider is down', async t => {
   t.match(state, { 'last-update-time': null, problem: /answered 503/ })
 })
 
-t.test('without an identity provider a web token is none of anybody’s', async (t: Test) => {
+t.test('without an identity provider, a web token authenticates nobody', async (t: Test) => {
   const provider: TestIdentityProvider = await startProvider(t)
   const settings = providerSettings(provider, {
     bearer: { isForApi: false, isForServices: false, isChallengeAlways: true },
@@ -268,7 +268,7 @@ t.test('without an identity provider a web token is none of anybody’s', async 
   t.match(answer, { status: 401, headers: { 'www-authenticate': REFUSED_KEY } })
 })
 
-t.test('a verified token is remembered, for its host, until it expires or keys change', async t => {
+t.test('a verified token is cached for its host until it expires or the keys change', async t => {
   let nowMs = 1_000
   let verified = 0
   const keys = { generation: 1 }
@@ -307,7 +307,7 @@ t.test('a verified token is remembered, for its host, until it expires or keys c
   t.ok(ask('h', long) instanceof Promise, 'long ones are not remembered')
 })
 
-t.test('what is a web token', async t => {
+t.test('recognizes web tokens in the authorization header', async t => {
   const rows: readonly (readonly [authorization: string | undefined, token: string | undefined])[] = [
     ['Bearer a.b.c', 'a.b.c'],
     ['bearer  a.b.c ', 'a.b.c'],

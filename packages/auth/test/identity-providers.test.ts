@@ -155,7 +155,7 @@ for (const profile of PROFILES)
     t.equal(provider.userInfoRequests, profile.asksUserInfo === true ? 1 : 0)
   })
 
-t.test('logins that name nobody, with the reason', async t => {
+t.test('rejects logins that identify no user, with the reason', async t => {
   const { logIn } = await start(t, { path: '', algorithm: 'RS256' })
   const email = { sub: 'opaque', email: 'alice@example.com' }
   const rows: readonly (readonly [story: string, behaviour: Partial<Behaviour>, reason: RegExp])[] = [
@@ -182,7 +182,7 @@ t.test('logins that name nobody, with the reason', async t => {
   t.equal(principal, 'alice@example.com', 'if configured; and ID tokens are plain ones, whatever programs show')
 })
 
-t.test('while the provider does not say where its login page is', async t => {
+t.test('handles requests before the login URL has been discovered', async t => {
   const provider = await startProvider(t)
   provider.failure = 503
   const settings = providerSettings(provider, { endpoints: { discoveryIssuer: provider.url }, openId: {} })

@@ -56,7 +56,7 @@ class World {
 const jwkOf = ({ id, publicKey }: SigningKey) => ({ ...publicKey.export({ format: 'jwk' }), kid: id })
 const [one, two] = [createSigningKey('EdDSA', 'one'), createSigningKey('RS256', 'two')]
 
-t.test('keys are fetched at the start, every so often, and when one is unknown', async t => {
+t.test('keys are fetched at startup, periodically, and for an unknown key id', async t => {
   const world = new World()
   world.publish(one)
   world.keys.start()
@@ -88,7 +88,7 @@ t.test('keys are fetched at the start, every so often, and when one is unknown',
   t.equal(world.fetches, 4, 'stopped')
 })
 
-t.test('while the provider fails, the keys from before remain, and it is asked less and less often', async t => {
+t.test('while the provider fails, cached keys stay in use and retries back off', async t => {
   const world = new World()
   world.publish(one)
   world.keys.start()
@@ -111,7 +111,7 @@ t.test('while the provider fails, the keys from before remain, and it is asked l
   world.keys.stop()
 })
 
-t.test('answers that are no key sets, and keys that are none', async t => {
+t.test('handles invalid key sets and invalid keys', async t => {
   const small = generateKeyPairSync('rsa', { modulusLength: 1_024 }).publicKey.export({ format: 'jwk' })
   const withPrivate = { ...one.privateKey.export({ format: 'jwk' }), kid: 'leaked' }
   const rows: readonly (readonly [story: string, answer: unknown, ids: readonly string[]])[] = [

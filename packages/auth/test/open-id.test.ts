@@ -54,7 +54,7 @@ async function logIn({ get }: World, host: string, path: string): Promise<{ chal
   return { challenge: cookiesOf(sent), callback: new URL(String(back.headers.location)) }
 }
 
-t.test('a login from its beginning to its end', async t => {
+t.test('completes a login', async t => {
   const world = await start(t)
   const sent = await world.get('hello', '/a/b?c=d')
   t.equal(sent.status, 302)
@@ -101,7 +101,7 @@ t.test("a login on a token's host is valid only there", async t => {
   t.equal((await world.get('localhost', '/tokens', asProgram)).status, 401)
 })
 
-t.test('who is sent to the login page, and where', async t => {
+t.test('redirects only capable clients to the login page', async t => {
   const world = await start(t, {}, { tokens: { no: { env: { USE_OIDC_AUTH: 'false' } } } })
   const { get, router } = world
   t.equal((await get('hello', '/', { 'user-agent': 'curl/8' })).status, 401, 'a program')
@@ -135,7 +135,7 @@ t.test('who is sent to the login page, and where', async t => {
   })
 })
 
-t.test('a callback that does not belong to a login', async t => {
+t.test('rejects a callback that belongs to no login', async t => {
   const world = await start(t)
   const { get } = world
   const json = { accept: 'application/json' }
@@ -183,7 +183,7 @@ t.test('a callback that does not belong to a login', async t => {
   t.match(messageOf(await call(foreign, challenge)), [401, /retrieving access token/], 'the code of another login')
 })
 
-t.test('what the provider gives for the code', async t => {
+t.test("validates the provider's response to the code exchange", async t => {
   const world = await start(t)
   const { provider } = world
   const finish = async (): Promise<TestResponse> => {
@@ -215,7 +215,7 @@ t.test('what the provider gives for the code', async t => {
   t.equal((await finish()).status, 302)
 })
 
-t.test('a confidential client', async t => {
+t.test('a confidential client authenticates with its secret', async t => {
   const world = await start(t, { clientId: 'waiter', clientSecret: 'a secret: of the client' })
   world.provider.clientSecret = encodeURIComponent('a secret: of the client')
   const { challenge, callback } = await logIn(world, 'hello', '/x')
@@ -240,7 +240,7 @@ t.test('how long a login lasts', async t => {
   t.equal((await finish('short')).status, 401, 'it would be over at once')
 })
 
-t.test('too many logins under way', async t => {
+t.test('limits pending logins', async t => {
   const cookie = (count: number): string => Array.from({ length: count }, (_, n) => `${CHALLENGE}${n}=x`).join('; ')
   const only = await start(t, { challengesMax: 3 }, { kind: 'jwt' })
   t.equal((await only.get('waiter.example.com', '/apps', { cookie: cookie(3) })).status, 302)
@@ -250,7 +250,7 @@ t.test('too many logins under way', async t => {
   t.equal((await both.get('hello', '/', { cookie: cookie(4) })).status, 401, 'there are other ways in')
 })
 
-t.test('a page keeps its login alive', async t => {
+t.test('a page can renew its login', async t => {
   const world = await start(t)
   const { challenge, callback } = await logIn(world, 'hello', '/')
   const cookie = cookiesOf(await world.get('hello', callback.pathname + callback.search, { cookie: challenge }))
@@ -269,7 +269,7 @@ async function logInAgain(world: World, path: string, cookie: string): Promise<T
   return await world.get('hello', callback.pathname + callback.search, { cookie: `${cookie}; ${challenge}` })
 }
 
-t.test('no way leads to another host', async t => {
+t.test('never redirects to another host', async t => {
   const world = await start(t)
   for (const path of ['//evil.example.com/x', '/\\evil.example.com', '///evil.example.com', `/${'x'.repeat(2_000)}`]) {
     const { challenge, callback } = await logIn(world, 'hello', path)
@@ -280,7 +280,7 @@ t.test('no way leads to another host', async t => {
   }
 })
 
-t.test('does the token log people in?', async t => {
+t.test('reports whether a token has OpenID login enabled', async t => {
   const world = await start(t, { isForApi: false }, { tokens: { no: { env: { USE_OIDC_AUTH: 'false' } } } })
   const enabled = async (host: string): Promise<[number, unknown]> => {
     const { status, text } = await world.get(host, '/.well-known/oidc/v1/openid-enabled')
@@ -292,7 +292,7 @@ t.test('does the token log people in?', async t => {
   t.strictSame(await enabled('waiter.example.com'), [404, { 'client-id': 'waiter.example.com', enabled: false }])
 })
 
-t.test('modes and signs', async t => {
+t.test('chooses the login mode and detects clients that can follow redirects', async t => {
   const policy = { isForApi: false, isForServices: true, defaultMode: 'strict' as const }
   const target = (wish?: string) =>
     ({ template: { env: wish === undefined ? {} : { USE_OIDC_AUTH: wish } } }) as unknown as Parameters<

@@ -51,7 +51,7 @@ t.test('a login accepts ID tokens that are refused as bearer tokens', async t =>
   t.equal(await showBearer(bySecret), 401, 'the secret of the client signs no bearer token')
 })
 
-t.test('a login refuses ID tokens that prove nothing', async t => {
+t.test('a login rejects invalid ID tokens', async t => {
   const { provider, logIn } = await start(t)
   for (const [header, claims, reason] of [
     [{ alg: 'none' }, {}, /algorithm/],
@@ -78,7 +78,7 @@ t.test('a login works at once after the provider has replaced its only key', asy
   }
 })
 
-t.test('a name of the preferred form wins, and a lone star is no name', async t => {
+t.test('a name that matches the preferred pattern wins, and a lone * is rejected', async t => {
   const names = { subjectKeys: ['sub', 'email'], subjectPattern: '.+', preferredSubjectPattern: '[a-z]+@[a-z.]+' }
   const { provider, logIn } = await start(t, names)
   const sub = 'saml|ada@corp.example'

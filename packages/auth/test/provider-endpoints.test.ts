@@ -23,14 +23,14 @@ async function find(settings: EndpointSettings, answer: unknown) {
   return { asked, keysUrl, known: endpoints.known }
 }
 
-t.test('what is configured needs no document', async t => {
+t.test('configured endpoints need no discovery document', async t => {
   const keysUrl = 'https://login.example.com/keys'
   const found = await find({ keysUrl }, undefined)
   t.strictSame(found.asked, [])
   t.match(found, { keysUrl, known: { authorizeUri: undefined } })
 })
 
-t.test('the rest is in the document of the issuer', async t => {
+t.test('other endpoints are read from the discovery document', async t => {
   const tokenUri = 'https://inside.example.com/token'
   const found = await find({ discoveryIssuer: ISSUER, tokenUri, userInfoUri: undefined }, DOCUMENT)
   t.strictSame(found.asked, ['https://login.example.com/tenant/.well-known/openid-configuration'])
@@ -39,7 +39,7 @@ t.test('the rest is in the document of the issuer', async t => {
   t.strictSame(found.known, { keysUrl: DOCUMENT.jwks_uri, authorizeUri, tokenUri, userInfoUri: undefined })
 })
 
-t.test('documents that are not believed', async t => {
+t.test('rejects invalid discovery documents', async t => {
   const rows: readonly (readonly [answer: unknown, problem: RegExp])[] = [
     [
       { ...DOCUMENT, issuer: 'https://login.example.com/tenant' },

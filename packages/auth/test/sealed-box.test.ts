@@ -6,7 +6,7 @@ const SEED = 7
 const boxOf = (changes: Partial<SealedBoxOptions> = {}) =>
   createSealedBox({ secrets: ['first secret'], clusterName: 'one', purpose: 'test', charsMax: 4096, ...changes })
 
-t.test('what was sealed opens, and says nothing until then', async t => {
+t.test('a sealed value can be opened, and does not reveal its content', async t => {
   const value = ['alice@EXAMPLE', 1, { 'expires-at': 2 }]
   const sealed = boxOf().seal(value)
   t.strictSame(boxOf().open(sealed), value, 'in another router, too')
@@ -15,7 +15,7 @@ t.test('what was sealed opens, and says nothing until then', async t => {
   t.not(boxOf().seal(value), sealed, 'never the same twice')
 })
 
-t.test('secrets are exchanged one after the other', async t => {
+t.test('supports secret rotation', async t => {
   const old = boxOf({ secrets: ['old'] })
   const between = boxOf({ secrets: ['new', 'old'] })
   const fresh = boxOf({ secrets: ['new'] })
@@ -25,7 +25,7 @@ t.test('secrets are exchanged one after the other', async t => {
   t.throws(() => boxOf({ secrets: [] }), RangeError)
 })
 
-t.test('nothing else opens', async t => {
+t.test('rejects values that it did not seal', async t => {
   const box = boxOf()
   const sealed = box.seal('secret', 'alice')
   t.equal(box.open(sealed, 'alice'), 'secret')
@@ -52,7 +52,7 @@ t.test('nothing else opens', async t => {
   t.equal(version, 'v1')
 })
 
-t.test('a changed character anywhere is noticed', async t => {
+t.test('detects a changed character at any position', async t => {
   const box = boxOf()
   const prng = createPrng(SEED)
   const sealed = box.seal({ user: 'alice' })

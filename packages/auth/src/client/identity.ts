@@ -6,7 +6,7 @@ export type AuthenticationMethod = 'cookie' | 'single-user' | 'api-key' | 'trust
 
 /** The sender of a request. All requests with the same credential share one object. */
 export interface Identity {
-  /** The whole name, `alice@EXAMPLE.COM`. */
+  /** The full principal name, such as `alice@EXAMPLE.COM`. */
   readonly principal: string
   /** The user name in descriptions and tokens. */
   readonly user: string
@@ -23,8 +23,8 @@ export type IdentityFactory = (
 ) => Identity
 
 /**
- * @param renderHeader of the proxy engine: the lines go to the wire as they are
- * @param nameOf maps a principal to the user name in descriptions and tokens
+ * @param renderHeader the proxy engine's header renderer; its output is sent unchanged @param nameOf maps a principal
+ * to the user name in descriptions and tokens
  */
 export function createIdentityFactory(
   renderHeader: (name: string, value: string) => string,

@@ -1,6 +1,6 @@
 export type HeaderPair = readonly [name: string, value: string]
 
-/** Percent-encodes what a header cannot carry: paths and user names may hold any character. */
+/** Percent-encodes the characters that are not allowed in a header. Paths and user names may contain any character. */
 export function toHeaderValue(text: string): string {
   return text
     .toWellFormed()

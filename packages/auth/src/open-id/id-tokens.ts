@@ -20,7 +20,9 @@ const MS_PER_S = 1_000
 const ENCRYPTED_PARTS = 5
 
 export interface IdTokenRules extends TokenRules {
-  /** The operator changed `algorithms`. They then limit logins too, whatever the discovery document lists. */
+  /**
+   * True if the operator has set `algorithms`. They then also restrict logins, regardless of the discovery document.
+   */
   readonly areAlgorithmsChosen?: boolean
 }
 
@@ -36,7 +38,7 @@ export interface LoginOfToken {
   readonly clientId: string
   /** The nonce that the ID token must contain. */
   readonly nonce: string
-  /** Is called only if the token does not name the user. */
+  /** Fetches the UserInfo claims. It is called only if the ID token does not identify the user. */
   readonly fetchUserInfo: () => Promise<Claims | string | undefined>
 }
 
@@ -103,7 +105,7 @@ export class IdTokens {
     return err(`the token names no user: ${reason}`)
   }
 
-  /** Returns the provider's further claims, if they are certainly about the user of the ID token (Core §5.3.2). */
+  /** Returns the UserInfo claims, but only if their subject matches that of the ID token (Core §5.3.2). */
   async #findUserInfo(idToken: JWTPayload, { fetchUserInfo, clientId }: LoginOfToken): Promise<Claims | undefined> {
     const { endpoints, log } = this.#parts
     const answer = await fetchUserInfo()
@@ -137,7 +139,7 @@ export class IdTokens {
     try {
       const claims = await this.#tryKeys(token, options).catch(async (error: unknown) => {
         if (!isWrongKey(error)) throw error
-        // The provider may have replaced its key. Clients cannot cause this fetch with tokens that they invent.
+        // Refresh the keys, because the provider may have rotated them. Clients cannot trigger this with forged tokens.
         await this.#parts.keys.refresh()
         return await this.#tryKeys(token, options)
       })

@@ -75,7 +75,7 @@ export class LoginChallenges {
     }
   }
 
-  /** The login that a callback belongs to. */
+  /** Returns the pending login that a callback belongs to. */
   read(callback: {
     readonly authority: string
     readonly state: string

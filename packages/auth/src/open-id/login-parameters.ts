@@ -4,7 +4,10 @@ import type { ProviderFeatures } from '../web-token/provider-endpoints.ts'
 export interface ScopeSettings {
   /** The scopes to request, separated by spaces. */
   readonly scopes: string
-  /** The operator changed `scopes`. They are then sent as they are, because a provider need not list all of its own. */
+  /**
+   * True if the operator has set `scopes`. They are then sent unchanged, because a provider need not advertise all
+   * scopes.
+   */
   readonly areScopesChosen?: boolean
 }
 

@@ -56,7 +56,7 @@ export interface CompletedLogin {
   readonly headers: readonly HeaderPair[]
 }
 
-/** Logs people in by OpenID Connect: the authorization code flow with PKCE. */
+/** Logs users in with OpenID Connect, using the authorization code flow with PKCE. */
 export class OpenIdLogin {
   readonly #options: OpenIdOptions
   readonly #challenges: LoginChallenges
@@ -113,7 +113,7 @@ export class OpenIdLogin {
     const underWay = countChallenges(head.get('cookie'))
     if (underWay > this.#options.challengesMax) return this.#tooMany(outcome, underWay)
     if (!this.#options.clientFacts.isHttps(exchange)) return redirect(this.#toHttps(exchange))
-    // A program that asks for redirects sends its request again after the login. A browser would lose it.
+    // A client that sends `accept-redirect` repeats its request after the login. A browser would lose the request.
     if (!isReplayable(head) && !head.has('accept-redirect')) return withoutReplay(outcome)
     return this.#toProvider(exchange, page, mode, target).then(redirect)
   }
@@ -243,7 +243,7 @@ function redirect(error: RequestError): Authentication {
   return { kind: 'refused', error }
 }
 
-/** The provider has not said yet where its login page is. */
+/** Rejects a request that cannot be repeated after a login, and tells the user to log in separately. */
 function withoutReplay(outcome: Extract<Authentication, { kind: 'refused' }>): Authentication {
   const explanation =
     'The service did not get this request. Open this site in another tab and log in, then send the request again.'

@@ -33,10 +33,10 @@ export interface GrantedTokens {
 
 type Form = Readonly<Record<string, string>>
 
-/** Makes the calls of a login to the identity provider. A call that fails logs the reason and returns undefined. */
+/** Calls the identity provider during a login. A failed call logs the reason and returns undefined. */
 export class ProviderClient {
   readonly #options: ProviderClientOptions
-  /** The method of client authentication that the provider accepted last. It is tried first. */
+  /** The client authentication method that the provider last accepted. It is tried first. */
   #acceptedMethod: string | undefined
 
   constructor(options: ProviderClientOptions) {
@@ -76,7 +76,10 @@ export class ProviderClient {
     return await this.#ask('user information', endpoints.known.userInfoUri, fetchClaims, accessToken)
   }
 
-  /** Posts a form as the client. While the provider refuses the client, it tries the next way to authenticate. */
+  /**
+   * Posts a form with client authentication. If the provider rejects the client, the next authentication method is
+   * tried.
+   */
   async #post(url: string, id: string, form: Form): Promise<Claims> {
     const { endpoints, clientSecret: secret, fetchJson, requestTimeoutMs: timeoutMs, nowMs } = this.#options
     const client = { id, secret, tokenUri: endpoints.known.tokenUri ?? url, nowMs: nowMs() }
@@ -100,7 +103,7 @@ export class ProviderClient {
     throw new Error(refusals.join('; '))
   }
 
-  /** @param secret is hidden in the log, in case the provider quotes it */
+  /** @param secret a value to redact from the log, in case the provider's error quotes it */
   async #ask<Answer>(
     what: string,
     url: string | undefined,

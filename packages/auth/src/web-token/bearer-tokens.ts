@@ -17,7 +17,7 @@ const ABOUT_OWN_SERVICE =
 
 /** Extracts a JWT (three parts separated by dots) from an `authorization` header. */
 export function bearerTokenOf(authorization: string | undefined): string | undefined {
-  // Tokens are long, and a regular expression would scan each character several times.
+  // Avoid a regular expression: tokens are long, and it would scan each character several times.
   if (authorization === undefined || authorization.slice(0, SCHEME.length).toLowerCase() !== SCHEME) return undefined
   const token = authorization.slice(SCHEME.length).trim()
   const first = token.indexOf('.')
@@ -107,7 +107,7 @@ export class BearerTokens {
   #recall(authorization: string | undefined): Remembered | undefined {
     const { generation } = this.#options.keys
     if (this.#generation !== generation) {
-      // A key may have been withdrawn.
+      // The key set has changed, so clear the cache: a key may have been revoked.
       this.#remembered.clear()
       this.#generation = generation
     }

@@ -4,7 +4,7 @@ import type { JWK } from 'jose'
 import { algorithmsOf, type TokenAlgorithm } from './algorithms.ts'
 import type { FetchJson } from './fetch-json.ts'
 
-/** A real provider has only a handful. */
+/** The limit on keys in a key set. Real providers publish only a few. */
 const KEYS_MAX = 100
 const KEY_ID_CHARS_MAX = 256
 /** Limits how often an unknown key id triggers a refetch, because any client can invent ids. */
@@ -67,7 +67,7 @@ export class KeySet {
     this.#cancelTimer?.()
   }
 
-  /** Returns the key of a bearer token. If its id is unknown, the provider is asked, unless it was asked a moment ago. */
+  /** Returns the key for a bearer token. An unknown key id triggers a refetch, unless one happened very recently. */
   async find(keyId: string, algorithm: string): Promise<KeyObject | undefined> {
     if (!this.#keys.some(({ id }) => id === keyId)) {
       const isTooSoon = this.#options.clock.nowMs() < this.#triedAtMs + REFETCH_MS_MIN

@@ -56,7 +56,7 @@ export class OwnTokens {
   async #verify(authorization: string, token: string, audience: readonly string[]): Promise<boolean> {
     const verdict = await this.#options.verify(token, { audience, mayBeScoped: true })
     const isOurs = verdict.ok || verdict.error.isForNow === true
-    // Without its key this cannot be decided. The next request tries again.
+    // Do not cache the result if the signing key was unavailable. The next request verifies the token again.
     const isSettled = verdict.ok || !isOurs
     if (isSettled && authorization.length <= REMEMBERED_CHARS_MAX) this.#remembered.set(authorization, isOurs)
     return isOurs

@@ -14,7 +14,7 @@ export interface EndpointSettings extends Endpoints {
   readonly discoveryIssuer?: string | undefined
 }
 
-/** What a provider supports, by its discovery document. A list is undefined if the provider does not say. */
+/** A provider's features, according to its discovery document. A list is undefined if the document omits it. */
 export interface ProviderFeatures {
   readonly clientAuthMethods?: readonly string[] | undefined
   readonly clientAuthAlgorithms?: readonly string[] | undefined
@@ -33,7 +33,9 @@ type Document = Readonly<Record<string, unknown>>
 const DOCUMENT_PATH = '/.well-known/openid-configuration'
 const SHOWN_CHARS_MAX = 200
 
-/** The addresses and features of a provider, as configured or as its discovery document says (OpenID Connect Discovery §4). */
+/**
+ * The URLs and features of a provider, from the configuration or its discovery document (OpenID Connect Discovery §4).
+ */
 export class ProviderEndpoints {
   readonly #settings: EndpointSettings
   readonly #fetchJson: FetchJson

@@ -4,9 +4,9 @@ import { compilePattern, type Pattern } from '@waiter/services'
 export type Claims = Readonly<Record<string, unknown>>
 
 export interface UserNameRules {
-  /** Claims that may name the user, the best one first. */
+  /** The claims that may contain the user name, in order of preference. */
   readonly subjectKeys: readonly string[]
-  /** The pattern that the name matches as a whole. */
+  /** The pattern that the whole user name must match. */
   readonly subjectPattern: string
   /** A name that matches this pattern is preferred, even if a later claim has it. */
   readonly preferredSubjectPattern?: string | undefined
@@ -19,7 +19,7 @@ export type UserName =
   | {
       readonly kind: 'unnamed'
       readonly reason: string
-      /** A claim is missing. The caller may retry with more claims. */
+      /** True if a claim is missing, in which case the caller may retry with more claims. */
       readonly isIncomplete: boolean
     }
 
@@ -27,7 +27,7 @@ export type UserNaming = (claims: Claims) => UserName
 
 /** User names are restricted because they appear in headers and logs. A lone `*` would mean every user. */
 const PRINCIPAL = /^(?!\*$)[\x21-\x7e]{1,256}$/
-/** Some providers write `email_verified` as text. */
+/** Some providers send `email_verified` as a string. */
 const VERIFIED: ReadonlySet<unknown> = new Set([true, 'true'])
 
 /**

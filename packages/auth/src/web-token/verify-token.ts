@@ -6,7 +6,7 @@ import type { TokenAlgorithm } from './algorithms.ts'
 import type { KeySet } from './key-set.ts'
 import { compile, createUserNamings, type UserNameRules } from './user-name.ts'
 
-/** A longer bearer token is refused: it would not fit into the heads of requests to backends either. */
+/** Longer bearer tokens are rejected, because they would not fit in the headers of requests to backends. */
 export const TOKEN_CHARS_MAX = 8_192
 /** The `typ` of a generic JWT. Such a token may also omit `typ` (RFC 7519 §5.1). */
 const PLAIN_TYPE = 'application/jwt'
@@ -44,7 +44,7 @@ export interface VerifiedToken {
 export interface TokenRefusal {
   readonly status: 401 | 403
   readonly reason: string
-  /** The refusal is temporary: the same token may be accepted at another time. */
+  /** True if the rejection is temporary, so the same token may be accepted later. */
   readonly isForNow?: boolean
 }
 
@@ -98,7 +98,7 @@ function isType(type: unknown, wanted: string): boolean {
   return type === undefined ? wanted === PLAIN_TYPE : typeof type === 'string' && fullType(type) === wanted
 }
 
-/** `application/` may be left out (RFC 7515 §4.1.9). */
+/** Expands a `typ` value to a full media type. The `application/` prefix is optional (RFC 7515 §4.1.9). */
 export function fullType(type: string): string {
   const lower = type.toLowerCase()
   return lower.includes('/') ? lower : `application/${lower}`
