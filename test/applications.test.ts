@@ -54,6 +54,7 @@ t.test('applications', { skip }, async t => {
       mem: 512,
       version: '1',
       'concurrency-level': 20,
+      'min-instances': 1,
       ...changes,
     })
     waiter.request({ path: '/waiter-ping', headers: { 'x-waiter-token': name } }).catch(() => undefined)

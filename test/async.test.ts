@@ -11,6 +11,7 @@ async function kitchen(name: string, changes: Record<string, unknown> = {}): Pro
   const description = describeService(kitchenCommand(), {
     name,
     'concurrency-level': 1,
+    'min-instances': 1,
     'max-instances': 1,
     ...changes,
   })

@@ -11,7 +11,11 @@ await untilAllKnown(waiter)
 const json = { 'content-type': 'application/json', accept: 'application/json' }
 const hello = { 'x-waiter-token': 'everywhere' }
 
-await postToken(waiter, 'everywhere', helloService('everywhere', { cmd: `echo started; ${helloService('x').cmd}` }))
+await postToken(
+  waiter,
+  'everywhere',
+  helloService('everywhere', { 'min-instances': 1, cmd: `echo started; ${helloService('x').cmd}` }),
+)
 const id = await serviceIdOf(waiter, hello)
 const details = (port = first) => waiter.api(`/apps/${id}`, port)
 
@@ -64,6 +68,10 @@ t.test('overrides take effect on all routers', async t => {
   t.equal(
     (await waiter.api(`/apps/${id}?effective-parameters=true`, third))['effective-parameters']['min-instances'],
     1,
+  )
+  await eventually(
+    async () => (await details()).instances['active-instances'].length === 1 || undefined,
+    'one instance',
   )
 })
 

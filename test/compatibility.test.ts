@@ -20,7 +20,7 @@ const CATCH_UP_MS_MAX = 10_000
 async function start(options: StartWaiterOptions): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), 'waiter-compatibility-test-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  const waiter = await startWaiter({ config: RECORDED_CONFIG, hasDefaultPolicy: true, ...options })
+  const waiter = await startWaiter({ config: RECORDED_CONFIG, ...options })
   t.teardown(() => waiter.stop())
   return { waiter, directory, programs: options.programs ?? ROOT }
 }

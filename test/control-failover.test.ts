@@ -6,7 +6,7 @@ import { helloService, postToken } from './support/services.ts'
 import { membersOf } from './support/several-hosts.ts'
 
 /** Enough slots that each router has some, whoever was asked last: without a leader none moves from one to another. */
-const SERVICE = { 'concurrency-level': 60 }
+const SERVICE = { 'concurrency-level': 60, 'min-instances': 1 }
 
 const waiter = await startWaiter({ hasDefaultNodes: true })
 t.teardown(() => waiter.stop())

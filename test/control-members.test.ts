@@ -26,7 +26,7 @@ function createDirectory(t: Test): string {
 t.test('the cluster restarts after all processes are killed, then with fewer and more nodes', async t => {
   const directory = createDirectory(t)
   const first = await startOn(t, directory, 3)
-  await postToken(first, 'one', helloService('one'))
+  await postToken(first, 'one', helloService('one', { 'min-instances': 1 }))
   t.equal((await hello(first, 'one')).status, 200)
   const pids = pidsOf(first)
   const { term } = await untilLed(first)

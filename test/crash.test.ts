@@ -6,7 +6,7 @@ import { helloService, postToken } from './support/services.ts'
 t.test('kill -9 of the whole node: tokens survive, and all instances are adopted and serve', async t => {
   const dead = await start(t)
   const posted = await postToken(dead, 'one', helloService('one', { 'min-instances': 2 }))
-  await postToken(dead, 'two', helloService('two', { 'concurrency-level': 5 }))
+  await postToken(dead, 'two', helloService('two', { 'concurrency-level': 5, 'min-instances': 1 }))
   await postToken(dead, 'gone', helloService('gone'))
   t.equal((await dead.request({ method: 'DELETE', path: '/token?token=gone' })).status, 200)
   t.equal((await hello(dead, 'one')).status, 200)
@@ -34,10 +34,10 @@ t.test('kill -9 of the whole node: tokens survive, and all instances are adopted
 
 t.test('kill -9 of the launcher alone takes router and control process with it, but no instance', async t => {
   const dead = await start(t)
-  await postToken(dead, 'mortal', helloService('mortal'))
+  await postToken(dead, 'mortal', helloService('mortal', { 'min-instances': 1 }))
   const before = await hello(dead, 'mortal')
   const [mortal] = pidsOf(dead)
-  await postToken(dead, 'one', helloService('one'))
+  await postToken(dead, 'one', helloService('one', { 'min-instances': 1 }))
   t.equal((await hello(dead, 'one')).status, 200)
   const pids = pidsOf(dead)
   const own = [...dead.processes('control'), ...dead.processes('router')].map(({ pid }) => pid)

@@ -15,7 +15,9 @@ const waiter = await startWaiter({ config: { 'authenticator-config': { kind: 'ap
 t.teardown(() => waiter.stop())
 
 async function write(token: string, changes: Description): Promise<void> {
-  const body = JSON.stringify(helloService(token, { 'run-as-user': 'alice', 'permitted-user': '*', ...changes }))
+  const body = JSON.stringify(
+    helloService(token, { 'run-as-user': 'alice', 'permitted-user': '*', 'min-instances': 1, ...changes }),
+  )
   const post = () => waiter.request({ method: 'POST', path: `/token?token=${token}`, headers: as('alice'), body })
   await eventually(async () => (await post()).status === 200 || undefined, `the write of ${token}`)
 }

@@ -16,7 +16,7 @@ const PERL = `use IO::Socket::INET; $s = IO::Socket::INET->new(LocalPort => $ENV
   print $c "HTTP/1.1 200 OK\\r\\nconnection: close\\r\\ncontent-length: 0\\r\\n\\r\\n"; close $c }`
 
 async function floodAndCall(t: Test, waiter: StartedWaiter, description: object, lack: RegExp): Promise<void> {
-  const common = { cpus: 1, mem: 64, 'scaling-policy': 'adaptive', ...description }
+  const common = { cpus: 1, mem: 64, ...description }
   for (const name of ['flood', 'other']) await postToken(waiter, name, { ...common, name, version: name })
   const call = (token: string) => waiter.request({ path: '/slow', headers: { 'x-waiter-token': token } })
   const statuses = new Set<number>()

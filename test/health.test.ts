@@ -5,7 +5,12 @@ import { hello, start } from './support/lives.ts'
 import { describeService, postToken, serviceIdOf } from './support/services.ts'
 
 /** Checks as often as is allowed, and one failure is enough, but for what a start takes. */
-const STRICT = { 'health-check-interval-secs': 5, 'health-check-max-consecutive-failures': 1, 'grace-period-secs': 8 }
+const STRICT = {
+  'health-check-interval-secs': 5,
+  'health-check-max-consecutive-failures': 1,
+  'grace-period-secs': 8,
+  'min-instances': 1,
+}
 
 /** A Node program without single quotes. */
 const node = (program: string): string => `exec '${process.execPath}' -e '${program}'`

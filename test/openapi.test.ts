@@ -102,7 +102,10 @@ t.test('pages, operations and authentication', async t => {
 })
 
 t.test('tokens', async t => {
-  await check(t, post('/token?token=documented', helloService('documented', { 'permitted-user': '*' })))
+  await check(
+    t,
+    post('/token?token=documented', helloService('documented', { 'permitted-user': '*', 'min-instances': 1 })),
+  )
   await check(t, { path: '/token?token=documented&include=metadata' })
   await check(t, { path: '/token?token=absent', status: 404 })
   await check(t, { path: '/tokens?include=metadata&include=deleted' })

@@ -35,7 +35,11 @@ t.test('kill -9 of the control process: no request fails, and scaling resumes af
 
 t.test('kill -9 of the router: it is back on its port, with the same instances', async t => {
   const waiter = await start(t)
-  await postToken(waiter, 'one', helloService('one', { 'concurrency-level': 1, 'max-instances': 1 }))
+  await postToken(
+    waiter,
+    'one',
+    helloService('one', { 'concurrency-level': 1, 'min-instances': 1, 'max-instances': 1 }),
+  )
   t.equal((await hello(waiter, 'one')).status, 200)
   const pids = pidsOf(waiter)
   const [router] = waiter.processes('router')

@@ -29,6 +29,7 @@ const hers = helloService('hers', {
   'run-as-user': 'alice',
   'permitted-user': 'alice',
   editor: 'carol',
+  'min-instances': 1,
   env: { PASSWORD: SECRET },
 })
 const post = (token: string, body: Readonly<Record<string, unknown>>): Promise<TestResponse> =>

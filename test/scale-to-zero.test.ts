@@ -2,7 +2,7 @@ import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { helloService, postToken } from './support/services.ts'
 
-const waiter = await startWaiter({ hasDefaultPolicy: true, config: { scaling: { capacity: { cpus: 1 } } } })
+const waiter = await startWaiter({ config: { scaling: { capacity: { cpus: 1 } } } })
 t.teardown(() => waiter.stop())
 
 const ask = (token: string) =>

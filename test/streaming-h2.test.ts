@@ -12,7 +12,11 @@ const TOKEN = 'streams'
 await postToken(
   waiter,
   TOKEN,
-  describeService(`${backendCommand(BACKEND)} $PORT0`, { 'concurrency-level': 50, 'max-instances': 1 }),
+  describeService(`${backendCommand(BACKEND)} $PORT0`, {
+    'concurrency-level': 50,
+    'min-instances': 1,
+    'max-instances': 1,
+  }),
 )
 const ask = (path: string): Promise<TestResponse> => waiter.request({ path, headers: { 'x-waiter-token': TOKEN } })
 await ask('/')

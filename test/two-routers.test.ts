@@ -21,7 +21,7 @@ t.test('two nodes are announced, and each has a router of its own', async t => {
 t.test('a token written through one router serves through the other at once', async t => {
   for (let round = 0; round < 5; round++) {
     const token = `fresh-${round}`
-    await postToken(waiter, token, helloService('fresh'))
+    await postToken(waiter, token, helloService('fresh', { 'min-instances': 1 }))
     const answer = await waiter.request({ port: second, headers: { 'x-waiter-token': token } })
     t.equal(answer.status, 200)
   }
@@ -48,7 +48,11 @@ t.test('requests through both routers are all served, never more at once than co
 
 t.test('concurrency-level 3 is respected and fully used', async t => {
   const reportFile = join(waiter.dataDirectory, 'three')
-  await postToken(waiter, 'three', witnessService('three', reportFile, { 'concurrency-level': 3, 'max-instances': 1 }))
+  await postToken(
+    waiter,
+    'three',
+    witnessService('three', reportFile, { 'concurrency-level': 3, 'min-instances': 1, 'max-instances': 1 }),
+  )
   const headers = { 'x-waiter-token': 'three', 'x-delay-ms': '60' }
   const answers = await Promise.all(
     Array.from({ length: 60 }, (_, index) => waiter.request({ port: index % 2 === 0 ? first : second, headers })),
@@ -59,7 +63,11 @@ t.test('concurrency-level 3 is respected and fully used', async t => {
 
 t.test('a router without a slot gets one while the other is busy, and keeps getting it', async t => {
   const reportFile = join(waiter.dataDirectory, 'turns')
-  await postToken(waiter, 'turns', witnessService('turns', reportFile, { 'concurrency-level': 1, 'max-instances': 1 }))
+  await postToken(
+    waiter,
+    'turns',
+    witnessService('turns', reportFile, { 'concurrency-level': 1, 'min-instances': 1, 'max-instances': 1 }),
+  )
   const headers = { 'x-waiter-token': 'turns', 'x-delay-ms': '20' }
   t.equal((await waiter.request({ port: first, headers })).status, 200)
   let isFlooding = true

@@ -53,12 +53,7 @@ for (const release of RELEASES) {
     const data = unpackData(release)
     t.teardown(() => data.remove())
     const { dataDirectory, answers, snapshot } = data
-    const waiter = await startWaiter({
-      dataDirectory,
-      args: ['--nodes', '3'],
-      config: RECORDED_CONFIG,
-      hasDefaultPolicy: true,
-    })
+    const waiter = await startWaiter({ dataDirectory, args: ['--nodes', '3'], config: RECORDED_CONFIG })
     t.teardown(() => waiter.stop())
     await expectAnswers(t, waiter, answers)
 
@@ -89,7 +84,7 @@ for (const release of RELEASES) {
     t.teardown(() => before.stop())
     const named = { 'x-waiter-token': 'named' }
     const unnamed = onTheFly(helloService('unnamed'))
-    await postToken(before, 'named', echoService('named'))
+    await postToken(before, 'named', echoService('named', { 'min-instances': 1 }))
     const see = async (waiter: StartedWaiter, headers: Record<string, string>) => {
       t.equal((await waiter.request({ headers })).status, 200)
       const id = await serviceIdOf(waiter, headers)

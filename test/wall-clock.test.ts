@@ -33,7 +33,7 @@ t.test('setting the wall clock back or forward has no effect', async t => {
       const id = String(clockMs)
       const worn = join(scratch, `worn${id}`)
       const command = `[ -e '${worn}' ] && { echo worn out >&2; exit 3; }; touch '${worn}'; ${fastKitchenCommand()}`
-      await postToken(waiter, `worn${id}`, describeService(command, { name: `worn${id}` }))
+      await postToken(waiter, `worn${id}`, describeService(command, { name: `worn${id}`, 'min-instances': 1 }))
       t.equal((await hello(waiter, `worn${id}`)).status, 200)
       const wornPids = pidsOf(waiter).filter(pid => !idlePids.includes(pid))
       t.ok(existsSync(worn))
@@ -48,7 +48,7 @@ t.test('setting the wall clock back or forward has no effect', async t => {
           method: 'POST',
           path: `/token?token=written${id}-${port}`,
           headers: { 'content-type': 'application/json' },
-          body: JSON.stringify(helloService('written')),
+          body: JSON.stringify(helloService('written', { 'min-instances': 1 })),
         })
         t.equal(answer.status, 200, `a token is written at ${port}`)
       }

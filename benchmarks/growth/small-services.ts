@@ -18,7 +18,15 @@ export class SmallServices {
   }
 
   describe(name: string): Record<string, unknown> {
-    return { cmd: `exec ${this.#program}`, name, cpus: 0.01, mem: 32, version: '1', 'health-check-url': '/' }
+    return {
+      cmd: `exec ${this.#program}`,
+      name,
+      cpus: 0.01,
+      mem: 32,
+      version: '1',
+      'health-check-url': '/',
+      'min-instances': 1,
+    }
   }
 
   /** Registers so many tokens, each for a service of its own; nothing starts yet. */

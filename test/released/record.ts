@@ -79,7 +79,6 @@ async function fill(dataDirectory: string): Promise<Answers> {
     startWaiter({
       dataDirectory,
       ...programs.options,
-      hasDefaultPolicy: true,
       args: ['--nodes', String(nodes)],
       config: RECORDED_CONFIG,
     })

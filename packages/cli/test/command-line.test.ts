@@ -12,7 +12,7 @@ const { run: runApart, runHere: run, file } = commandLine
 t.teardown(() => commandLine.remove())
 
 t.test('token lifecycle: apply, tokens, ping, show, logs, delete', async t => {
-  const hello = file('hello.json', { token: 'hello', ...HELLO })
+  const hello = file('hello.json', { token: 'hello', ...HELLO, 'min-instances': 1 })
   const dry = await run(['apply', '-f', hello, '--dry-run'])
   t.match(dry, { code: 0, stdout: /^hello: would be created in http/, stderr: '' })
   t.match(await run(['show', 'hello']), { code: 1, stdout: /^No matching data found/ }, 'dry is dry')
@@ -22,7 +22,7 @@ t.test('token lifecycle: apply, tokens, ping, show, logs, delete', async t => {
   t.notMatch(created.stdout, /s3cret|\u001b/, 'no values of env, no colours without a terminal')
   t.match(await run(['apply', '-f', hello]), { code: 0, stdout: /^hello: unchanged in \S+\n$/ })
 
-  file('hello.json', { token: 'hello', ...HELLO, version: '2', env: { B: 'x' } })
+  file('hello.json', { token: 'hello', ...HELLO, 'min-instances': 1, version: '2', env: { B: 'x' } })
   const updated = await run(['apply', '-f', hello, '--json'])
   t.strictSame(JSON.parse(updated.stdout).results, [
     {

@@ -16,7 +16,7 @@ const client = new ScenarioClient(waiter, new AbortController().signal)
 
 /** A service that answers with its name. */
 const service = (name: string, scheduler: string) =>
-  describeService(backendCommand({ VERSION: name }), { name, scheduler, 'concurrency-level': 10 })
+  describeService(backendCommand({ VERSION: name }), { name, scheduler, 'concurrency-level': 10, 'min-instances': 1 })
 const ask = (name: string, scheduler: string, more = {}) =>
   waiter.request({ headers: { ...onTheFly(service(name, scheduler)), ...more } })
 const warnings = async (): Promise<string> => String((await waiter.api('/status')).warnings)

@@ -53,7 +53,7 @@ export async function startTwoClusters(t: Test): Promise<TwoClusters> {
     grouped: (line, options) => apart(`-C group.json ${line}`, options),
     running: async token => (await list(token)).map(services => services.length),
     deploy: async (token, changes) => {
-      const stdin = JSON.stringify({ ...SERVICE, name: token, ...changes })
+      const stdin = JSON.stringify({ ...SERVICE, name: token, 'min-instances': 1, ...changes })
       for (const cluster of ['west', 'east']) await succeed(`-c ${cluster} create ${token} --json -`, { stdin })
       const id = JSON.parse((await succeed(`ping ${token} --json`)).stdout)['service-state']['service-id']
       await eventually(

@@ -121,7 +121,7 @@ export async function startWaiter(options: StartWaiterOptions = {}): Promise<Sta
   // with the directory, or at the end of the test.
   const isConfigured = options.config === undefined && existsSync(configFile)
   const ports = isConfigured ? undefined : await claimPorts()
-  if (ports !== undefined) writeFileSync(configFile, JSON.stringify(withDefaults(options, ports)))
+  if (ports !== undefined) writeFileSync(configFile, JSON.stringify(fitToTests(options, ports)))
   const nodes = options.hasDefaultNodes === true ? [] : ['--nodes', '1']
   const where = ['--port', '0', '--data-dir', dataDirectory, '--config', configFile]
   const args = ['--json', ...nodes, ...where, ...(options.args ?? [])]
@@ -352,18 +352,12 @@ function killInstances(dataDirectory: string): void {
   }
 }
 
-function withDefaults(
-  { config = {}, hasDefaultPolicy }: StartWaiterOptions,
-  ports: ClaimedPorts,
-): Record<string, unknown> {
+/** Sets only the number of workers and the ports. All other settings keep Waiter's defaults. */
+function fitToTests({ config = {} }: StartWaiterOptions, ports: ClaimedPorts): Record<string, unknown> {
   const scheduler = (config['scheduler-config'] ?? {}) as { readonly process?: Readonly<Record<string, unknown>> }
   return {
     workers: 1,
     ...config,
-    'service-description-defaults': {
-      ...(hasDefaultPolicy ? {} : { 'scaling-policy': 'waiter' }),
-      ...(config['service-description-defaults'] as object | undefined),
-    },
     'scheduler-config': { ...scheduler, process: { 'port-range': [ports.first, ports.last], ...scheduler.process } },
   }
 }
