@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine, HELLO } from './support/command-line.ts'
+import { createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
 
 /** Tokens between two Waiters, by the command line as people run it. */
 const [east, west] = (await Promise.all(

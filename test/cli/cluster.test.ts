@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine } from './support/command-line.ts'
+import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 
 t.test('lists control nodes and transfers leadership', async t => {
   const waiter = await startWaiter({ args: ['--nodes', '3'] })

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter, waitForLine } from '@waiter/testkit'
 import t from 'tap'
-import { BIN, createCommandLine, HELLO } from './support/command-line.ts'
+import { BIN, createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
 
 /** Commands about running services. Most run in this process; command-line.test.ts starts the program itself. */
 const waiter = await startWaiter()

@@ -1,6 +1,6 @@
 import { eventually, fastKitchenCommand, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import type { Test } from 'tap'
-import { type CommandLine, createCommandLine, type Run } from '../support/command-line.ts'
+import { type CommandLine, createCommandLine, type Run } from '../../../packages/cli/test/support/command-line.ts'
 
 /** Runs a command line in this process. The words are separated by spaces. */
 type RunLine = (line: string, options?: Parameters<CommandLine['runHere']>[1]) => Promise<Run>

@@ -5,9 +5,9 @@ import { PassThrough } from 'node:stream'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { parse } from 'yaml'
-import { renderData } from '../../src/output/format.ts'
-import { createAnswerReader } from '../../src/prompt.ts'
-import { BIN } from '../support/command-line.ts'
+import { renderData } from '../../../packages/cli/src/output/format.ts'
+import { createAnswerReader } from '../../../packages/cli/src/prompt.ts'
+import { BIN } from '../../../packages/cli/test/support/command-line.ts'
 import { SERVICE, type TwoClusters } from './two-clusters.ts'
 
 const FOUND = ['/usr/bin/python3', 'python3'].find(python => spawnSync(python, ['-c', 'import yaml']).status === 0)

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { eventually, fastKitchenCommand, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { BIN, createCommandLine } from './support/command-line.ts'
+import { BIN, createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 
 const waiter = await startWaiter({ args: ['--nodes', '1', '--workers', '1'] })
 t.teardown(() => waiter.stop())

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine, HELLO } from './support/command-line.ts'
+import { createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
 
 /** The command line as people run it, against a Waiter as people run it. */
 const waiter = await startWaiter()

@@ -3,7 +3,7 @@ import { createServer as createHttpsServer } from 'node:https'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { makeCertificate } from '@waiter/testkit'
 import type { Test } from 'tap'
-import { chooseProxy } from '../../src/http/choose-proxy.ts'
+import { chooseProxy } from '../../../packages/cli/src/http/choose-proxy.ts'
 import { serve } from './serve.ts'
 import type { TwoClusters } from './two-clusters.ts'
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { eventually, makeCertificate, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine, HELLO } from './support/command-line.ts'
+import { createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
 
 /** The commands of the original's command line beside those that `apply` and the others cover, as people run them. */
 const waiter = await startWaiter()
