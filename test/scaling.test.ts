@@ -17,6 +17,7 @@ t.test('parallel slow requests scale a service up, and scale-down stops only idl
   const waiter = await startWaiter()
   t.teardown(() => waiter.stop())
   const description = witnessService('slow', reportFile, {
+    'scaling-policy': 'waiter',
     'concurrency-level': 1,
     'scale-up-factor': 0.9,
     'scale-down-factor': 0.9,

@@ -25,11 +25,6 @@ export interface StartWaiterOptions {
    * worker unless the configuration sets a number, so that results do not depend on the machine.
    */
   readonly config?: Readonly<Record<string, unknown>>
-  /**
-   * If true, Waiter chooses the scaling policy. Otherwise it is `waiter`, so that no idle instance stops during a slow
-   * test.
-   */
-  readonly hasDefaultPolicy?: boolean
   /** An existing data directory to restart on. By default, a temporary one is created and removed with the Waiter. */
   readonly dataDirectory?: string
   /** If true, starts Waiter with `npm start --` instead of `node scripts/start.mjs`. */
