@@ -1,5 +1,5 @@
-# The quickest backend there is for measuring cold starts: answers every request "Hello World".
-# Constants are Linux's, so that no module has to be loaded: a start takes a few milliseconds.
+# A minimal backend for measuring cold starts. It responds to every request with "Hello World".
+# Linux's socket constants are hard-coded, so no module is loaded and a start takes a few milliseconds.
 # Usage: perl fast-kitchen.pl PORT
 use strict;
 my $port = shift or die "usage: perl fast-kitchen.pl PORT\n";
@@ -31,7 +31,7 @@ while (1) {
   }
 }
 
-# Answers all complete requests that are held; false when the connection shall be closed.
+# Responds to all complete requests in the buffer. Returns false if the connection must be closed.
 sub serve {
   my $fd = shift;
   while (1) {
