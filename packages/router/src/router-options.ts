@@ -31,7 +31,7 @@ export interface RouterOptions {
   readonly consentMaxAgeSecs: number
   /** Addresses and networks of the proxies whose `x-forwarded-proto` is trusted. */
   readonly trustedProxies: readonly string[]
-  /** `/metrics` needs a login. */
+  /** True if `/metrics` requires authentication. */
   readonly hasPrivateMetrics?: boolean
   /** Returns this router's HTTPS port, if it has one. */
   readonly httpsPort?: () => number | undefined
@@ -40,9 +40,9 @@ export interface RouterOptions {
   readonly spoolDirectory?: string
   /** The control nodes, for `/cluster/members`. */
   readonly cluster?: ClusterLink
-  /** Without it, the router neither lends nor borrows slots. */
+  /** Creates the slot exchange. If it is absent, the router neither lends nor borrows slots. */
   readonly createSlotExchange?: (find: FindService) => SlotExchange
-  /** Asks the control process of this node. It returns undefined if the node has none. */
+  /** Fetches the metrics of this node's control process. Returns undefined if the node has none. */
   readonly measureControl?: () => Promise<ControlReport> | undefined
   readonly readEventLoopDelay?: () => Durations
   /** Absent if gossip is off. */
@@ -77,7 +77,7 @@ export interface RouterOptions {
   readonly version: string
   /** Finishes running requests and ends the process, which its node then restarts (`POST /drain` with `crash=true`). */
   readonly endProcess?: () => void
-  /** Is called when the router starts or stops draining. */
+  /** Called when the router starts or stops draining. */
   readonly onDrain?: (isDraining: boolean) => void
   readonly log: Logger
 }

@@ -3,7 +3,7 @@ import type { RouterSession } from '../state/router-session.ts'
 
 /** The limit on pending questions. Users trigger them, so there are few. */
 const OPEN_MAX = 1_000
-/** The longest wait for answers. */
+/** The maximum timeout for the routers' responses. */
 const TIMEOUT_MS_MAX = 330_000
 
 /** The routers' unparsed responses to one question. */
@@ -80,7 +80,7 @@ export class RouterQuestions {
     }
   }
 
-  /** Ends all pending questions when the leader stops. */
+  /** Resolves all pending questions with the responses received so far. */
   stop(): void {
     for (const open of [...this.#open.values()]) open.settle()
   }

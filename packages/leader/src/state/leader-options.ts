@@ -14,7 +14,7 @@ export interface HostStart {
 export interface LeaderOptions {
   readonly leaderId: string
   readonly term: Term
-  /** This host's current start. Routers of its earlier starts have exited, so the leader does not wait for them. */
+  /** The current run of this host. Routers of its earlier runs have exited, so the leader does not wait for them. */
   readonly host?: HostStart
   readonly scheduler: Scheduler
   readonly store: KeyValueStore

@@ -58,7 +58,7 @@ export class LeaderState {
 
   /** Queues the service for a review at the end of this turn of the event loop. */
   touch(service: ManagedService): void {
-    // A call to the scheduler may end after its service was deleted.
+    // Ignore deleted services, because a scheduler call may complete after its service was deleted.
     if (this.services.get(service.id) !== service) return
     this.watchers.mark(service.id)
     this.reviews.touch(service)
@@ -72,7 +72,10 @@ export class LeaderState {
     }
   }
 
-  /** Sends a change that only requests need. A strained leader of many routers postpones it for those without any. */
+  /**
+   * Sends a change that matters only for routing requests. In a large cluster, an overloaded leader postpones it for
+   * routers that have no requests for the service.
+   */
   publishIfUsed(service: ManagedService, routerIds: Iterable<RouterId>): void {
     const mayPostpone = this.sessions.size > EVERYBODY_MAX && service.successions.size === 0 && this.reviews.isStrained
     for (const routerId of routerIds) {
@@ -82,12 +85,15 @@ export class LeaderState {
     }
   }
 
-  /** Sends the length of the queues, if routers need it to enforce `max-queue-length`. */
+  /** Sends the queue lengths if routers need them to enforce `max-queue-length`. */
   publishWaiting(service: ManagedService, reporter?: RouterSession): void {
     if (service.observeWaiting()) this.publish(service, reporter)
   }
 
-  /** Makes routers end the requests on an instance. All are told, because any of them may have borrowed a slot of it. */
+  /**
+   * Makes routers abort their requests to an instance. All are notified, because any may have borrowed one of its
+   * slots.
+   */
   publishUnreachable(instance: InstanceRef): void {
     for (const session of this.sessions.values()) session.markUnreachable(instance)
   }
@@ -106,7 +112,10 @@ export class LeaderState {
   }
 }
 
-/** A subscriber without a report has just asked for the service, unless it is a home. */
+/**
+ * Returns true if the router has no requests for the service. A subscriber that has not reported yet has just asked for
+ * the service, unless it is a home router.
+ */
 function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
   const load = loads.of(routerId)
   return load === undefined ? subscribers.homes.includes(routerId) : load.outstanding === 0

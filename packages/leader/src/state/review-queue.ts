@@ -1,20 +1,20 @@
 import type { Clock, Millis } from '@waiter/base'
 import { DueQueue } from './due-queue.ts'
 
-/** After this many reviews or this long, the others wait for the next turn, so that messages are handled in between. */
+/** The limits on reviews per event loop turn. The remaining reviews wait, so that messages are handled in between. */
 const TURN = { reviews: 128, ms: 4 }
-/** Under overload, reviews get as much time as the messages before them took, up to these limits. */
+/** The limits per turn under overload, when reviews get as much time as the preceding message handling took. */
 const LONG_TURN = { reviews: 2_048, ms: 200 }
-/** A shorter backlog is only a burst. Long turns would delay the assignments of new instances. */
+/** A backlog counts as overload after this long. Longer turns during a mere burst would delay new assignments. */
 const OVERLOAD_AFTER_MS = 1_000
-/** After a backlog of this age, the leader counts as strained for this long. */
+/** Once a backlog has lasted `afterMs`, the leader postpones non-urgent work for `forMs`. */
 const STRAIN = { afterMs: 100, forMs: 1_000 }
-/** The order in which the queues take turns. Each has a share, so that none starves. */
+/** The weighted round-robin order of the three review queues, which ensures that none starves. */
 const ROTA = ['urgent', 'urgent', 'urgent', 'touched', 'urgent', 'touched', 'urgent', 'touched', 'overdue'] as const
 
 /**
- * Schedules service reviews with a single timer. Touched services are reviewed once at the end of the turn, and the
- * others when they are due.
+ * Schedules service reviews with a single timer. Changed services are reviewed once at the end of the event loop turn,
+ * and the others when they are due.
  */
 export class ReviewQueue<Service> {
   readonly #clock: Clock
@@ -26,7 +26,7 @@ export class ReviewQueue<Service> {
   #cancelWake: () => void = () => undefined
   #wakeAtMs: Millis = Number.POSITIVE_INFINITY
   #lastTurnEndMs: Millis = 0
-  /** Since when every turn has ended with a backlog of reviews. */
+  /** The time since which every event loop turn has ended with a backlog of reviews. */
   #behindSinceMs: Millis = Number.POSITIVE_INFINITY
   #strainedUntilMs: Millis = Number.NEGATIVE_INFINITY
   #rotaAt = 0
@@ -68,7 +68,7 @@ export class ReviewQueue<Service> {
     this.#armWake()
   }
 
-  /** Reviews a touched service at once. */
+  /** Reviews a service immediately if it is marked as changed. */
   reviewNow(service: Service): void {
     if (this.#isStopped || !this.#touched.has(service)) return
     this.#reviewOne(service, this.#clock.nowMs())
@@ -107,7 +107,7 @@ export class ReviewQueue<Service> {
     const owedMs = isOverloaded ? Math.min(LONG_TURN.ms, startMs - this.#lastTurnEndMs) : 0
     const endMs = startMs + Math.max(TURN.ms, owedMs)
     let nowMs = startMs
-    // A service that is touched meanwhile waits for the next turn. One that is forgotten meanwhile is skipped.
+    // Services that change during this loop wait for the next turn. Services that are deleted during it are skipped.
     for (const service of this.#listNext(owedMs > TURN.ms ? LONG_TURN.reviews : TURN.reviews)) {
       if (this.#touched.has(service) || this.#overdue.has(service)) this.#reviewOne(service, nowMs)
       nowMs = this.#clock.nowMs()
@@ -121,7 +121,7 @@ export class ReviewQueue<Service> {
     this.#armWake()
   }
 
-  /** The order of this turn's reviews. */
+  /** Yields the services to review in this event loop turn, in order. */
   *#listNext(count: number): Generator<Service> {
     const urgent = firstOf(this.#urgent, count).reverse()
     const touched = firstOf(this.#touched, count)

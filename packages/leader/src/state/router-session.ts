@@ -27,12 +27,12 @@ export interface SessionSource {
     serviceId: ServiceId,
     routerId: RouterId,
   ): { readonly leases: ServiceLeases; readonly version: number; readonly subscriber: Subscriber } | undefined
-  /** The leader is behind with its work. */
+  /** True if the leader is overloaded, so that non-urgent updates should wait. */
   readonly isStrained: boolean
   readonly routerCount: number
-  /** Other routers that lend slots. */
+  /** Returns the other routers that lend slots. */
   peersOf(routerId: RouterId): readonly PeerRouter[]
-  /** Routers that have not attached, and may be serving. */
+  /** The routers that are not attached but may still be serving. */
   readonly awaitedRouterIds: readonly RouterId[]
 }
 
@@ -50,17 +50,17 @@ function sizeOf(service: ServiceAssignment | undefined): number {
 
 /** Postponed changes are collected for one to two times this long, so that the sessions do not all send at once. */
 const POSTPONE_MS = 250
-/** A strained leader waits this many times as long. Further changes of the same services cost nothing meanwhile. */
+/** An overloaded leader postpones changes this many times as long. Further changes to the same services are merged. */
 const STRAINED_PERIODS = 8
-/** All sessions together send this many postponed services per period. More would delay urgent assignments. */
+/** The limit on postponed services that all sessions together send per period. More would delay urgent assignments. */
 const POSTPONED_PER_PERIOD = 2_000
 
 const NO_INSTANCES: InstanceRef[] = []
 const NO_ROUTERS = { full: false, peers: [], deadRouterIds: [], awaitedRouterIds: [], namesAllRouters: false }
 
 /**
- * One attached router. Changed services are sent in batches, each at most once per turn of the event loop. A router
- * that reads slowly gets the newest state, not a backlog.
+ * The leader's session with one attached router. Changed services are sent in batches, at most once per event loop
+ * turn. A router that reads slowly gets the newest state, not a backlog.
  */
 export class RouterSession {
   /** Distinguishes this session from other sessions of the same router. */
@@ -74,7 +74,7 @@ export class RouterSession {
   readonly gossipAddress: string
   /** A draining router gets no slots. */
   isDraining = false
-  /** The services with requests in or since the router's last complete report. Undefined before the first one. */
+  /** The services that had requests in or since the router's last complete report. Undefined before its first one. */
   loadedServices: Set<ServiceId> | undefined
   #isIntroduced: boolean
   readonly #stream: SessionStream
@@ -83,7 +83,7 @@ export class RouterSession {
   readonly #joinsPieces: boolean
   readonly #turns: Clock
   readonly #pending = new PendingServices()
-  /** Peers and deaths that are still to be sent, and the stream version that carried each death. */
+  /** The new and dead peers that have not been announced yet, and the stream version that announced each death. */
   readonly #freshPeers = new Set<RouterId>()
   readonly #deadPeers = new Set<RouterId>()
   #deathsSent: { readonly streamVersion: number; readonly routerId: RouterId }[] = []
@@ -108,7 +108,10 @@ export class RouterSession {
     readonly stream: SessionStream
     readonly source: SessionSource
     readonly term: Term
-    /** The router may have been declared dead earlier, and may use slots that other routers now hold. */
+    /**
+     * True if the router is not in the registry. It may have been declared dead, and may use slots that others now
+     * hold.
+     */
     readonly isUnregistered?: boolean
     readonly turns: Clock
   }) {
@@ -132,13 +135,13 @@ export class RouterSession {
     this.#scheduleFlush()
   }
 
-  /** Like `markDirty`, but the service may wait. */
+  /** Queues the service like `markDirty`, but allows the update to be delayed. */
   postpone(serviceId: ServiceId, change: PostponedChange): void {
     this.#pending.postpone(serviceId, change)
     if (!this.#isReleaseDue) this.#releaseLater(1)
   }
 
-  /** The router has a request for the service, and needs what was postponed. */
+  /** Sends a postponed routing change now, because the router has a request for the service. */
   catchUp(serviceId: ServiceId): void {
     if (this.#pending.isRoutingPostponed(serviceId)) this.markDirty(serviceId)
   }
@@ -155,7 +158,10 @@ export class RouterSession {
     })
   }
 
-  /** Another router has attached or returned. Acknowledging its earlier death does not count for its next one. */
+  /**
+   * Queues the notice that another router has attached. Any pending notice of that router's earlier death is dropped,
+   * so that its acknowledgement cannot count for a later death.
+   */
   markPeer(routerId: RouterId): void {
     this.#deadPeers.delete(routerId)
     this.#deathsSent = this.#deathsSent.filter(sent => sent.routerId !== routerId)
@@ -187,7 +193,7 @@ export class RouterSession {
     this.#scheduleFlush()
   }
 
-  /** Dead routers that this one knows of, given the stream version that it acknowledged; each is listed once. */
+  /** Returns the dead routers that this stream version acknowledges. Each death is returned only once. */
   acknowledgedDeaths(streamVersion: number): readonly RouterId[] {
     if (this.#deathsSent.length === 0) return []
     const acknowledged = this.#deathsSent.filter(sent => sent.streamVersion <= streamVersion)
@@ -200,7 +206,7 @@ export class RouterSession {
     this.#stream.write({ message: { $case: 'welcome', value } })
   }
 
-  /** The router may get slots from now on. Sends the first, full assignment even when there is nothing to assign. */
+  /** Allows the router to get slots. Sends the first, full assignment even if there is nothing to assign. */
   allow(): void {
     this.#isAllowed = true
     this.#scheduleFlush()
@@ -247,8 +253,7 @@ export class RouterSession {
     if (this.#isClosed || !this.#hasNews) return
     this.#streamVersion += 1
     const services = this.#takeServices()
-    // The router applies all pieces when the last one arrives. A router that cannot join pieces applies each
-    // separately.
+    // The router applies a split assignment when its last part arrives. Routers without that feature apply each part.
     const moreFollows = this.#joinsPieces && this.#pending.due.size > 0
     const routers = moreFollows ? NO_ROUTERS : this.#takeRouters()
     const unreachable = moreFollows ? NO_INSTANCES : this.#takeUnreachable()
@@ -295,7 +300,7 @@ export class RouterSession {
     const isFull = this.#isFull
     if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
     this.#isFull = false
-    // An unregistered router must first close all its streams. It treats the routers that are not listed as dead.
+    // An unregistered router gets no peers, so it treats all of them as dead and first closes its streams to them.
     const isAlone = !this.#isIntroduced
     const known = !isAlone && (isFull || this.#freshPeers.size > 0) ? this.#source.peersOf(this.routerId) : []
     const peers = known.filter(peer => isFull || this.#freshPeers.has(peer.routerId))

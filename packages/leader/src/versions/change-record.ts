@@ -11,9 +11,9 @@ export interface RecordChange<T> {
 }
 
 /**
- * Changes one JSON record of the store.
+ * Updates one JSON record in the store with compare-and-set.
  *
- * @throws WaiterError WTR_RECORD_BUSY (503) when others write it all the time
+ * @throws WaiterError WTR_RECORD_BUSY (503) after too many conflicts
  */
 export function changeRecord<T>({ change, ...record }: RecordChange<T>): Promise<void> {
   const message = `could not change ${record.prefix}${record.name} in the store: others write it all the time`

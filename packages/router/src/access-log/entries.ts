@@ -1,4 +1,4 @@
-/** What kind of request it was, as the log calls it. */
+/** The values of the log field `request-type`. */
 export type RequestType = 'waiter-api' | 'waiter-proxy' | 'ping' | 'websocket-upgrade' | 'async-status-check'
 
 /** The pre-rendered fields that all log lines of one descriptor share. */
@@ -10,7 +10,7 @@ export interface ServiceLogPart {
   readonly instances: Map<string, Uint8Array>
 }
 
-/** An instance that got a request. */
+/** The instance to which a request was sent. */
 export interface LoggedInstance {
   readonly instanceId: string
   readonly host: string
@@ -31,19 +31,19 @@ export interface ProxiedEnding {
   readonly service: ServiceLogPart
   /** The instance of the last attempt, if there was one. */
   readonly instance: LoggedInstance | undefined
-  /** Absent when no backend answered. */
+  /** Undefined if no backend responded. */
   readonly response: ResponseLogPart | undefined
   /** Monotonic timestamps. All but the end time are negative if the event did not happen. */
   readonly grantedAtMs: number
   readonly answeredAtMs: number
   readonly endedAtMs: number
   readonly retries: number
-  /** For example `client-gone`; absent when all went well. */
+  /** The reason why the request did not complete, such as `client-gone`. Undefined on success. */
   readonly problem: string | undefined
-  /** What an instance did wrong, for example the rule that its answer breaks; absent when all went well. */
+  /** The backend's failure, such as the protocol rule that its response violates. Undefined on success. */
   readonly backendFailure?: string | undefined
   readonly errorClass: string | undefined
-  /** As sent to the client. Absent if the request was not gRPC. */
+  /** The `grpc-status` that was sent to the client. Undefined if the request was not gRPC. */
   readonly grpcStatus: string | undefined
   /** Absent when the token disables authentication. */
   readonly identity: LoggedIdentity | undefined
@@ -61,9 +61,9 @@ export interface OwnEnding {
   readonly meant?: MeantService | undefined
 }
 
-/** The service that a refused request was for, as far as it is known. */
+/** The service that a rejected request was addressed to, as far as it is known. */
 export interface MeantService {
-  /** If set, this part covers the other fields too. */
+  /** The service's pre-rendered log fields. If they are set, `token` is ignored. */
   readonly service?: ServiceLogPart | undefined
   /** The token name that the client gave, if no service was found. The token may not exist. */
   readonly token?: string | undefined

@@ -7,7 +7,7 @@ const LINE_BYTES_MAX = 128 * 1024
 /** Buffer space that values may not use, reserved for the log's own text. */
 const RESERVE_BYTES = 16 * 1024
 const VALUES_END_MAX = LINE_BYTES_MAX - RESERVE_BYTES
-/** From this length on, one native call is cheaper than a loop. */
+/** For strings of at least this length, one native call is cheaper than a loop. */
 const LONG_CHARS = 24
 const COPY_BYTES = 16
 const BEYOND_ASCII = /[\x7f-\uffff]/g
@@ -43,7 +43,7 @@ export class LineWriter {
     this.length += length
   }
 
-  /** Adds a part of this line again. */
+  /** Appends a copy of an earlier range of this line. */
   repeat(from: number, to: number): void {
     this.bytes.copyWithin(this.length, from, to)
     this.length += to - from

@@ -2,7 +2,7 @@ import type { Exchange, ForwardTarget, OwnResponse, RequestHead, StreamWriter } 
 import type { AccessLog } from './access-log.ts'
 import type { LoggedIdentity, MeantService, RequestType } from './entries.ts'
 
-/** An exchange that Waiter answers itself. It gets exactly one line in the log, however it ends. */
+/** Wraps an exchange to which Waiter itself responds, and writes exactly one log line for it, however it ends. */
 export class LoggedExchange implements Exchange {
   readonly #inner: Exchange
   readonly #log: AccessLog
@@ -54,7 +54,7 @@ export class LoggedExchange implements Exchange {
     return this.#inner.isFinished
   }
 
-  /** Suppresses this log line, because the request is proxied after all and logged there. */
+  /** Suppresses this log line, because the request will be proxied and is logged by that code path. */
   release(): void {
     this.#isLogged = true
     this.#inner.onClientGone = null

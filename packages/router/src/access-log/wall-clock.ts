@@ -1,9 +1,9 @@
 const MS_PER_SECOND = 1000
 const DIGIT_ZERO = 0x30
-/** Where the milliseconds are in `2026-11-23T12:00:00.000Z`. */
+/** The offset of the milliseconds in `2026-11-23T12:00:00.000Z`. */
 const MS_AT = 20
 
-/** Renders the engine's monotonic milliseconds as ISO wall time, with one real conversion per second. */
+/** Formats monotonic timestamps as ISO wall-clock times. It does a full conversion only once per second. */
 export class WallClock {
   readonly #nowMs: () => number
   readonly #wallMs: () => number

@@ -1,6 +1,6 @@
 import type { AssignmentChange, InstancesChange } from '@waiter/protocol'
 
-/** Merges two pieces of an assignment. The later piece wins for shared services and for the top-level fields. */
+/** Merges two parts of a split assignment. The later part wins for duplicate services and for top-level fields. */
 export function joinAssignments(earlier: AssignmentChange | undefined, later: AssignmentChange): AssignmentChange {
   if (earlier === undefined) return later
   const isReplaced = isAmong([...later.removals, ...later.upserts.map(({ definition }) => definition.id)])
@@ -11,7 +11,7 @@ export function joinAssignments(earlier: AssignmentChange | undefined, later: As
   }
 }
 
-/** Merges two pieces of an update of healthy instances in the same way. */
+/** Merges two parts of a split update of healthy instances. The later part wins for duplicate services. */
 export function joinInstances(earlier: InstancesChange | undefined, later: InstancesChange): InstancesChange {
   if (earlier === undefined) return later
   const isReplaced = isAmong(later.services.map(({ serviceId }) => serviceId))

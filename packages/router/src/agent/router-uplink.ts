@@ -3,8 +3,8 @@ import { type AgentHost, fromLoadRow, fromReference, type ServiceUseRow, toUse }
 import type { AttachRequest, ServiceNeeded, Welcome } from '@waiter/protocol/messages'
 
 /**
- * The first needs of a burst are sent one by one, so that the leader starts them without delay. The batch size grows by
- * one after every this many needs.
+ * The batch size grows by one for every this many unsent start requests. So the first requests of a burst are sent
+ * individually, and the leader starts their services without delay.
  */
 const NEEDS_PER_STEP = 8
 const BATCH_NEEDS_MAX = 16
@@ -15,8 +15,9 @@ interface UplinkStream {
 }
 
 /**
- * Sends a router's messages on one stream. gRPC sends only one message per turn of the event loop, so a busy router would
- * build up a backlog. Therefore needs go in batches, and only one report and one acknowledgement wait at a time.
+ * Sends a router's messages on one stream. gRPC sends only one message per turn of the event loop, so a busy router
+ * would build up a backlog. Therefore start requests are batched, and at most one report and one acknowledgement are
+ * pending at a time.
  */
 export class RouterUplink {
   readonly #stream: UplinkStream
@@ -25,7 +26,7 @@ export class RouterUplink {
   readonly #batchMax: number
   readonly #needs: ServiceNeeded[] = []
   #unsentNeeds = 0
-  /** Services of assignments that were applied, but not acknowledged yet. */
+  /** The services whose assignments have been applied but not yet acknowledged. */
   readonly #assigned = new Set<ServiceId>()
   #version = 0
   #acknowledgedVersion = 0
@@ -44,7 +45,7 @@ export class RouterUplink {
     this.#batchMax = takesNeedBatches ? BATCH_NEEDS_MAX : 1
   }
 
-  /** The last assignment that was applied. */
+  /** The version of the last assignment that was applied. */
   get version(): number {
     return this.#version
   }
@@ -54,13 +55,13 @@ export class RouterUplink {
     if (this.#needs.push(need) >= batchSize) this.#sendNeeds()
   }
 
-  /** Earlier needs go first, because the leader ignores messages about unknown services. */
+  /** Sends a message after any pending start requests, because the leader ignores messages about unknown services. */
   send(message: NonNullable<AttachRequest['message']>, onSent?: () => void): void {
     this.#sendNeeds()
     if (!this.#isClosed) this.#stream.write({ message }, onSent)
   }
 
-  /** The first report has all services, and later ones have those that changed. */
+  /** Sends a load report. The first one lists all services, and later ones list only those that have changed. */
   report(): void {
     this.#isReportDue = this.#isReporting
     if (this.#isReporting || this.#isClosed) return
@@ -86,20 +87,20 @@ export class RouterUplink {
     this.report()
   }
 
-  /** The router has applied an assignment of these services. */
+  /** Acknowledges that the router has applied an assignment for these services. */
   acknowledge(version: number, serviceIds: readonly ServiceId[]): void {
     this.#version = version
     for (const id of serviceIds) this.#assigned.add(id)
     this.#acknowledgeNext()
   }
 
-  /** Tells the leader that a request has ended on a slot that the router no longer has. */
+  /** Notifies the leader that a request has ended on a slot that is no longer assigned to this router. */
   acknowledgeReducedUse(): void {
     this.#isUseReduced = true
     this.#acknowledgeNext()
   }
 
-  /** Figures that were not collected stay marked for the next stream. */
+  /** Stops sending. Unreported changes stay marked, and are sent on the next stream. */
   close(): void {
     this.#isClosed = true
   }
@@ -133,7 +134,7 @@ export class RouterUplink {
     this.#acknowledgedVersion = this.#version
     const assigned = this.#host.collectUse([...this.#assigned])
     this.#assigned.clear()
-    // A service may be in both lists, with the same figures.
+    // A service may appear in both lists, which is harmless because its counts are the same.
     return [...assigned, ...reduced]
   }
 }

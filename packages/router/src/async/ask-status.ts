@@ -16,7 +16,7 @@ export interface StatusQuestion {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Asks an instance for the status of its work. Never fails: no response is a result too. */
+/** Polls an instance for the status of an asynchronous request. Never rejects: errors are returned as results. */
 export async function askStatus(question: StatusQuestion): Promise<StatusCheck> {
   const { protocol, host, port, target, headers } = question
   const deadlineMs = performance.now() + STATUS_TIMEOUT_MS

@@ -1,9 +1,9 @@
 import type { BackendProtocol } from '@waiter/proxy'
 import type { LocationKind } from '@waiter/slots'
 
-/** A longer location does not fit into Waiter's status URL. */
+/** The maximum length of a `location` header that fits into Waiter's status URL. */
 export const LOCATION_CHARS_MAX = 2_048
-/** A location with blanks or joined fields is not an intended address. */
+/** Accepts only visible ASCII. A location with spaces is malformed, or was joined from several headers. */
 const VISIBLE = /^[\x21-\x7e]+$/
 
 /** The instance and request target against which a `location` is resolved. */

@@ -18,7 +18,7 @@ export interface AsyncRequestsOptions {
   readonly log: Logger
 }
 
-/** A request that its instance answered with 202. */
+/** A request to which the instance responded with 202. */
 export interface AnsweredRequest {
   readonly runtime: ServiceRuntime
   readonly slot: Slot
@@ -26,7 +26,7 @@ export interface AnsweredRequest {
   readonly times: { readonly asyncRequestTimeoutMs: number; readonly asyncCheckIntervalMs: number }
   readonly isOpen: boolean
   readonly isPreauthorized: boolean
-  /** The token that alone describes the service; empty if there is none. */
+  /** The name of the token if it is the service's only source; otherwise empty. */
   readonly token: string
   readonly authorizationMode: AuthorizationMode
   /** Returns the headers for status checks. */
@@ -104,10 +104,7 @@ export class AsyncRequests {
     }
   }
 
-  /**
-   * The router that kept the slot is gone, and the instance still works: takes a slot of that instance for it, if this
-   * router has a free one.
-   */
+  /** Takes over a running request from a lost router by reserving a slot on its instance, if one is free here. */
   adopt(ticket: AsyncTicket, request: Pick<AnsweredRequest, 'runtime' | 'base' | 'headers'>): boolean {
     const { clock, log } = this.#options
     const ageMs = Math.max(0, clock.wallMs() - ticket.acceptedAtMs)
@@ -123,7 +120,9 @@ export class AsyncRequests {
     return true
   }
 
-  /** A client has seen the request end. False if this router does not hold its slot. */
+  /**
+   * Releases the slot of a request whose end a client has seen. Returns false if this router does not hold the slot.
+   */
   complete(requestId: string): boolean {
     const held = this.#held.get(requestId)
     if (held === undefined) return false
@@ -160,7 +159,7 @@ export class AsyncRequests {
 
   async #check(held: Held): Promise<void> {
     const check = await this.#options.askStatus(held.question)
-    // A client may have ended it meanwhile.
+    // The request may have been completed through a client's call during the check.
     if (this.#held.get(held.ticket.requestId) !== held) return
     this.#follow(held, held.monitor.onCheck(check, this.#options.clock.nowMs()))
   }

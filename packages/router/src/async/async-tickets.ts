@@ -8,29 +8,29 @@ export type AsyncAbout = 'status' | 'result'
 /** The data that lets any router continue an asynchronous request that another router accepted. */
 export interface AsyncTicket {
   readonly requestId: string
-  /** The router that keeps its slot. */
+  /** The router that holds the request's slot. */
   readonly routerId: string
   readonly serviceId: string
   readonly instanceId: string
   /** Path and query on the instance. */
   readonly location: string
-  /** Wall clock. */
+  /** The wall-clock time at which the request was accepted. */
   readonly acceptedAtMs: number
   readonly requestTimeoutMs: number
   readonly checkIntervalMs: number
-  /** The token disables authentication. */
+  /** True if the token disables authentication. */
   readonly isOpen: boolean
-  /** The token lets any permitted user start its service. */
+  /** True if the token lets any permitted user start its service. */
   readonly isPreauthorized: boolean
-  /** The token that alone describes the service; empty if there is none. Tickets of 0.2.0 and earlier lack it. */
+  /** The name of the token if it is the service's only source; otherwise empty. Absent in tickets up to 0.2.0. */
   readonly token?: string
-  /** What release 0.2.0 writes and reads in place of `authorizationMode`. Tickets of 0.1.0 have neither field. */
+  /** Release 0.2.0 uses this field instead of `authorizationMode`. Tickets of 0.1.0 have neither field. */
   readonly forwardsAuthorization?: boolean
   readonly authorizationMode?: AuthorizationMode
 }
 
 const PREFIX = '/waiter-async/v2/'
-/** A ticket holds one location and a few names. */
+/** The maximum length of a ticket, which holds one location and a few ids. */
 export const TICKET_CHARS_MAX = 8_192
 
 /**

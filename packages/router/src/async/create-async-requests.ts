@@ -6,7 +6,7 @@ import { askStatus } from './ask-status.ts'
 import { AsyncRequests } from './async-requests.ts'
 import { AsyncTickets, TICKET_CHARS_MAX } from './async-tickets.ts'
 
-/** Asynchronous requests of one router, with its clocks and its secrets. */
+/** Creates a router's tracker of asynchronous requests, with the system clocks and the key that encrypts tickets. */
 export function createAsyncRequests(options: {
   readonly routerId: string
   readonly authentication: AuthenticationSettings

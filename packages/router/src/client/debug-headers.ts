@@ -1,7 +1,7 @@
 import { type HeaderPair, type Identity, toHeaderValue } from '@waiter/auth'
 import type { RequestHead } from '@waiter/proxy'
 
-/** Turns facts into `x-waiter-` headers, and leaves out the unknown ones. */
+/** Converts values to `x-waiter-` headers, and omits those that are null or undefined. */
 export function toDebugHeaders(facts: Readonly<Record<string, string | number | null | undefined>>): HeaderPair[] {
   return Object.entries(facts).flatMap(([name, value]): HeaderPair[] =>
     value === undefined || value === null ? [] : [[`x-waiter-${name}`, toHeaderValue(String(value))]],
@@ -15,7 +15,7 @@ interface Arrival {
   readonly clientProtocol?: string
 }
 
-/** The debug headers of a request that arrives now. */
+/** Returns the debug headers that are known when a request arrives. */
 export function arrivalHeaders(head: RequestHead, { routerId, requestId, clientProtocol }: Arrival): HeaderPair[] {
   const protocol = `HTTP/${head.httpVersion}`
   return toDebugHeaders({
@@ -27,7 +27,7 @@ export function arrivalHeaders(head: RequestHead, { routerId, requestId, clientP
   })
 }
 
-/** The headers that tell a client how it was authenticated. */
+/** Returns the headers that tell a client how it was authenticated. */
 export function identityHeaders(identity: Identity | undefined): HeaderPair[] {
   return toDebugHeaders({
     'auth-method': identity?.method,

@@ -5,7 +5,7 @@ import { identityHeaders, toDebugHeaders } from './debug-headers.ts'
 
 /** Per-request data that every kind of response needs. */
 export interface RequestContext {
-  /** Correlation id: the client's, or one made here. Appears on every answer. */
+  /** The correlation id, taken from the client or generated here. It appears in every response. */
   readonly cid: string
   /** The sender, once authenticated. */
   readonly identity?: Identity | undefined
@@ -15,25 +15,25 @@ export interface RequestContext {
   readonly debugHeaders?: readonly HeaderPair[] | undefined
 }
 
-/** What a correlation id may look like; anything else is replaced, since it goes into logs and headers. */
+/** The format of a valid correlation id. Other values are replaced, because the id goes into logs and headers. */
 const CID = /^[\x21-\x7e]{1,256}$/
-/** Random part of this process's ids: a counter alone would repeat after a restart. */
+/** The random part of this process's request ids. A counter alone would repeat after a restart. */
 const ID_BASE = randomBytes(8).toString('hex')
 let counter = 0
 
-/** A request's context from its head. */
+/** Creates a request's context, with the client's correlation id if that is valid. */
 export function contextOf(exchange: Exchange): RequestContext {
   const given = exchange.head.get('x-cid')
   return { cid: given !== undefined && CID.test(given) ? given : nextRequestId() }
 }
 
-/** All debug headers of a response. There are none unless the request has `x-waiter-debug`. */
+/** Returns all debug headers of a response. There are none unless the request has `x-waiter-debug`. */
 export function debugHeadersOf({ debugHeaders, identity }: RequestContext, serviceId?: string | null): HeaderPair[] {
   if (debugHeaders === undefined) return []
   return [...debugHeaders, ...identityHeaders(identity), ...toDebugHeaders({ 'service-id': serviceId })]
 }
 
-/** Unique for this process and, by its random base, in practice everywhere. */
+/** Returns a request id that is unique in this process and, thanks to its random part, in practice globally. */
 export function nextRequestId(): string {
   counter += 1
   return `${counter.toString(16)}-${ID_BASE}`

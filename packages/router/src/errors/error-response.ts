@@ -66,7 +66,7 @@ function headersOf({ status, headers = [] }: RequestError): NonNullable<RequestE
   return isChallenged ? headers : [...headers, OTHER_CHALLENGE]
 }
 
-/** A 401 must name a scheme (RFC 9110 §15.5.2). This one is used if no other applies, as behind a login proxy. */
+/** A 401 must name an authentication scheme (RFC 9110 §15.5.2). This is the fallback, as used behind a login proxy. */
 const OTHER_CHALLENGE = ['www-authenticate', 'Waiter realm="waiter"'] as const
 
 /** Picks JSON, HTML or text: by the weights in `accept`, then by the request's content type, else text. */
@@ -121,7 +121,7 @@ function detailsOf(error: RequestError): Record<string, unknown> {
 function renderJson(error: RequestError, context: ErrorContext, title: string): string {
   return `${JSON.stringify({
     'waiter-error': {
-      // It comes first, because `waiter ping` of release 0.1.0 shows only the beginning of the body.
+      // The message comes first, because `waiter ping` of release 0.1.0 shows only the beginning of the body.
       message: error.message,
       cid: context.cid,
       details: detailsOf(error),
@@ -142,7 +142,7 @@ function renderJson(error: RequestError, context: ErrorContext, title: string): 
   })}\n`
 }
 
-/** Where to get help with this error. */
+/** Returns the support links for an error. */
 function helpFor(error: RequestError, context: ErrorContext, title: string): readonly SupportLink[] {
   return supportLinksFor(context.supportInfo, error.errorClass, {
     cid: context.cid,
@@ -161,7 +161,7 @@ function helpFor(error: RequestError, context: ErrorContext, title: string): rea
   })
 }
 
-/** The facts of the page, in reading order. */
+/** Returns the labelled values that the error page shows, in display order. */
 function factsOf(error: RequestError, context: ErrorContext): [label: string, value: string | null | undefined][] {
   return [
     ['Host', context.host],
@@ -221,7 +221,7 @@ function linkTo(value: string): string {
   return /^https?:\/\//.test(value) ? `<a href="${escaped}">${escaped}</a>` : escaped
 }
 
-/** Turns URLs of an escaped text into links. */
+/** Turns the URLs in HTML-escaped text into links. */
 function linkUrls(escaped: string): string {
   return escaped.replace(/https?:\/\/[^\s<&]+/g, url => `<a href="${url}">${url}</a>`)
 }
@@ -233,7 +233,7 @@ export function toRequestError(error: unknown): RequestError {
   return { status: 500, message: 'Internal error: see the router log', details: { code: 'WTR_INTERNAL' } }
 }
 
-/** The most specific name of an error, for metrics and traces. */
+/** Returns the most specific name of an error, for metrics and traces. */
 export function codeOf({ details, errorClass, status }: RequestError): string {
   const code = details?.['code'] ?? details?.['deployment-error']
   return typeof code === 'string' ? code : (errorClass ?? String(status))

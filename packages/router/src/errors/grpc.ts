@@ -2,7 +2,7 @@ import type { RequestError } from '@waiter/auth'
 import type { OwnResponse, RequestHead } from '@waiter/proxy'
 import type { ErrorContext } from './error-response.ts'
 
-/** gRPC's codes for the statuses that Waiter answers with; 2 is UNKNOWN. */
+/** Maps the HTTP statuses of Waiter's errors to gRPC status codes. Other statuses become 2 (UNKNOWN). */
 const CODES: Readonly<Record<number, number>> = {
   400: 3,
   401: 16,
@@ -26,7 +26,7 @@ const BUSY = '14'
 
 const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/
 
-/** True for a gRPC call: only HTTP/2 carries it. */
+/** Returns true for a gRPC call, which requires HTTP/2. */
 export function isGrpcRequest(head: Pick<RequestHead, 'httpVersion' | 'get'>): boolean {
   return head.httpVersion === '2.0' && GRPC_CONTENT_TYPE.test(head.get('content-type') ?? '')
 }
@@ -41,7 +41,7 @@ export function grpcStatusOf(status: number): string {
   return String(CODES[status] ?? UNKNOWN_CODE)
 }
 
-/** An error as a gRPC client understands it: a response that is only trailers. */
+/** Renders an error as a trailers-only gRPC response. */
 export function renderGrpcError(error: RequestError, context: Pick<ErrorContext, 'own'>): OwnResponse {
   return {
     status: GRPC_HTTP_STATUS,
@@ -55,7 +55,7 @@ export function renderGrpcError(error: RequestError, context: Pick<ErrorContext,
   }
 }
 
-/** Percent-encoding as gRPC wants it: everything but printable ASCII, and `%` itself. */
+/** Percent-encodes a `grpc-message`: every character that is not printable ASCII, and `%` itself. */
 function encodeMessage(message: string): string {
   return message
     .toWellFormed()

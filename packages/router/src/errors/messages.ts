@@ -11,16 +11,16 @@ const SENTENCES: Readonly<Record<string, string>> = {
   'not-found': 'Not found',
 }
 
-/** All sentences that `messages` can replace. */
+/** The default texts of all messages that the `messages` setting can override. */
 export const DEFAULT_MESSAGES: Readonly<Record<string, string>> = { ...DEPLOYMENT_MESSAGES, ...SENTENCES }
 
-/** Keys that `messages` may have. */
+/** The valid keys of the `messages` setting. */
 export const MESSAGE_KEYS = Object.keys(DEFAULT_MESSAGES) as [string, ...string[]]
 
 /** The configured message overrides, by key. */
 export type Messages = Readonly<Record<string, string | undefined>>
 
-/** The message of the 503 for a service that cannot start. */
+/** Returns the message of the 503 response for a service that cannot start. */
 export function deploymentMessage(
   { key, message }: { readonly key: string; readonly message: string },
   messages: Messages,

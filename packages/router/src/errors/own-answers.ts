@@ -9,13 +9,13 @@ import { type Messages, withMessages } from './messages.ts'
 import type { SupportInfo } from './support-info.ts'
 import { arrivalHeaders } from '../client/debug-headers.ts'
 
-/** Caches must know that pages of other origins may get another answer. */
+/** Tells caches that the response depends on the request's `origin`. */
 export const VARY: HeaderPair = ['vary', 'origin']
 
 /** The methods that services can receive. The proxy engine refuses CONNECT. */
 export const ALL_METHODS = 'DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT'
 
-/** Waiter has fewer codes than this. */
+/** The limit on error codes that are counted. Waiter defines fewer than this. */
 const CODES_MAX = 500
 
 /** The context of an error, as far as it is known. */
@@ -31,7 +31,7 @@ export interface OwnAnswersOptions {
   readonly messages: Messages
   readonly supportInfo: readonly SupportInfo[]
   readonly tokens: Pick<TokenReplica, 'find'>
-  /** The single user; null when there are several. */
+  /** The principal in single-user mode; otherwise null. */
   readonly onlyPrincipal: string | null
 }
 
@@ -72,13 +72,13 @@ export class OwnAnswers {
       )
   }
 
-  /** The body that a client which accepts JSON would get for this error. */
+  /** Returns the JSON body of the response for this error. */
   errorJson(exchange: Exchange, context: RequestContext, error: RequestError, about: ErrorAbout): string {
     const known = { ...this.#errorContext(exchange, context, about), accept: 'application/json', own: [] }
     return String(renderError(exchange, this.asShown(error, context), known).body)
   }
 
-  /** The error with the configured message, and without the token's owner unless the client is authenticated. */
+  /** Applies the configured message to an error, and hides the token's owner from unauthenticated clients. */
   asShown(error: RequestError, { identity }: RequestContext): RequestError {
     const isAuthenticated = identity !== undefined || this.#options.onlyPrincipal !== null
     return withMessages(isAuthenticated ? error : withoutOwner(error), this.#options.messages)

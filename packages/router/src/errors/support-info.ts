@@ -23,11 +23,11 @@ export interface SupportInfo {
   readonly link: { readonly type: string; readonly value: string }
   /** Maps each `{name}` placeholder in the link to a field of the error. */
   readonly variables?: Readonly<Record<string, SupportField>> | undefined
-  /** For errors of these classes only. */
+  /** If set, the link is shown only for errors of these classes. */
   readonly 'error-classes'?: readonly string[] | undefined
 }
 
-/** The link as it is shown. */
+/** A support link with its placeholders filled in. */
 export interface SupportLink {
   readonly label: string
   readonly link: { readonly type: string; readonly value: string }

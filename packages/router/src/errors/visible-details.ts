@@ -5,7 +5,7 @@ type Details = Readonly<Record<string, unknown>>
 /** The detail fields that hold a failed instance's output. They are as private as its log files. */
 const OUTPUT = new Set(['stderr', 'stdout', 'start-output'])
 
-/** Why a service cannot start. The output of instances is only for users who may inspect the service. */
+/** Filters the details of a start failure. Only users who may inspect the service see the output of its instances. */
 export function visibleDetails(details: Details, isInsider: boolean): Details {
   if (isInsider) return details
   return Object.fromEntries(Object.entries(details).filter(([name]) => !OUTPUT.has(name)))

@@ -16,7 +16,7 @@ import type { CorsGate } from './cors-gate.ts'
 import { FOREIGN_ORIGIN, type ForeignPages } from './foreign-pages.ts'
 import type { Interstitials } from './interstitials.ts'
 
-/** The decision of the gates about one request. */
+/** The result of the admission checks for one request. */
 export type Admission =
   | {
       readonly kind: 'admitted'
@@ -27,7 +27,7 @@ export type Admission =
       readonly fallbackFrom: ServiceId | undefined
       /** Undefined when the token disables authentication. */
       readonly identity: Identity | undefined
-      /** Headers that the gates add to the response. */
+      /** The headers that the admission checks add to the response. */
       readonly answerHeaders: readonly HeaderPair[]
     }
   | {
@@ -39,7 +39,7 @@ export type Admission =
       readonly answerHeaders: readonly HeaderPair[]
     }
 
-/** A request on its way through the gates. */
+/** A request that is passing through the admission checks. */
 export interface IncomingRequest {
   readonly exchange: Exchange
   readonly context: RequestContext
@@ -58,14 +58,15 @@ export interface AdmissionOptions {
 }
 
 const NO_HEADERS: readonly HeaderPair[] = []
-/** The CORS headers of the response, or the error that refuses the page's request. */
+/** The CORS headers for the response, or the error that rejects a cross-origin request. */
 type PageAdmission = { readonly answerHeaders: readonly HeaderPair[] } | RequestError
 const NO_PAGE: PageAdmission = { answerHeaders: NO_HEADERS }
 const NOBODY: Requester = { principal: undefined }
 
 /**
- * The gates before a service, in this order: maintenance, https redirect, authentication or its bypass, cross-origin
- * rules, descriptor with authorization, consent, interstitial. They decide synchronously unless the authenticator has to wait.
+ * Runs the admission checks for a request to a service, in this order: maintenance, HTTPS redirect, authentication or
+ * its bypass, cross-origin rules, service resolution and authorization, consent, interstitial page. The checks are
+ * synchronous unless the authenticator has to wait.
  */
 export class AdmissionGates {
   readonly #options: AdmissionOptions
@@ -119,8 +120,8 @@ export class AdmissionGates {
   }
 
   /**
-   * Browsers need the cookie for WebSockets, and `x-waiter-debug` asks for everything. Other responses of services do not
-   * get it, because caches do not store a response that sets a cookie.
+   * Returns true if the response should set the login cookie: for browsers, which need it for WebSockets, and with
+   * `x-waiter-debug`. Other responses omit it, because caches do not store a response that sets a cookie.
    */
   #getsCookie({ exchange: { head }, headers }: IncomingRequest): boolean {
     if (headers?.has('debug')) return true

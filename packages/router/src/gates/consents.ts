@@ -27,7 +27,7 @@ export interface ConsentsOptions {
   readonly nowMs: () => number
 }
 
-/** Users' consents that a service runs as them. Each user's consent is in a sealed cookie. */
+/** Checks and records a user's consent that a service runs as that user. The consent is kept in an encrypted cookie. */
 export class Consents {
   readonly #options: ConsentsOptions
 
@@ -35,7 +35,10 @@ export class Consents {
     this.#options = options
   }
 
-  /** The service that runs as the requester, or a redirect to the consent page. A request that the redirect would lose is refused. */
+  /**
+   * Returns the service to run as the requester if they have consented, or else a redirect to the consent page. A
+   * request that cannot be replayed after a redirect is rejected.
+   */
   judge = ({ exchange, selection }: IncomingRequest, identity: Identity): Descriptor | RequestError => {
     const resolution = selection.resolveFor({ principal: identity.principal, hasConsent: true })
     if (!resolution.ok) return requestErrorOf(resolution.error)

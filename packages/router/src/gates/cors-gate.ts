@@ -16,7 +16,7 @@ import { isForm } from '../http/form.ts'
 
 export interface CorsSettings {
   readonly policy: CorsPolicy
-  /** Headers of API answers that pages may read. */
+  /** The API response headers that cross-origin pages may read. */
   readonly exposedHeaders: readonly string[]
   readonly maxAgeSecs: number
 }
@@ -27,7 +27,7 @@ export interface CorsGateOptions extends CorsSettings {
 }
 
 const OK = 200
-/** Longest list of headers that is echoed. */
+/** Matches a valid `access-control-request-headers` value that is short enough to be echoed. */
 const REQUESTED_HEADERS = /^[\w!#$%&'*+.^`|~, -]{1,1024}$/
 
 /** Decides which cross-origin requests are allowed, and provides the CORS headers of their responses. */
@@ -42,7 +42,7 @@ export class CorsGate {
     return head.method === 'OPTIONS' && head.has('origin') && head.has('access-control-request-method')
   }
 
-  /** @param rules of the token that the host names */
+  /** Decides whether an origin is allowed. @param rules the CORS rules of the token for the request's host */
   judge(exchange: Exchange, origin: string, rules: readonly CorsRule[] | undefined): CorsVerdict {
     const { policy, foreignPages } = this.#options
     if (foreignPages.isOwnOrigin(origin, exchange.head.authority)) return judgeCors({ kind: 'allow-all' }, NO_REQUEST)
@@ -79,7 +79,7 @@ export class CorsGate {
     return { origin, scheme, authority: head.authority, path: head.path, method, rules, fetchSite }
   }
 
-  /** Advice on how to allow the request. */
+  /** Returns advice on how to allow a rejected request. */
   #adviceFor(request: CorsRequest, isFormPost: boolean): Readonly<Record<string, unknown>> {
     const { kind } = this.#options.policy
     const rule = ruleFor(request)
@@ -93,8 +93,9 @@ export class CorsGate {
   }
 
   /**
-   * May a page of this origin use the API, or describe services in headers? Only Waiter's own pages, and those that an
-   * administrator listed. A user may open their own service to all pages, but not the whole cluster.
+   * Returns true if pages of this origin may use the API or describe services in headers. Only Waiter's own pages and
+   * origins that an administrator has listed may. A user can open their own service to all origins, but not the whole
+   * cluster.
    */
   isAllowedInApi({ head }: Exchange, origin: string): boolean {
     const { policy, foreignPages } = this.#options
@@ -152,7 +153,7 @@ function refusal(reason: string, errorClass: string, advice: Readonly<Record<str
 /** API paths whose CORS policy comes from the token when they are requested on its host. */
 const CORS_BY_TOKEN = /^\/(?:\.well-known\/auth|waiter-async\/v2)\//
 
-/** Do a token's `cors-rules` hold for this path of the API? */
+/** Returns true if a token's `cors-rules` apply to this API path. */
 export function isCorsByToken(path: string): boolean {
   return CORS_BY_TOKEN.test(path)
 }

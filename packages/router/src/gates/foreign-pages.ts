@@ -13,7 +13,7 @@ import {
 } from '@waiter/services'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 
-/** A browser sent the request from a page that is not Waiter's. */
+/** The error for a browser request from a page that does not belong to Waiter. */
 export const FOREIGN_ORIGIN: RequestError = {
   status: 403,
   message: 'Cross-origin request not allowed',
@@ -28,7 +28,7 @@ const FOREIGN_HOST: RequestError = {
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
-/** The error for a page on a token's host that tries to use its visitor's login for something else. */
+/** The error for a page on a token's host that uses its visitor's login for another service. */
 const PAGE_OF_A_TOKEN: RequestError = {
   status: 403,
   message:
@@ -38,23 +38,23 @@ const PAGE_OF_A_TOKEN: RequestError = {
 
 const REFUSALS = { allowed: undefined, 'page-of-a-token': PAGE_OF_A_TOKEN, 'foreign-name': FOREIGN_HOST } as const
 
-/** Values of `sec-fetch-site` that only a browser on a foreign page sends. */
+/** The values of `sec-fetch-site` that mark a cross-origin browser request. */
 const FOREIGN_SITES: ReadonlySet<string> = new Set(['cross-site', 'same-site'])
-/** IPv4 and IPv6 addresses as hosts. Unlike names, an attacker cannot point them here. */
+/** Matches IPv4 and IPv6 addresses. Unlike host names, they are not vulnerable to DNS rebinding. */
 const ADDRESS = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:.]+\])$/i
 
 export interface ForeignPagesOptions {
   readonly isWaiterHost: (host: string) => boolean
-  /** The machine's own name in lower case, unless Waiter has it to itself. */
+  /** The machine's host name in lower case, unless only Waiter uses that name. */
   readonly machineHostname?: string | undefined
   readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'mayHavePages'>
   readonly credentialOf: (exchange: Exchange) => Sender['credential']
-  /** May a page of this origin use the API? */
+  /** Returns true if pages of this origin may use the API. */
   readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
   readonly unsupportedHeaders: readonly string[]
 }
 
-/** Finds out which page or program sent a request, and applies the rules about hosts (`judgeNaming`) to it. */
+/** Determines which page or program sent a request, and applies the host name rules (`judgeNaming`) to it. */
 export class ForeignPages {
   readonly #options: ForeignPagesOptions
 
@@ -63,9 +63,7 @@ export class ForeignPages {
   }
 
   /**
-   * Is it a page of Waiter itself?
-   *
-   * @param authority what the request itself was sent to
+   * Returns true if the origin is one of Waiter's own. @param authority the host and port that the request was sent to
    */
   isOwnOrigin(origin: string, authority: string): boolean {
     const [, originAuthority, host] = /^https?:\/\/((\[[0-9a-f:.]+\]|[^/:]+)(?::\d+)?)$/i.exec(origin) ?? []
@@ -81,8 +79,9 @@ export class ForeignPages {
   }
 
   /**
-   * Headers for a service's response that a plain link can fetch on any host. On a host other than its token's, a script in
-   * it could act as the user who followed the link. The sandbox runs no scripts, and gives the page an origin of its own.
+   * Returns the sandbox header for service content that a plain link can fetch on any host. Outside the token's own
+   * host, a script in that content could act as the user who followed the link. The sandbox blocks scripts, and gives
+   * the page a unique origin.
    */
   sandboxHeaders(exchange: Exchange, token: string | undefined): readonly HeaderPair[] {
     return this.#isHostOf(exchange, token) ? [] : [['content-security-policy', 'sandbox allow-downloads']]
@@ -108,9 +107,9 @@ export class ForeignPages {
   }
 
   /**
-   * Refuses headers that name a service which this sender may not name under this host.
+   * Returns an error if the sender may not select a service by headers on this host.
    *
-   * @param isIdOnly the request starts nothing
+   * @param isIdOnly true if the request only asks for the service id and starts nothing
    */
   refuseHeaders(exchange: Exchange, headers: WaiterHeaders, isIdOnly = false): RequestError | undefined {
     if (this.#isOwnHost(exchange)) return undefined
@@ -118,17 +117,20 @@ export class ForeignPages {
     return headers.has('token') ? this.#judge(exchange, 'service') : undefined
   }
 
-  /** Refuses to show a token that this sender may not read under this host. */
+  /** Returns an error if the sender may not read this token on the request's host. */
   refuseRecord(exchange: Exchange, token: string): RequestError | undefined {
     return this.#isHostOf(exchange, token) ? undefined : this.#judge(exchange, 'record')
   }
 
-  /** Refuses a page that follows an asynchronous request of another token. Only a client that was given the address knows it. */
+  /**
+   * Returns an error if a page of one token polls an asynchronous request of another token. Other clients are allowed,
+   * because only a client that was given the URL knows it.
+   */
   refuseTicket(exchange: Exchange, token: string): RequestError | undefined {
     return this.isPageOfToken(exchange) && !this.#isHostOf(exchange, token) ? PAGE_OF_A_TOKEN : undefined
   }
 
-  /** May a page that a token's owner wrote have sent this request? */
+  /** Returns true if the request may have come from a page that a token's owner controls. */
   isPageOfToken(exchange: Exchange): boolean {
     return this.#kindOf(exchange) === 'token' && isUntrustedPage(this.#senderOf(exchange))
   }
@@ -156,7 +158,7 @@ export class ForeignPages {
     return host === '' || this.#options.isWaiterHost(host) || ADDRESS.test(host)
   }
 
-  /** Is this the live token that the request's host means? */
+  /** Returns true if the request's host resolves to this token, and the token is not deleted. */
   #isHostOf(exchange: Exchange, token: string | undefined): boolean {
     if (token === undefined || this.#isOwnHost(exchange)) return false
     const { tokens } = this.#options

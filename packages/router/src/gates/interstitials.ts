@@ -8,7 +8,7 @@ export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
 /** Limits the tracked service starts. The oldest are evicted, and their users wait without a page. */
 const SERVICES_MAX = 10_000
-/** Without a time from the leader, a service whose page timed out this long ago is shown as starting again. */
+/** This long after its interstitial page has timed out, a service is shown as starting again. */
 const FORGET_MS = 600_000
 const MS_PER_S = 1_000
 const SEE_OTHER = 303
@@ -22,10 +22,10 @@ export interface InterstitialOutcome {
 }
 
 interface Start {
-  /** By this router's monotonic clock. */
+  /** When the service began to start, on this router's monotonic clock. */
   readonly startedAtMs: number
   readonly timeoutMs: number
-  /** The leader's time that `startedAtMs` was computed from. 0 if this router chose the start itself. */
+  /** The leader's timestamp from which `startedAtMs` was computed, or 0 if this router used its own. */
   readonly leaderSinceMs: number
 }
 
@@ -33,7 +33,7 @@ interface Start {
 export class Interstitials {
   readonly #table: Pick<ServiceTable, 'get' | 'announce' | 'isInformed'>
   readonly #clocks: Clocks
-  /** When each service began to start. Until the leader has said so, the first request counts. */
+  /** When each service began to start. The time of the first request is used until the leader reports one. */
   readonly #starts = new BoundedMap<string, Start>(SERVICES_MAX)
 
   constructor(table: Pick<ServiceTable, 'get' | 'announce' | 'isInformed'>, clocks: Clocks) {
@@ -41,7 +41,7 @@ export class Interstitials {
     this.#clocks = clocks
   }
 
-  /** Undefined for services without the page. */
+  /** Decides whether to redirect a request to the interstitial page. Returns undefined if the service has none. */
   check({ head }: Exchange, descriptor: Descriptor): InterstitialOutcome | undefined {
     const interstitialSecs = descriptor.effective['interstitial-secs']
     if (interstitialSecs === 0) return undefined
@@ -97,7 +97,9 @@ export class Interstitials {
     return nowMs <= start.startedAtMs + timeoutMs
   }
 
-  /** Other routers may have all slots of a healthy service. */
+  /**
+   * Checks the leader's summary as well as local slots, because other routers may hold all slots of a healthy service.
+   */
   #isHealthy(serviceId: string): boolean {
     const runtime = this.#table.get(serviceId)
     return runtime !== undefined && (runtime.leases.size > 0 || (runtime.summary?.healthy ?? 0) > 0)

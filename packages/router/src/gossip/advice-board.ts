@@ -3,7 +3,7 @@ import type { MemberId, RowEntry } from '@waiter/gossip'
 import type { Accusation } from '@waiter/slots'
 import { EJECTED_PREFIX, parseObservation } from './row.ts'
 
-/** The limit for one router. Further entries are ignored. */
+/** The limit on ejection reports from one router. Further ones are ignored. */
 const OBSERVATIONS_MAX = 256
 
 interface Received {

@@ -28,7 +28,7 @@ export interface GossipMember {
   status(): GossipMemberStatus
 }
 
-/** A member joined, left, or is suspected. */
+/** A change of a gossip member's state, such as joining, leaving or being suspected. */
 export interface MemberChange {
   readonly id: MemberId
   readonly state: MemberState | 'reaped'

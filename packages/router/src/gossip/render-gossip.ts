@@ -5,7 +5,7 @@ import { EJECTED_PREFIX, LOAD_PREFIX, LOOP_KEY, parseLoad, parseObservation } fr
 
 type Json = Record<string, unknown>
 
-/** `/state/gossip`: the members and their rows, as this router knows them. */
+/** Renders `/state/gossip`: the members and their published data, as this router sees them. */
 export function renderGossip(
   gossip: RouterGossip | undefined,
   show: { readonly hasLoads: boolean; readonly nowMs: number },

@@ -26,7 +26,7 @@ export interface RouterGossipSettings {
   readonly loadIntervalMs: number
   /** The load is published for at most this many services, the busiest first. */
   readonly loadServicesMax: number
-  /** Publish this router's ejections, and use those of others. */
+  /** Whether to publish this router's ejections and use those of other routers. */
   readonly sharesEjections: boolean
 }
 
@@ -41,13 +41,13 @@ export interface RouterGossipOptions {
   readonly log: Logger
 }
 
-/** Limits the ejections in this router's row. Further ones are not published. */
+/** The limit on ejections that this router publishes. */
 const SHARED_MAX = 256
-/** An ejection that ends before it reaches the others is not published. */
+/** Shorter ejections are not published, because they would end before other routers receive them. */
 const SHARED_MS_MIN = 500
 /** The delay of the event loop is published once in this many load intervals. */
 const LOOP_EVERY = 10
-/** Limits the list of routers to contact while they are not gossip members. */
+/** The limit on seed addresses, through which this router contacts routers that are not gossip members yet. */
 const SEEDS_MAX = 1_024
 
 interface Shared {
@@ -55,8 +55,8 @@ interface Shared {
 }
 
 /**
- * Publishes this router's row and reads the rows of others: members, load and failing instances. The data is only
- * advice and statistics, so a router also works without gossip.
+ * Publishes this router's identity, load and ejections by gossip, and reads those of other routers. The data is only
+ * advisory, so a router also works without gossip.
  */
 export class RouterGossip {
   readonly advice: AdviceBoard = new AdviceBoard()
@@ -66,7 +66,7 @@ export class RouterGossip {
   readonly #shared = new Map<ServiceId, ReadonlyMap<InstanceId, Shared>>()
   #sharedCount = 0
   #ejections = 0
-  /** Ejections that were not published: too many, or the row is full. */
+  /** The number of ejections that were not published because a count or size limit was reached. */
   unshared = 0
   #about: AboutRouter | undefined
   #loads = new Set<ServiceId>()
@@ -100,7 +100,7 @@ export class RouterGossip {
     this.#timer.unref()
   }
 
-  /** The router has left the group. It drops the data of others and publishes nothing. */
+  /** Stops publishing, and drops the data of other routers, after this router has left the gossip group. */
   quit(): void {
     const ids = this.#member?.members().map(({ id }) => id) ?? []
     this.#member = undefined
@@ -114,7 +114,7 @@ export class RouterGossip {
     this.#member?.set(ABOUT_KEY, renderAbout(about))
   }
 
-  /** Takes the leader's list of routers, and contacts those that are not members yet. */
+  /** Applies the leader's list of routers, and contacts those that are not gossip members yet. */
   applyPeers({ isFull, peers, dead }: PeerChange): void {
     if (isFull) this.#seeds.clear()
     for (const { routerId, gossipAddress } of peers)

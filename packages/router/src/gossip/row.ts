@@ -20,7 +20,7 @@ export interface Observation {
 }
 
 export const ABOUT_KEY = 'about'
-/** p99 of the event loop's delay, in milliseconds, rounded up to a few steps. */
+/** The key of the p99 event loop delay, in milliseconds, rounded up to one of a few fixed values. */
 export const LOOP_KEY = 'loop-p99-ms'
 export const LOAD_PREFIX = 'load/'
 export const EJECTED_PREFIX = 'ejected/'
@@ -67,7 +67,7 @@ export function parseObservation(text: string): Observation | undefined {
 
 export const ejectedKey = (instanceId: InstanceId): string => EJECTED_PREFIX + instanceId
 
-/** Requests of a service at one router. */
+/** The request counts of one service on one router. */
 export interface Load {
   readonly outstanding: number
   readonly waiting: number

@@ -1,14 +1,14 @@
-/** This router's entry in `via` (RFC 9110 §7.6.3). Readers of logs find Waiter by the comment. */
+/** Returns this router's entry for the `via` header (RFC 9110 §7.6.3). Its comment identifies Waiter in logs. */
 export function viaOf(httpVersion: string, router: { readonly routerId: string; readonly version: string }): string {
   return `${httpVersion} ${router.routerId} (waiter/${router.version})`
 }
 
-/** Clients of the original Waiter compare the whole `content-type`, so only a text that is not ASCII gets a charset. */
+/** Adds a charset only to non-ASCII text, because clients of the original Waiter compare the whole `content-type`. */
 export function contentTypeOf(mediaType: string, body: string): string {
   return mediaType.startsWith('text/') && /\P{ASCII}/u.test(body) ? `${mediaType};charset=utf-8` : mediaType
 }
 
-/** Joins lines that many requests use. The result of `+` is a tree of pieces, which every write would walk again. */
+/** Joins header lines into a flat string. With `+`, V8 would build a rope that every write has to traverse again. */
 export function joinLines(...lines: readonly string[]): string {
   return lines.join('')
 }

@@ -4,7 +4,7 @@ const SUBBUCKETS = 1 << SUBBUCKETS_LOG2
 const VALUE_MAX = 2 ** 31 - 1
 const BUCKETS = (31 - SUBBUCKETS_LOG2) * SUBBUCKETS + SUBBUCKETS
 
-/** Quantiles under their names in `/metrics`. */
+/** The quantiles that `/metrics` reports. */
 export const QUANTILES = ['0.0', '0.25', '0.5', '0.75', '0.95', '0.99', '0.999', '1.0'] as const
 
 /**
@@ -29,7 +29,7 @@ export class LogHistogram {
     if (whole > this.#max) this.#max = whole
   }
 
-  /** Values by quantile; undefined when there are none. */
+  /** Returns the value of each quantile, or undefined if the histogram is empty. */
   quantiles(): Readonly<Record<(typeof QUANTILES)[number], number>> | undefined {
     const buckets = this.#buckets
     if (buckets === undefined) return undefined
@@ -49,7 +49,7 @@ export class LogHistogram {
     return found as Record<(typeof QUANTILES)[number], number>
   }
 
-  /** How many values were below `2 ** exponent`. */
+  /** Returns how many recorded values are below `2 ** exponent`. */
   countBelowPowerOfTwo(exponent: number): number {
     const end = bucketOf(2 ** exponent)
     let count = 0
@@ -64,7 +64,7 @@ function bucketOf(value: number): number {
   return (exponent - SUBBUCKETS_LOG2 + 1) * SUBBUCKETS + ((value >>> (exponent - SUBBUCKETS_LOG2)) & (SUBBUCKETS - 1))
 }
 
-/** The largest value of a bucket. */
+/** Returns the largest value that a bucket can hold. */
 function upperBoundOf(index: number): number {
   if (index < SUBBUCKETS) return index
   const exponent = Math.floor(index / SUBBUCKETS) + SUBBUCKETS_LOG2 - 1

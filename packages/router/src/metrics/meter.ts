@@ -1,10 +1,10 @@
 const TICK_MS = 5_000
-/** Weight of one tick in a moving average over a minute. */
+/** The weight of one tick in the one-minute moving average. */
 const ALPHA = 1 - Math.exp(-TICK_MS / 60_000)
 /** After this many idle ticks, the rate is too small to display. */
 const IDLE_TICKS_MAX = 240
 
-/** Counts events and their rate per second, as a moving average over about a minute. Costs nothing while nothing happens. */
+/** Counts events, and their rate per second as a one-minute moving average. It needs no timer. */
 export class Meter {
   count = 0
   #uncounted = 0

@@ -1,4 +1,4 @@
-/** Metrics of a router process, for Prometheus and for docs/metrics.md: kind and meaning. */
+/** The type and description of each metric of a router process, for Prometheus and docs/metrics.md. */
 export const ROUTER_METRICS = {
   waiter_workers_silent: ['gauge', 'Router processes of this node that did not answer: their metrics are missing.'],
   waiter_info: ['gauge', 'Always 1. The labels name the router and its release.'],
@@ -96,7 +96,7 @@ export const CONTROL_METRICS = {
   waiter_redis_lost_tokens: ['gauge', 'Tokens that Redis has lost, and that are served from the copy of this cluster.'],
 } as const
 
-/** Metrics that only the node of the leader has. */
+/** The metrics that only the leader's node exports. */
 export const LEADER_METRICS = {
   waiter_member_up: ['gauge', '1 if the leader reaches this control node.'],
   waiter_member_lag_entries: ['gauge', 'Committed Raft entries that this control node does not have yet.'],

@@ -2,7 +2,7 @@ import { LogHistogram } from './log-histogram.ts'
 import { Meter } from './meter.ts'
 
 const US_PER_MS = 1_000
-/** How many statuses get their own counter in one service. A backend can send 500 different ones. */
+/** The limit on HTTP statuses that are counted per service, because a backend can send 500 different ones. */
 const STATUSES_MAX = 64
 
 /** The service-related reasons for which Waiter itself returns an error. */

@@ -2,35 +2,35 @@ import type { Clock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { RpcClients } from '@waiter/protocol'
 
-/** A router is not ready after this long without contact. Elections and restarts of a control process are much shorter. */
+/** A router reports not ready after this long without cluster contact. Elections and restarts take much less time. */
 export const ISOLATED_AFTER_MS = 10_000
 const PING_PAUSE_MS = 2_000
 const PING_TIMEOUT_MS = 2_000
 const PINGS_PER_ROUND = 8
-/** A router that refuses its leader tries again twice a second. An older refusal was of a leader that has gone. */
+/** A rejection of the leader expires after this long. It is repeated twice a second while that leader exists. */
 const REFUSAL_MS_MAX = 3_000
 
-/** What has just happened to a router's stream to the leader. */
+/** A state change of a router's stream to the leader. */
 export type LeaderEvent = 'attached' | 'lost' | 'refused'
 
 export interface ClusterContactOptions {
-  /** Returns the addresses of the routers whose answer shows that this router is not cut off. */
+  /** Returns the addresses of the routers to ping. A response from any of them shows that this one is not isolated. */
   readonly listWitnesses: () => readonly string[]
-  /** Resolves to true if the router at this address answers. Never rejects. */
+  /** Resolves to true if the router at this address responds. Never rejects. */
   readonly ping: (address: string) => Promise<boolean>
   readonly clock?: Clock
 }
 
 /**
- * Decides whether a router is cut off from its cluster. While it has a leader, this costs nothing. Without one it pings
- * other routers: if they answer, the cluster has lost its quorum, and they would serve a request no better.
+ * Detects whether a router is isolated from its cluster. Without a leader, it pings other routers: if they respond, the
+ * cluster has lost its quorum, and sending requests to them instead would not help.
  *
- * Gossip is not used for this. It can be switched off, and an isolated member suspects the others only one by one.
+ * Gossip is not used for this, because it can be disabled, and an isolated member suspects others only one by one.
  */
 export class ClusterContact {
   readonly #options: ClusterContactOptions
   readonly #clock: Clock
-  /** The present period without a leader. Undefined while the router is attached. */
+  /** The current period without a leader. Undefined while the router is attached. */
   #outage: Outage | undefined
 
   constructor(options: ClusterContactOptions) {
@@ -72,7 +72,7 @@ export class ClusterContact {
     outage.cancelPing = this.#clock.schedule(PING_PAUSE_MS, () => void this.#pingRound(outage))
   }
 
-  /** Pings the router that answered last, or else the next few of the list. */
+  /** Pings the router that responded last, or else the next few routers in the list. */
   async #pingRound(outage: Outage): Promise<void> {
     const all = this.#options.listWitnesses()
     const start = outage.next % Math.max(1, all.length)
@@ -91,15 +91,15 @@ interface Outage {
   readonly sinceMs: number
   reachedAtMs: number
   refusedAtMs: number
-  /** The position in the list of witnesses at which the next round starts. */
+  /** The position in the list of routers at which the next round of pings starts. */
   next: number
   witness?: string | undefined
   cancelPing?: () => void
 }
 
 /**
- * Chooses the routers of other hosts, because the nodes of a host that is cut off still reach each other. A cluster on
- * one host has only its other nodes. All addresses are `host:port`.
+ * Chooses the routers to ping: those on other hosts, because the nodes of an isolated host still reach each other. A
+ * single-host cluster uses its other nodes. All addresses are `host:port`.
  *
  * @param siblings the other router processes of this node
  */
@@ -109,7 +109,7 @@ export function chooseWitnesses(own: string, siblings: readonly string[], peers:
   return remote.length > 0 ? remote : peers.filter(address => !siblings.includes(address))
 }
 
-/** Opens a stream for borrowing and ends it at once. Routers of every release answer that, and it changes nothing. */
+/** Pings a router by opening and closing a `Borrow` stream. Every release supports this, and it has no side effects. */
 export function pingRouter(clients: Pick<RpcClients, 'router'>, address: string): Promise<boolean> {
   return new Promise(resolve => {
     const client = clients.router(address)

@@ -12,14 +12,14 @@ export interface LenderLineOptions {
   readonly client: RouterServiceClient
   readonly borrowerId: RouterId
   readonly lenderId: RouterId
-  /** Earlier grants from this lender that are still in use. */
+  /** The ids of the slots that this lender granted earlier and that are still in use. */
   readonly heldGrantIds: readonly number[]
   readonly onGrant: (grant: SlotGrant) => void
-  /** The stream broke; called once, and never after `close`. */
+  /** Called once when the stream breaks, but never after this side has closed it. */
   readonly onLost: (error: Error | undefined) => void
 }
 
-/** One stream to a lender, from its first message to its end. */
+/** Wraps one gRPC stream to a router that lends slots. */
 export class LenderLine {
   readonly #client: RouterServiceClient
   readonly #stream: ClientDuplexStream<BorrowRequest, BorrowResponse>

@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { ReleaseStatus, SlotGrant, SlotNeed, SlotReturn } from '@waiter/slots'
 import type * as proto from '../../../protocol/src/generated/waiter/v1/router.ts'
 
-/** Converters between messages of routers and what `@waiter/slots` works with. */
+/** The release statuses that are valid in a message from another router. */
 
 const STATUSES: ReadonlySet<string> = new Set<ReleaseStatus>([
   'success',
@@ -20,9 +20,7 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return { ...need, waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })) }
 }
 
-/**
- * Decodes a need. Each router measures ages on its own clock, and a broken clock must not let a request jump the queue.
- */
+/** Decodes a request for slots. Invalid ages become 0, so that a broken clock cannot let a request jump the queue. */
 export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,
@@ -46,7 +44,7 @@ export function fromReturn(slot: SlotReturn): proto.SlotReturn {
   return { ...slot, latencyMs: Math.max(0, slot.latencyMs) }
 }
 
-/** @throws WaiterError WTR_PROTOCOL a status that this version does not know */
+/** Decodes a returned slot. @throws WaiterError WTR_PROTOCOL if this release does not know its status */
 export function toReturn({ grantId, status, latencyMs }: proto.SlotReturn): SlotReturn {
   if (!STATUSES.has(status)) throw new WaiterError(`a slot came back as "${status}"`, { code: 'WTR_PROTOCOL' })
   return { grantId, status: status as ReleaseStatus, latencyMs: latencyMs > 0 ? latencyMs : -1 }

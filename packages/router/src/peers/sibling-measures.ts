@@ -16,7 +16,7 @@ import type {
   RouterServiceServer,
 } from '@waiter/protocol/messages'
 
-/** Prometheus waits for this call, and times out after ten seconds by default. */
+/** The timeout for collecting a worker's metrics. It is below Prometheus's default scrape timeout of ten seconds. */
 const MEASURE_TIMEOUT_MS = 8_000
 /** A worker that is silent for this long is considered hung. */
 const SILENCE_MS_MAX = 1_000
@@ -27,7 +27,7 @@ export type Measures = readonly MetricFamily[]
 /** The metrics of the node's other workers. */
 export interface SiblingMeasures {
   readonly pages: readonly Measures[]
-  /** Workers that did not answer in time. */
+  /** The number of workers that did not respond in time. */
   readonly silent: number
 }
 
@@ -49,7 +49,7 @@ async function* inPieces(pieces: AsyncIterable<Measures>): AsyncGenerator<Measur
   for await (const piece of pieces) yield { families: [...piece] }
 }
 
-/** The other workers of this node. */
+/** Collects metrics from the other workers of this node. */
 export class Siblings {
   readonly #auth: NodeAuth
   readonly #log: Logger
@@ -97,7 +97,7 @@ async function askFor(client: RouterServiceClient): Promise<readonly Measures[]>
   try {
     return await askInPieces(client)
   } catch (error) {
-    // A worker that was started before an upgrade knows only the call that answers in one piece.
+    // A worker that runs an older release supports only the unary call.
     if ((error as ServiceError).code !== status.UNIMPLEMENTED) throw error
     const request: MeasureRequest = {}
     const { families } = await callUnary<MeasureResponse>(

@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import type { RequestHead } from '@waiter/proxy'
 import { isWaiterHeaderName } from '@waiter/services'
 
-/** Paths that are Waiter's own on every host; they shadow paths of applications. */
+/** The paths that Waiter serves on every host. They shadow the same paths of applications. */
 const API_PATHS: ReadonlySet<string> = new Set([
   '/app-name',
   '/service-id',
@@ -17,7 +17,7 @@ const READY_PATH = '/ready'
 const WAITER_HEADER_PREFIX = 'x-waiter-'
 const API_PATH_PREFIXES = /^\/waiter-(?:async\/(?:v2\/)?(?:complete|result|status)\/|auth(?:$|\/)|consent|interstitial)/
 
-/** Says whether a request is for the API, and holds its `x-waiter-` headers. */
+/** The classification of a request: whether it is for the API, and its `x-waiter-` headers. */
 export interface Classified {
   readonly isApi: boolean
   /** Waiter headers by lower-case name without the prefix; undefined when there is none. */
@@ -35,7 +35,7 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
   if (API_PATHS.has(path) || (path.startsWith('/waiter-') && API_PATH_PREFIXES.test(path)))
     return { isApi: true, waiterHeaders }
   const isNamed = head.host !== '' && !isWaiterHost(head.host)
-  // Some load balancers can only send the address that they connect to. No token has such a name.
+  // Accept `/ready` on any IP address, because some load balancers cannot set `Host`. No token has such a name.
   const isProbe = path === READY_PATH && isIP(head.host.replace(/^\[(.*)\]$/, '$1')) !== 0
   if (isNamed && !isProbe) return { isApi: false, waiterHeaders }
   const hasOnlyDebug = waiterHeaders === undefined || (waiterHeaders.size === 1 && waiterHeaders.has('debug'))

@@ -47,7 +47,7 @@ import {
 const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
 
-/** Answers requests to Waiter itself. */
+/** Handles requests to Waiter's own API. */
 export interface ApiServer {
   serve(exchange: Exchange, context: RequestContext): Promise<void>
 }
@@ -78,8 +78,8 @@ export interface PipelineOptions {
 }
 
 /**
- * Takes each request to Waiter's API or to a service. A request is forwarded synchronously if its selection is cached and
- * its service has a free slot.
+ * Dispatches each request to Waiter's API or to a service. A request is forwarded synchronously if its service lookup
+ * is cached and the service has a free slot.
  */
 export class Pipeline {
   readonly #options: PipelineOptions
@@ -175,7 +175,7 @@ export class Pipeline {
     else this.#onAdmission(request, admission)
   }
 
-  /** Asks the store first, because another router may have written the token a moment ago. */
+  /** Looks up an unknown token in the store first, because another router may have written it a moment ago. */
   async #admitUnknown(exchange: Exchange, context: RequestContext, headers: WaiterHeaders | undefined): Promise<void> {
     const own = this.#logged(exchange, context, 'waiter-proxy')
     const selection = await this.#options.finder.select(exchange, headers)
@@ -270,7 +270,9 @@ export class Pipeline {
     }
   }
 
-  /** @param authorization the client's credential for the service, or a promise while it is being verified */
+  /**
+   * Proxies an admitted request. @param authorization the client's credential, or a promise while it is being verified
+   */
   #proxy(
     request: IncomingRequest,
     admission: Admitted,
@@ -329,7 +331,7 @@ export class Pipeline {
     return plan
   }
 
-  /** May the sender of a request look inside this service? */
+  /** Returns true if the requester may see the service's private details, such as the output of its instances. */
   #mayLookInside(identity: Identity | undefined, description: ServiceDescription): boolean {
     const principal = identity?.principal ?? this.#options.authentication.onlyPrincipal
     return principal !== null && mayInspect(principal, description, this.#options.entitlements)

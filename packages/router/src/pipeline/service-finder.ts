@@ -7,7 +7,7 @@ import { maintenanceError } from '../services/request-errors.ts'
 import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
 import type { DescriptorCache, Requester, Resolution, Selection } from '../versions/descriptor-cache.ts'
 
-/** The most names of one request that are looked up in the store. */
+/** The limit on token names that are looked up in the store for one request. */
 const TOKENS_MAX = 16
 
 export interface ServiceFinderOptions {
@@ -29,7 +29,7 @@ export class ServiceFinder {
     this.#options = options
   }
 
-  /** Falls back to this router's copy of the tokens if the store cannot be read. */
+  /** Resolves a request's tokens. Falls back to this router's cached tokens if the store cannot be read. */
   async select(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Selection> {
     const { descriptors, log } = this.#options
     const { head } = exchange
@@ -67,7 +67,7 @@ export class ServiceFinder {
     return isLatest ? selection.resolveLatestFor(requester) : selection.resolveFor(requester, exchange.head)
   }
 
-  /** Returns true if it found a token or service that is new to this router. */
+  /** Loads the named tokens from the store. Returns true if any token or service is new to this router. */
   async #learnTokens(names: string): Promise<boolean> {
     const { descriptions, store, tokens } = this.#options
     let hasLearned = false

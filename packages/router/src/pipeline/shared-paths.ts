@@ -5,12 +5,10 @@ import { isForm } from '../http/form.ts'
 
 const TOKEN_PATH = '/token'
 const CALLBACK_PATH = '/oidc/v1/callback'
-/** Paths of Waiter that applications often have as well. */
+/** The paths of Waiter's API that applications often use as well. */
 const SHARED_PATHS: ReadonlySet<string> = new Set([TOKEN_PATH, '/service-id', '/app-name', CALLBACK_PATH])
 
-/**
- * Says who answers a request for a shared path on the host of a service. `body` means that the body's first byte decides.
- */
+/** The handler of a shared path on a service's host. `body` means that the first byte of the request body decides. */
 export type PathOwner = 'waiter' | 'application' | 'body'
 
 /** The properties of a request that decide who owns a shared path. */
@@ -28,8 +26,9 @@ export function isSharedPath(path: string): boolean {
 }
 
 /**
- * An application may log its users in with a form at `/token`. A client that writes a Waiter token either names the token or
- * sends JSON. The content type does not tell them apart, because curl labels every body as a form by default.
+ * Decides whether Waiter or the application handles a shared path. An application may have a login form at `/token`,
+ * while a client that writes a Waiter token either names the token or sends JSON. The content type does not distinguish
+ * them, because curl labels every body as a form by default.
  */
 export function ownerOfPath(
   { path, query, method, isForm, hasWaiterHeaders }: SharedPathRequest,

@@ -11,7 +11,7 @@ interface Grant {
   readonly slot: Slot
   readonly timeouts: RequestTimeouts
   readonly waitedMs: number
-  /** Where the client reaches Waiter's API. */
+  /** The URL at which the client reaches Waiter's API. */
   readonly apiUrl: string
 }
 

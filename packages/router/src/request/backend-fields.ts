@@ -14,15 +14,15 @@ import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { ForwardedFields } from './forwarded-fields.ts'
 
 const AUTHORIZATION = 'authorization'
-/** Where a service finds Waiter's credentials when `authorization` is the client's own. Clients cannot send such a field. */
+/** The header that carries Waiter's credentials when `authorization` carries the client's. Clients cannot set it. */
 const WAITER_AUTHORIZATION = 'x-waiter-authorization'
-/** The fields that carry Waiter's credentials in a request without the client's. */
+/** The headers that carry Waiter's credentials, by mode, if the client's `authorization` is not forwarded. */
 const CREDENTIAL_FIELDS: Readonly<Record<AuthorizationMode, readonly string[]>> = {
   waiter: [AUTHORIZATION],
   client: [WAITER_AUTHORIZATION],
   'client-or-waiter': [AUTHORIZATION, WAITER_AUTHORIZATION],
 }
-/** If the tokens of a service disagree, the mode that locks it out least often wins. */
+/** If the tokens of a service disagree, the mode that is least likely to fail the service's authentication wins. */
 const MODES_BY_PRECEDENCE: readonly AuthorizationMode[] = ['waiter', 'client-or-waiter', 'client']
 /** Matches the credentials that Waiter sends to a service, which contain the service's own password. */
 const SERVICE_CREDENTIALS = /^waiter:[0-9a-f]{64}$/
@@ -30,11 +30,11 @@ const SERVICE_CREDENTIALS = /^waiter:[0-9a-f]{64}$/
 /** The `authorization` that a service receives with one request. */
 export interface BackendAuthorization {
   readonly mode: AuthorizationMode
-  /** The client's header lines. Empty if it sent none that the service may see. */
+  /** The client's `authorization` header lines. Empty if it sent none that the service may see. */
   readonly clientLines: string
 }
 
-/** The authorization of a request that carries none of the client's, for each mode. */
+/** The backend authorization for each mode when no client credential is forwarded. */
 export const WITHOUT_CLIENT: Readonly<Record<AuthorizationMode, BackendAuthorization>> = {
   waiter: { mode: 'waiter', clientLines: '' },
   client: { mode: 'client', clientLines: '' },
@@ -76,7 +76,7 @@ export class BackendFields {
     return this.authorizationIn(this.modeOf(descriptor), exchange)
   }
 
-  /** Returns a promise only if a web token must be verified first. */
+  /** Determines the `authorization` to forward. Returns a promise only if a web token must be verified first. */
   authorizationIn(mode: AuthorizationMode, exchange: Exchange): BackendAuthorization | Promise<BackendAuthorization> {
     if (mode === 'waiter' || !exchange.hasWithheldFields) return WITHOUT_CLIENT[mode]
     const lines = this.#clientLines(exchange.head)
@@ -111,7 +111,7 @@ export class BackendFields {
   /** Renders the lines that all requests of one user to a service share. */
   #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, mode: AuthorizationMode, via: string): string {
     const { passwordFor, renderHeader } = this.#options
-    // Deriving a password costs more than everything else here.
+    // Cache the credentials, because deriving the password is the most expensive step here.
     runtime.credentials ??= Buffer.from(`waiter:${passwordFor(runtime.id)}`).toString('base64')
     const credentials = CREDENTIAL_FIELDS[mode].map(name => renderHeader(name, `Basic ${runtime.credentials}`))
     const lines = joinLines(...credentials, identity?.requestLines ?? '', via)

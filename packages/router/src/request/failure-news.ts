@@ -5,8 +5,8 @@ const PATIENCE_MS = 250
 const LOOK_EVERY_MS = 25
 
 /**
- * Continues when the leader has reported why an instance failed, or after a short wait. If an instance is killed for
- * its memory, its connections break before that report arrives.
+ * Calls `goOn` once the leader has reported why an instance failed, or after a short wait. If an instance is killed for
+ * exceeding its memory limit, its connections break before that report arrives.
  */
 export function afterFailureNews(
   { schedule }: Pick<RequestEnvironment, 'schedule'>,

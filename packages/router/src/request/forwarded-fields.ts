@@ -4,8 +4,8 @@ import type { Exchange } from '@waiter/proxy'
 import { joinLines } from '../http/headers.ts'
 
 /**
- * Fields in which proxies describe the client's own connection. Services believe them, so they reach a service only from
- * proxies that are trusted.
+ * The headers in which proxies describe the client's connection. Services trust them, so they are forwarded only if
+ * they come from a trusted proxy.
  */
 export const FORWARDED_FIELDS: readonly string[] = [
   'forwarded',
@@ -20,7 +20,11 @@ const LOOPBACK = ['127.0.0.0/8', '::1']
 /** Limits how many peers are logged (once each) for dropped fields, because any client can send such a field. */
 const LOGGED_PEERS_MAX = 16
 
-/** @param trustedProxies as configured; without any, proxies on this machine and those that may name the user are trusted */
+/**
+ * Creates a test for trusted proxy addresses.
+ *
+ * @param trustedProxies if empty, loopback addresses and the proxies of the `trusted-header` authenticator are trusted
+ */
 export function createPeerTest(
   trustedProxies: readonly string[],
   authenticator: AuthenticatorSpec,
@@ -34,7 +38,9 @@ export class ForwardedFields {
   readonly #isTrusted: (address: string) => boolean
   readonly #log: Logger
   readonly #loggedPeers = new Set<string>()
-  /** The previous request without such fields. Its lines are kept once a second one is like it. */
+  /**
+   * The previous request that had no forwarding headers. Its header lines are cached once a second request matches it.
+   */
   readonly #last = { address: '', authority: '', isSecure: false, lines: '' }
 
   constructor(isTrusted: (address: string) => boolean, log: Logger) {

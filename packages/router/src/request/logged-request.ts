@@ -4,10 +4,10 @@ import type { RequestType, ResponseLogPart } from '../access-log/entries.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
-/** The time of something that has not happened. */
+/** The timestamp of an event that has not happened. */
 export const NEVER = -1
 
-/** What the request log needs of a `ProxiedRequest`. It is a base class, so that a request stays a single object. */
+/** The fields of a `ProxiedRequest` that the request log needs. It is a base class, so that a request is one object. */
 export abstract class LoggedRequest extends QueuedRequest {
   readonly parts: ProxiedRequestParts
   protected readonly environment: RequestEnvironment

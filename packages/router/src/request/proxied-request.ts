@@ -24,14 +24,14 @@ import { LoggedRequest, NEVER } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
-/** Limits the retries of a request that was never sent. An instance that just died is removed within that many. */
+/** Limits the retries of a request that was never sent. A dead instance is removed before the limit is reached. */
 const UNSENT_ATTEMPTS_MAX = 10
-/** A connection attempt that fails only after this time has met a host that drops packets. */
+/** A connection attempt that takes this long to fail indicates a host that drops packets. */
 const SILENT_CONNECT_MS = 1_000
-/** A retry has already waited, so it goes ahead of later requests. */
+/** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
 const RETRY_PRIORITY = 1
 const SWITCHING_PROTOCOLS = 101
-/** What a client over HTTP/2 sees when its WebSocket is accepted (RFC 8441): it has no 101. */
+/** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
 const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
 
@@ -60,7 +60,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   readonly lateResponseHead: (() => string) | undefined
   readonly #deadlineMs: number
   #slot: Slot | undefined
-  /** Debug headers about the last instance that it was sent to. */
+  /** The debug headers about the last instance that the request was sent to. */
   #instanceHeaders: readonly HeaderPair[] | undefined
   #isBusy = false
   /** The instance at the other end of the request's tunnel. */
@@ -69,7 +69,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
   #problem: string | undefined
-  /** The entry that it has in the runtime's `allowedSilences`; 0 if it has none. */
+  /** The request's entry in the runtime's `allowedSilences`, or 0 if it has none. */
   #allowedSilenceMs = 0
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
@@ -92,7 +92,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#deadlineMs = queueDeadlineMs(parts.exchange.arrivedAtMs, timeouts)
   }
 
-  /** The instance that serves it, once there is one. */
+  /** The id of the instance that serves the request, or null while it has no slot. */
   get instanceId(): string | null {
     return this.#slot?.instanceId ?? null
   }
@@ -106,7 +106,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     const nowMs = this.environment.nowMs()
     runtime.accept(nowMs)
     runtime.metrics.onRequest(nowMs)
-    // V8 allocates a function that is assigned to a property in the old generation, where it would keep the request alive.
+    // Use `bind`: V8 allocates a closure that is assigned to a property in the old generation, where it would keep the
+    // request alive.
     exchange.onClientGone = this.#onClientGone.bind(this)
     const { totalTimeoutMs, allowedSilenceMs } = this.parts.timeouts
     this.#allowedSilenceMs = allowedSilenceMs
@@ -278,7 +279,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     runtime.metrics.onEnd(this.environment.nowMs() - exchange.arrivedAtMs)
   }
 
-  /** An instance is done with an abandoned request: its slot is free, and the request is not outstanding any more. */
+  /** Frees the slot and counts the request as ended, once the instance has finished an abandoned request. */
   onBackendFree(): void {
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
@@ -364,7 +365,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#wait(RETRY_PRIORITY)
   }
 
-  /** An instance whose health page has its own port may be healthy before it listens. Requests give it a grace period. */
+  /**
+   * Returns true if a refused connection may be retried beyond the limit. An instance with a separate health check port
+   * may be healthy before it accepts requests, so it gets its grace period.
+   */
   #mayOpenPort({ reason }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
     const { runtime, exchange } = this.parts
     const { 'health-check-port-index': portIndex, 'grace-period-secs': graceSecs } = runtime.definition.effective
@@ -373,8 +377,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   /**
-   * An instance that refuses streams is busy, and one that refuses connections is not listening. A silent one needs the
-   * long ejection: the short one would end while the request waits for the next silent instance.
+   * Classifies a failure to send. An instance that refuses streams is busy, and one that refuses connections is not
+   * listening. An unresponsive one needs the long ejection, because the short one would expire while the request waits
+   * for the next unresponsive instance.
    */
   #judgeUnsent(outcome: Extract<Outcome, { kind: 'not-sent' }>): ReleaseStatus {
     if (isOwnProblem(outcome)) return 'unused'
@@ -409,8 +414,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   /**
-   * @param isAllowed by the rules for one request
-   * @param wasSent only a request that was sent adds load, so only its retry needs the service's budget
+   * Decides whether to retry, and counts the retry.
+   *
+   * @param isAllowed whether the per-request rules allow a retry
+   * @param wasSent whether the request was sent; only then does its retry add load and use the service's retry budget
    */
   #mayRetry(isAllowed: boolean, wasSent: boolean): boolean {
     const nowMs = this.environment.nowMs()
@@ -463,7 +470,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   #onClientGone(): void {
-    // Once forwarded, the engine reports an outcome; only a request that waits ends here.
+    // Only a queued request ends here. For a forwarded one, the proxy engine reports an outcome.
     if (this.parts.runtime.machine.cancel(this)) {
       this.parts.runtime.armTimer()
       this.record('client-gone')
@@ -471,7 +478,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
   }
 
-  /** Records the instance's success or failure, by which versions are judged. */
+  /** Records the instance's success or failure, which is used to evaluate new versions. */
   #tally(isFailed: boolean, nowMs: number = this.environment.nowMs()): void {
     this.parts.runtime.record(isFailed, nowMs - this.grantedAtMs)
   }

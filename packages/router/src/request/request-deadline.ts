@@ -3,14 +3,17 @@ import { renderGrpcTimeout, type RequestTimeouts } from '@waiter/services'
 import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 
-/** A request that was held for less did not wait. */
+/** A request that was queued for less than this long counts as not having waited. */
 const WAITED_MS_MIN = 1
 
-/** The bounds of the time for which an instance that works on an abandoned request keeps its slot. */
+/** The bounds on how long an abandoned request keeps its slot while the instance is still working on it. */
 const ABANDONED_MS_MIN = 300_000
 const ABANDONED_MS_MAX = 3_600_000
 
-/** A short time-out says how long the client waits, not how long the work takes, so the slot is kept for longer. */
+/**
+ * Returns how long an abandoned request may keep its slot. This can exceed the timeout, which limits only how long the
+ * client waits, not how long the work takes.
+ */
 export function abandonedTimeoutMs({ socketTimeoutMs }: RequestTimeouts): number {
   return Math.min(ABANDONED_MS_MAX, Math.max(ABANDONED_MS_MIN, socketTimeoutMs))
 }
@@ -28,10 +31,7 @@ export function lateError(runtime: ServiceRuntime, timeouts: RequestTimeouts): R
   return grpcTimeoutMs <= queueTimeoutMs ? deadlineExceededError(error, grpcTimeoutMs) : error
 }
 
-/**
- * The remaining time, which replaces the client's `grpc-timeout`. Undefined if the request did not wait: the header
- * then stays as it is.
- */
+/** Returns a `grpc-timeout` header with the remaining time, or undefined if the client's header can stay unchanged. */
 export function grpcTimeLeft(
   arrivedAtMs: number,
   { grpcTimeoutMs }: RequestTimeouts,

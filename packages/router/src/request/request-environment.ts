@@ -9,13 +9,13 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 
-/** What every request of this router shares. */
+/** The dependencies that all requests of this router share. */
 export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   readonly renderHeader: (name: string, value: string) => string
   readonly connectTimeoutMs: number
-  /** Where this client reaches Waiter's API, for links. */
+  /** Returns the URL at which this client reaches Waiter's API, for use in links. */
   readonly apiUrlOf: (exchange: Exchange) => string
-  /** Undefined when it is switched off. */
+  /** Undefined if the access log is disabled. */
   readonly accessLog: AccessLog | undefined
   /** Returns `via` and the other response lines that are constant for a protocol. */
   readonly responseLinesOf: (protocol: BackendProtocol) => string
@@ -41,8 +41,8 @@ export interface ProxiedRequestParts {
   /** Undefined when the token disables authentication. */
   readonly identity: Identity | undefined
   readonly authorization: BackendAuthorization
-  /** The response headers that the gates add. */
+  /** The response headers that the admission checks add. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
-  /** Path and query for the backend, when they are not the client's. */
+  /** The path and query for the backend, if they differ from the client's. */
   readonly requestTarget?: string | undefined
 }

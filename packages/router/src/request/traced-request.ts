@@ -11,7 +11,9 @@ const SERVER_ERROR = 500
 /** A request that reports its phases to a tracer. It is a subclass, so that other requests pay nothing for tracing. */
 export class TracedRequest extends ProxiedRequest {
   readonly #trace: RequestTrace
-  /** Undefined if this router did not know the service yet. */
+  /**
+   * The number of healthy instances when the request arrived. Undefined if this router did not know the service yet.
+   */
   readonly #healthyAtArrival: number | undefined
   #connectedAtMs = NEVER
   #errorType: string | undefined
@@ -80,7 +82,7 @@ export class TracedRequest extends ProxiedRequest {
     return [...phases, ['connect', grantedAtMs, this.#connectedAtMs], ['response', this.#connectedAtMs, endedAtMs]]
   }
 
-  /** Since when the request waited for an instance that was starting. Undefined if it did not. */
+  /** Returns when the request began to wait for a starting instance, or undefined if it did not wait for one. */
   #findStart(): number | undefined {
     const { exchange, runtime } = this.parts
     const startedAtMs = (this.instance?.startedAtMs ?? 0) - Date.now() + this.environment.nowMs()

@@ -1,6 +1,6 @@
 type Attributes = Readonly<Record<string, string | number | undefined>>
 
-/** What happened to a request. Times are those of `performance.now()`. */
+/** The trace data of a finished request. Times are `performance.now()` values. */
 export interface TraceReport {
   readonly name: string
   readonly cid: string
@@ -13,9 +13,9 @@ export interface TraceReport {
 
 /** The span of one request. It is exported only if it is ended. */
 export interface RequestTrace {
-  /** The header for the instance. */
+  /** The `traceparent` header to send to the instance. */
   readonly traceparent: string
-  /** False if it is not sampled, or has ended. */
+  /** Returns false if the span is not sampled or has ended. */
   isRecording(): boolean
   end(report: TraceReport): void
 }
@@ -23,6 +23,6 @@ export interface RequestTrace {
 /** Exports traces of requests. */
 export interface Tracer {
   begin(arrivedAtMs: number, traceparent: string | undefined, tracestate: string | undefined): RequestTrace
-  /** Sends the spans that still wait. */
+  /** Flushes the buffered spans. */
   close(): Promise<void>
 }

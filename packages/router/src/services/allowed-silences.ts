@@ -1,9 +1,9 @@
-/** Stands for "no limit" in load reports: 30 days. */
+/** The value that represents an unlimited timeout in load reports: 30 days. */
 const SILENCE_MS_MAX = 30 * 86_400_000
-/** Up to this many time-outs keep their entry without a request, so that a request inserts nothing. */
+/** Up to this many unused timeout entries are kept, so that a typical request does not insert into the map. */
 const UNUSED_MAX = 16
 
-/** Counts the open requests of a service by the silence that their token or their headers allow an instance. */
+/** Counts a service's open requests by how long their token or headers allow an instance to send nothing. */
 export class AllowedSilences {
   readonly #counts = new Map<number, number>()
 
@@ -17,7 +17,7 @@ export class AllowedSilences {
     else this.#counts.set(silenceMs, count)
   }
 
-  /** 0 if no open request has such a time-out. */
+  /** The longest timeout of any open request, or 0 if there is none. */
   get longestMs(): number {
     let longestMs = 0
     for (const [silenceMs, count] of this.#counts) if (count > 0) longestMs = Math.max(longestMs, silenceMs)

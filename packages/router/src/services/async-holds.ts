@@ -4,17 +4,17 @@ import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 /** After an asynchronous request has freed its slot, its client may still poll and download the result. */
 const RESULT_KEPT_MS = 300_000
 
-/** The instances of one service that have asynchronous work or recent results. A scale-down would lose those. */
+/** Tracks the instances of one service that have asynchronous work or recent results, which a scale-down would lose. */
 export class AsyncHolds {
   readonly #holds = new Map<InstanceId, { readonly running: number; readonly untilMs: number }>()
 
-  /** A request has begun (1) or ended (-1). */
+  /** Records that an asynchronous request has begun (1) or ended (-1). */
   count(instanceId: InstanceId, change: 1 | -1, nowMs: number): void {
     const running = (this.#holds.get(instanceId)?.running ?? 0) + change
     this.#holds.set(instanceId, { running, untilMs: nowMs + (running > 0 ? ASYNC_SLOT_MS_MAX : RESULT_KEPT_MS) })
   }
 
-  /** For how much longer each instance is needed. Expired holds are dropped. */
+  /** Returns how much longer each instance is needed, and drops expired entries. */
   remainingMs(nowMs: number): ReadonlyMap<InstanceId, number> {
     const remaining = new Map<InstanceId, number>()
     for (const [instanceId, { running, untilMs }] of this.#holds)

@@ -1,4 +1,4 @@
-/** A router's state of services, without HTTP. The cluster simulation builds its routers from it. */
+/** Exports a router's per-service state without the HTTP code. The cluster simulation builds its routers from it. */
 export { ReferenceRecorder } from './reference-recorder.ts'
 export type { ServiceRuntime } from './service-runtime.ts'
 export { ServiceTable } from './service-table.ts'

@@ -17,7 +17,7 @@ export class OpenTunnels {
     const tunnels = this.#byInstance.get(instanceId) ?? new Set()
     this.#byInstance.set(instanceId, tunnels)
     tunnels.add(tunnel)
-    // It was opened after the others got their close frame.
+    // This tunnel was opened after the instance's other tunnels were closed.
     if (this.#closing.has(instanceId)) tunnel.closeTunnel()
   }
 

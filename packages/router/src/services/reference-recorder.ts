@@ -2,15 +2,15 @@ import type { ServiceId } from '@waiter/base'
 import type { ReferenceRow } from '@waiter/protocol'
 import { type Descriptor, ReferenceHistory } from '@waiter/services'
 
-/** How many sent references are remembered. Beyond that, all are forgotten and sent again on their next use. */
+/** The limit on cached references. When it is reached, the cache is cleared, and they are resent on their next use. */
 const REFERENCES_MAX = 20_000
 
 /**
- * Tracks the references through which services are reached, and sends new ones to the leader. A reference is recorded
- * when its selection is created, so cached selections cost nothing.
+ * Tracks the token references through which requests reach services, and sends new ones to the leader. A reference is
+ * recorded when a service lookup is first made, so cached lookups cost nothing.
  */
 export class ReferenceRecorder {
-  /** Also has the references of services that are gone. */
+  /** The history of references, including those of deleted services. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   readonly #rowsByService = new Map<ServiceId, Map<string, ReferenceRow>>()
   #size = 0
@@ -31,13 +31,13 @@ export class ReferenceRecorder {
     this.onNews()
   }
 
-  /** The service and its records are gone. Its references are sent again if it returns. */
+  /** Drops the references of a deleted service, so that they are sent again if it is recreated. */
   forget(serviceId: ServiceId): void {
     this.#size -= this.#rowsByService.get(serviceId)?.size ?? 0
     this.#rowsByService.delete(serviceId)
   }
 
-  /** What is new since the last call, or everything for a leader that may know nothing. */
+  /** Returns the references that are new since the last call, or all of them for a new leader. */
   collect(all: boolean): readonly ReferenceRow[] {
     const news = this.#news
     this.#news = []

@@ -48,7 +48,7 @@ export function deadlineExceededError(error: RequestError, grpcTimeoutMs: number
 /** Connection errors caused by resource exhaustion on this machine. The instance may be healthy. */
 const OWN_LACKS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])
 
-/** Could the request not be sent for a reason that lies with the router, or with an old connection? */
+/** Returns true if the request failed because of the router's own resources or a stale pooled connection. */
 export function isOwnProblem({ reason, code }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
   return reason === 'stale' || OWN_LACKS.has(code)
 }
@@ -121,7 +121,7 @@ export const STOPPING: ServiceFailure = {
   code: 'WTR_STOPPING',
   message: 'This Waiter is stopping, and no instance was free in time. The request was not begun: send it again.',
 }
-/** A process replacement, and most restarts, finish within this time. */
+/** The `Retry-After` value while stopping. A process replacement, and most restarts, finish within this time. */
 const STOPPING_RETRY_SECS = '5'
 
 /**
@@ -151,7 +151,7 @@ function explanationOf(details: ServiceFailure['details']): string {
   return [details?.cause, details?.advice].filter(text => typeof text === 'string').join(' ')
 }
 
-/** The error for a request whose service was not found. */
+/** Converts a failure to resolve a request's service into an error response. */
 export function requestErrorOf(error: DescriptorError): RequestError {
   return {
     status: error.status,

@@ -8,7 +8,7 @@ const PER_REQUEST = 0.25
 const TOKENS_MAX = 500
 const MS_PER_SECOND = 1000
 
-/** Figures for `/state`. */
+/** The retry statistics, as shown by `/state`. */
 export interface RetryCounts {
   /** Retries that could be made now. */
   readonly available: number
@@ -35,7 +35,7 @@ export class RetryBudget {
     this.#tokens = Math.min(TOKENS_MAX, this.#tokens + PER_REQUEST)
   }
 
-  /** Takes one retry; false when there is none. */
+  /** Takes one retry from the budget. Returns false if the budget is exhausted. */
   take(nowMs: number): boolean {
     this.#refill(nowMs)
     if (this.#tokens < 1) {

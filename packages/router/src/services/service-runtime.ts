@@ -19,33 +19,33 @@ import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
 
-/** For how long the slowest request of a service is remembered, at least. */
+/** The minimum time for which the duration of a service's slowest request is kept. */
 const SLOWEST_KEPT_MS = 3_600_000
-/** The leader lets an instance be silent for this many times the slowest request that a router reports. */
+/** The leader tolerates an unresponsive instance for this multiple of the slowest reported request duration. */
 const SLOWEST_FACTOR = 2
-/** An instance that was seen at work longer ago than this may have hung since. */
+/** Progress on a body expires after this long, because the instance may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
 
 /** The events that a runtime sends to its table. */
 export interface RuntimeListener {
-  /** A figure of the load report has changed. */
+  /** Called when a value of the load report has changed. */
   onLoadChange(runtime: ServiceRuntime): void
-  /** A request ended on an instance that was taken away or shrunk. */
+  /** Called when a request ends on an instance whose slots were revoked or reduced. */
   onReducedUse(runtime: ServiceRuntime): void
-  /** The set of queued requests has changed. */
+  /** Called when the set of queued requests has changed. */
   onQueueChange(runtime: ServiceRuntime): void
-  /** A request ended on a slot that another router lent. */
+  /** Called when a request ends on a slot that was borrowed from another router. */
   onBorrowedRelease(slot: BorrowedSlot, status: ReleaseStatus, latencyMs: number): void
-  /** The set of locally ejected instances has changed. */
+  /** Called when the set of locally ejected instances has changed. */
   onSuspicions(runtime: ServiceRuntime): void
-  /** A request that runs on a borrowed slot is counted here, too, from now on. */
+  /** Called when this router begins to count a request on a borrowed slot as its own. */
   onAdopted(runtime: ServiceRuntime): void
 }
 
 export interface RuntimeOptions {
   readonly ejection: EjectionConfig
   readonly listener: RuntimeListener
-  /** The source of chance for `random` load balancing. */
+  /** The random number generator for `random` load balancing. */
   readonly random: { next(): number; below(bound: number): number }
   readonly clock: Clock
 }
@@ -90,7 +90,7 @@ export class ServiceRuntime implements SharedService {
   #countedAtMs = 0
   #asyncHolds: AsyncHolds | undefined
   readonly #slowestSuccess: RecentMaximum
-  /** When instances were last seen to send or take a part of a long body, on slots of other routers too. */
+  /** When each instance last sent or received part of a long body, including on borrowed slots. */
   readonly #progress = new Map<InstanceId, number>()
   readonly leases: Map<InstanceId, InstanceLease> = new Map()
   readonly metrics: ServiceMetrics
@@ -103,7 +103,7 @@ export class ServiceRuntime implements SharedService {
   sourceTokens: readonly SourceToken[] = []
   summary: ServiceSummary | undefined
   lastRequestMs = 0
-  /** Lines that requests of this service carry to its backend; cached here. */
+  /** Caches the header lines that are added to this service's backend requests. */
   requestLines:
     | { readonly identity: unknown; readonly mode: string; readonly via: string; readonly lines: string }
     | undefined
@@ -163,7 +163,7 @@ export class ServiceRuntime implements SharedService {
     this.counts.outstanding += change
   }
 
-  /** A client polls an asynchronous request or uses a WebSocket, so the service is in use. */
+  /** Marks the service as in use when a client polls an asynchronous request or uses a WebSocket. */
   touch(): void {
     this.lastRequestMs = this.#clock.wallMs()
     this.#listener.onLoadChange(this)
@@ -175,7 +175,7 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
-  /** Keeps a request outstanding, and its slot in use, while the instance works on after the response. */
+  /** Keeps a request outstanding, and its slot in use, while the instance continues to work after the response. */
   keepAsync(slot: Slot): void {
     this.counts.async += 1
     this.#asyncHolds ??= new AsyncHolds()
@@ -217,7 +217,7 @@ export class ServiceRuntime implements SharedService {
       : Math.min(unansweredMs ?? Number.POSITIVE_INFINITY, nowMs - progressAtMs)
   }
 
-  /** Ends a grant: the next request in the queue gets the slot at once, or its lender gets it back. */
+  /** Releases a slot to the next queued request, or returns it to the router that lent it. */
   release(slot: Slot, status: ReleaseStatus, nowMs: number = this.#clock.nowMs(), latencyMs = -1): void {
     if (slot instanceof BorrowedSlot) {
       this.#listener.onBorrowedRelease(slot, status, latencyMs)
@@ -226,10 +226,11 @@ export class ServiceRuntime implements SharedService {
   }
 
   /**
-   * The instance still works on a request that has ended, so the slot stays in use. A failure counts at once, so that
-   * other requests avoid the instance; only a lender learns of it when the slot returns.
+   * Keeps the slot of an abandoned request in use while the instance still works on it. A failure is recorded
+   * immediately, so that other requests avoid the instance. For a borrowed slot, the lender learns of the failure when
+   * the slot is returned.
    *
-   * @returns the status with which the slot is to be released
+   * @returns the status with which the slot must be released later
    */
   keepAbandoned(slot: Slot, status: ReleaseStatus, nowMs: number): ReleaseStatus {
     if (status !== 'instance-error' || slot instanceof BorrowedSlot) return status
@@ -331,8 +332,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   /**
-   * Fails the waiting requests if no instance can start. This comes last, so that requests can move to another version
-   * first.
+   * Fails the queued requests if no instance can start. Call it last, so that they can move to another version first.
    */
   failIfHopeless(): void {
     const problem = this.summary?.problem
@@ -351,12 +351,12 @@ export class ServiceRuntime implements SharedService {
     return this.counts.total > 0
   }
 
-  /** True while requests are here, or run elsewhere on slots of ours. */
+  /** True while this router has requests, or other routers use slots that it has lent. */
   get isInUse(): boolean {
     return this.counts.outstanding > 0 || this.machine.slotsInUse > 0
   }
 
-  /** True when requests wait here for a service of which this router has no instance. */
+  /** True if requests are queued and this router has no instance of the service. */
   get isNeeded(): boolean {
     return this.machine.waiting > 0 && this.leases.size === 0
   }
@@ -386,7 +386,7 @@ export class ServiceRuntime implements SharedService {
       failed: this.#failed,
       refused: this.refused,
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      // Explicit time-outs travel in this field, so that leaders of earlier releases honour them too.
+      // Explicit timeouts are sent in this field, so that leaders of earlier releases honour them too.
       slowestSuccessMs: Math.ceil(
         Math.max(this.#slowestSuccess.read(nowMs), this.allowedSilences.longestMs / SLOWEST_FACTOR),
       ),

@@ -21,12 +21,12 @@ export class HostNames {
     return this.#namesByKey.keys()
   }
 
-  /** All names that hosts with this key may mean. */
+  /** Returns all token names that hosts with this key may resolve to. */
   namesOf(key: string): readonly string[] {
     return [key, ...(this.#namesByKey.get(key) ?? [])]
   }
 
-  /** The only name that differs from a folded one by capitals or a dot at its end. */
+  /** Returns the name that differs from a normalized name only in case or a trailing dot, if there is exactly one. */
   findOnly(folded: string): string | undefined {
     const names = this.#namesByKey.get(hostKey(folded))
     if (names === undefined) return undefined

@@ -13,7 +13,7 @@ import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/por
 import { HostNames } from './host-names.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 
-/** Where tokens live in the store. */
+/** The key prefix of tokens in the store. */
 export const TOKEN_PREFIX: string = STORE_PREFIXES.tokens
 
 /** A token with its etag and store metadata. */
@@ -23,11 +23,11 @@ export interface KnownToken {
   readonly etag: string
   /** The record's size in the store. */
   readonly bytes: number
-  /** Version of the store entry; 0 when the token does not exist (any more). */
+  /** The version of the store entry, or 0 if the token does not exist. */
   readonly version: Version
 }
 
-/** Is called for every change of a token, with the old and the new value. */
+/** Called for every change of a token, with the old and the new value. */
 export type TokenListener = (name: string, before: KnownToken | undefined, after: KnownToken | undefined) => void
 
 /**
@@ -35,7 +35,7 @@ export type TokenListener = (name: string, before: KnownToken | undefined, after
  * until `ready` resolves, and keeps its data while the store is unreachable.
  */
 export class TokenReplica extends StoreMirror<KnownToken> {
-  /** When a token last changed here, by the wall clock. */
+  /** The wall-clock time at which this replica last saw a token change. */
   updatedAtMs: number = Date.now()
   #generation = 0
   readonly #usages = new Map<string, OwnerUsage>()
@@ -79,7 +79,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     this.#deletedNames = deletedNames
   }
 
-  /** The token that a host name means, also a deleted one. */
+  /** Returns the token that a host name resolves to, even if it is deleted. */
   findByHost(host: string): KnownToken | undefined {
     return findHostToken(host, {
       find: name => this.find(name),
@@ -87,7 +87,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     })
   }
 
-  /** May a page of a token, live or deleted, be open under this host name? */
+  /** Returns true if a browser may have a page of a live or deleted token open under this host name. */
   mayHavePages(host: string): boolean {
     if (this.findByHost(host) !== undefined) return true
     const names = [...this.#hostNames.namesOf(hostKey(host)), ...this.#deletedNames.namesOf(hostKey(host))]
@@ -95,12 +95,12 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return names.some(name => readings.includes(foldHost(name)) && this.find(name) !== undefined)
   }
 
-  /** The name of the only live token that differs from a folded name (`foldHost`) by capitals or a dot at its end. */
+  /** Returns the only live token name that differs from a normalized name (`foldHost`) in case or a trailing dot. */
   findNameIgnoringCase(folded: string): string | undefined {
     return this.#hostNames.findOnly(folded)
   }
 
-  /** Other live tokens that hosts with this name may mean. */
+  /** Returns the other live tokens that the same host name may resolve to. */
   findSameHost(token: string): readonly OwnedName[] {
     return this.#ownersOf(hostKey(token)).filter(other => other.token !== token)
   }
@@ -129,7 +129,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     })
   }
 
-  /** Grows with every change. Caches compare it to see whether they are outdated. */
+  /** A counter that increases with every token change. Caches compare it to detect that they are stale. */
   get generation(): number {
     return this.#generation
   }
@@ -145,7 +145,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     else this.#usages.set(record.owner, usage)
   }
 
-  /** @returns a function that unsubscribes */
+  /** Subscribes to token changes. @returns a function that unsubscribes */
   onChange(listener: TokenListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

@@ -9,10 +9,10 @@ import {
 } from '@waiter/services'
 import type { KnownToken, TokenReplica } from './token-replica.ts'
 
-/** Watch streams of one router. */
+/** The limit on token watch streams per router. */
 export const TOKEN_WATCHERS_MAX = 1_000
 
-/** What a watcher is sent. */
+/** A message on a token watch stream. */
 export type TokenWatchMessage =
   | {
       readonly id: string
@@ -27,7 +27,7 @@ export type TokenEvent =
   | { readonly type: 'DELETE'; readonly object: { readonly owner: string; readonly token: string } }
   | { readonly type: 'UPDATE'; readonly object: ReferenceUpdate; readonly 'reference-type': string }
 
-/** Something that tokens refer to, for example an image, has changed. */
+/** An event that reports a change of a resource that tokens refer to, such as an image. */
 export interface ReferenceUpdate {
   readonly 'reference-name': string
   readonly 'reference-type': string

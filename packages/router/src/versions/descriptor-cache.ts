@@ -26,14 +26,14 @@ export interface DescriptorCacheOptions {
   readonly config: ServicesConfig
   readonly tokens: TokenReplica
   readonly entitlements: Entitlements
-  /** There is only one user, so consents are unnecessary. */
+  /** True in single-user mode, where consent is unnecessary. */
   readonly isOneUser: boolean
   readonly findServiceDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findOverrides: (serviceId: string) => ServiceOverrides | undefined
   readonly versions: Pick<VersionChooser, 'choose' | 'forgetAll'>
 }
 
-/** The service that answers a request. */
+/** The service that was selected to serve a request. */
 export interface Selected {
   readonly ok: true
   readonly value: Descriptor
@@ -51,7 +51,9 @@ export interface Requester {
   /** Undefined when the token disables authentication. */
   readonly principal: string | undefined
   readonly hasConsent?: boolean
-  /** The requester only asks for the id. It affects only description headers, which are never cached. */
+  /**
+   * True if the requester only asks for the service id. This affects only description headers, which are not cached.
+   */
   readonly isIdOnly?: boolean
 }
 
@@ -70,12 +72,12 @@ export class DescriptorCache {
     this.#options = options
   }
 
-  /** Returns the selection that a request names. It runs before authentication. */
+  /** Looks up the tokens and headers by which a request names its service. It runs before authentication. */
   select(head: RequestHead, headers: WaiterHeaders | undefined): Selection {
     const isCacheable =
       headers === undefined ||
       (isCacheableSelection(headers, this.#options.config.unsupportedHeaders) &&
-        // These two describe no service, but they change the outcome.
+        // These two headers do not describe a service, but they change the result.
         !headers.has('fallback-period-secs') &&
         !headers.has('forward-authorization'))
     if (!isCacheable) return this.#discover(head, headers, undefined)
@@ -173,11 +175,7 @@ export class Selection {
       !discovery.value.isAuthenticationDisabled
   }
 
-  /**
-   * The service, if the requester may use it.
-   *
-   * @param head what a traffic split may look at
-   */
+  /** Resolves the service if the requester may use it. @param head the headers that a traffic split may read */
   resolveFor(requester: Requester, head: HeaderReader = NO_HEAD): Resolution {
     const choice = this.#choiceFor(requester)
     return choice.splitter === undefined ? choice.resolution : choice.splitter.pick(head)

@@ -29,7 +29,7 @@ export interface RolloutState {
   readonly chosen: Descriptor
   /** The newest version that is not withdrawn. */
   readonly newest: Descriptor
-  /** The version that `newest` may still take over from: a healthy one, else one that was scaled to zero. */
+  /** The version that `newest` may still replace: a healthy one, or else one that was scaled to zero. */
   readonly predecessor: Descriptor | undefined
   /** The version that gets the rest of a traffic split. */
   readonly partner: Descriptor | undefined
@@ -39,10 +39,10 @@ export interface RolloutState {
 export class Rollout {
   /** Newest first. */
   readonly versions: readonly Descriptor[]
-  /** The change that made the newest version. */
+  /** The token change that created the newest version. */
   readonly newestChange: SourceToken | undefined
   readonly #fallbackUntilMs: number
-  /** Versions of former owners. They serve only as long as they run. */
+  /** The versions of previous owners. They serve only while they are still running. */
   readonly #inherited: ReadonlySet<Descriptor>
 
   private constructor(

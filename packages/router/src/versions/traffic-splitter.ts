@@ -8,15 +8,15 @@ import {
 } from '@waiter/services'
 import type { Selected } from './descriptor-cache.ts'
 
-/** A user stays on the same version for a month without visits. */
+/** The lifetime of the sticky cookie, which keeps a user on the same version for a month. */
 const COOKIE_SECS = 30 * 86_400
 
-/** What a splitter looks at in a request. */
+/** Gives a traffic splitter access to the request headers. */
 export interface HeaderReader {
   get(lowerName: string): string | undefined
 }
 
-/** Shares the requests of one selection out between the newest version and the one before it. */
+/** Splits a token's requests between the newest version and the previous one. */
 export class TrafficSplitter {
   readonly #token: string
   readonly #split: TrafficSplit
