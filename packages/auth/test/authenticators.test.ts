@@ -64,7 +64,7 @@ t.test('one valid cookie among several with the same name is enough', async t =>
   t.equal(cookies.read(`${planted(100)}${own}`), undefined, 'only so many are looked at')
 })
 
-t.test('API keys', async t => {
+t.test('authenticates by API key', async t => {
   const keys = createApiKeys(
     [
       { principal: 'alice', sha256: sha256('key-of-alice') },
@@ -125,7 +125,7 @@ t.test('a trusted proxy identifies the user by header', async t => {
     t.equal(outcomeOf(trusted, { 'x-user': name }, '10.1.2.3'), 401, name.slice(0, 20))
 })
 
-t.test('addresses and networks', async t => {
+t.test('matches addresses and networks', async t => {
   t.equal(findAddressProblem(['127.0.0.1', '10.0.0.0/8', '::1', 'fe80::/10', '0.0.0.0/0']), undefined)
   for (const entry of [
     '',
@@ -144,7 +144,7 @@ t.test('addresses and networks', async t => {
     t.equal(test(address), false, address)
 })
 
-t.test('cookies', async t => {
+t.test('issues and reads login cookies', async t => {
   let now = 1_700_000_000_000
   const box = createSealedBox({ secrets: ['s'], clusterName: 'c', purpose: 'auth cookie', charsMax: 4096 })
   const cookies = new AuthCookies({

@@ -223,7 +223,7 @@ t.test('a confidential client authenticates with its secret', async t => {
   t.equal(world.provider.tokenRequests[0]?.get('client_id'), null, 'the credentials name the client')
 })
 
-t.test('how long a login lasts', async t => {
+t.test('sets the lifetime of a login', async t => {
   const tokens = { short: { env: { USE_OIDC_AUTH: 'strict' } }, long: { env: { USE_OIDC_AUTH: 'relaxed' } } }
   const world = await start(t, { isForServices: false, isForApi: false }, { tokens })
   t.equal((await world.get('hello', '/')).status, 401, 'off, unless a token says otherwise')

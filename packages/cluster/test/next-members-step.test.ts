@@ -15,7 +15,7 @@ const wantedOf = (ids: readonly number[]): WantedMember[] =>
 const nextMembersStep = (now: ConfState, ids: readonly number[], known: ReturnType<typeof status>) =>
   next(now, wantedOf(ids), known)
 
-t.test('nothing to do', async t => {
+t.test('makes no change if the membership is as desired', async t => {
   t.equal(nextMembersStep(conf({ voters: [1, 2, 3] }), [1, 2, 3], status({})), undefined)
 })
 

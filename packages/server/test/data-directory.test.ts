@@ -62,7 +62,7 @@ t.test('the secret stays the same, and only its owner can read it', async t => {
   }
 })
 
-t.test('the lock', async t => {
+t.test('locks the data directory', async t => {
   const path = t.testdir()
   const lock = join(path, 'lock')
   const other = spawn('sleep', ['60'])
@@ -121,7 +121,7 @@ t.test('reports a path at which no directory can be created', async t => {
   })
 })
 
-t.test('passwords of services', async t => {
+t.test('derives the passwords of services', async t => {
   const passwordFor = createPasswordFor('a secret')
   t.match(passwordFor('a'), /^[0-9a-f]{64}$/)
   t.equal(passwordFor('a'), createPasswordFor('a secret')('a'), 'the same on every node')

@@ -49,7 +49,7 @@ t.test('a pool allocates each port and scalar unit once, reserved resources firs
   }
 })
 
-t.test('placement', async t => {
+t.test('places tasks on offers', async t => {
   const offer = (agent: string, resources: Resource[], role = '*'): Offer => ({
     id: { value: 'o' },
     agent_id: { value: agent },

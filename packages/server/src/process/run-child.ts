@@ -104,7 +104,7 @@ export function runChild<Start extends StartMessage>(
         send({ kind: 'ready', address, secureAddress, raftAddress, peerAddress, sinceMs, routerId })
       },
       error => {
-        log?.error({ err: error }, 'could not start')
+        log?.error({ err: error }, 'this process failed to start')
         const isKnown = error instanceof WaiterError
         if (!isKnown) console.error(error)
         send({
