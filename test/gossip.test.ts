@@ -16,7 +16,7 @@ const waiter = await startWaiter({
   },
 })
 t.teardown(() => waiter.stop())
-const seats = Array.from({ length: ROUTERS }, (_, index) => `node-${index + 1}-worker-1`)
+const memberIds = Array.from({ length: ROUTERS }, (_, index) => `node-${index + 1}-worker-1`)
 
 const RUDE = `${backendCommand(fileURLToPath(new URL('support/rude-backend.ts', import.meta.url)))} $PORT0`
 
@@ -42,13 +42,13 @@ async function tagsAt(port: number, serviceId: string): Promise<readonly string[
 
 t.test('all routers find each other, and each tells what it is', async t => {
   for (const [index, port] of waiter.ports.entries()) {
-    for (const seat of seats) if (seat !== seats[index]) await believes(port, seat, 'alive')
+    for (const memberId of memberIds) if (memberId !== memberIds[index]) await believes(port, memberId, 'alive')
     const known = await eventually(async () => {
       const { members } = await gossipAt(port)
       return Object.values(members as object).every(member => member['http-url'] !== null) ? members : undefined
     }, 'the rows of all')
     for (const [other, url] of waiter.ready.routers.entries())
-      if (other !== index) t.match(known[seats[other]!], { 'http-url': url, node: `node-${other + 1}` })
+      if (other !== index) t.match(known[memberIds[other]!], { 'http-url': url, node: `node-${other + 1}` })
   }
   const { details } = await waiter.api('/state')
   t.ok(details.gossip, 'and /state names it')
@@ -81,7 +81,7 @@ t.test('an instance that fails at two routers is the last choice of the third, y
   for (const port of [first, second]) await failOnceAt(t, port, headers)
   await eventually(async () => {
     const { members } = await gossipAt(third)
-    const accusers = seats.slice(0, 2).filter(seat => Object.keys(members[seat].ejected).length === 1)
+    const accusers = memberIds.slice(0, 2).filter(memberId => Object.keys(members[memberId].ejected).length === 1)
     return accusers.length === 2 || undefined
   }, 'the third to hear of it from both')
   const [tags = []] = await tagsAt(third, serviceId)
@@ -92,7 +92,7 @@ t.test('an instance that fails at two routers is the last choice of the third, y
   t.equal((await waiter.request({ port: first, headers })).status, 200)
   await eventually(async () => {
     const { members } = await gossipAt(third)
-    return Object.keys(members[seats[0]!].ejected).length === 0 || undefined
+    return Object.keys(members[memberIds[0]!].ejected).length === 0 || undefined
   }, 'the first to take it back after a success of its own')
 })
 
@@ -130,7 +130,7 @@ t.test('an instance that two nodes leave alone is left alone by the third, which
   for (const port of [first, second]) await ejectAt(port, serviceId, bad)
   await eventually(async () => {
     const { members } = await gossipAt(third)
-    return seats.slice(0, 2).every(seat => members[seat].ejected[bad] !== undefined) || undefined
+    return memberIds.slice(0, 2).every(memberId => members[memberId].ejected[bad] !== undefined) || undefined
   }, 'the third to hear of it from both')
   const { state } = await waiter.api(`/state/${serviceId}`, third)
   const tagsById = state['responder-state']['instance-id->state']
@@ -175,8 +175,8 @@ t.test('whoever has another secret is refused, and one who lies with the right o
 
 t.test('a router that hangs is found dead by the others, which go on; one that is killed is replaced', async t => {
   const [first, second, third] = waiter.ports as [number, number, number]
-  const [seat] = seats.slice(2) as [string]
-  const before = (await gossipAt(first)).members[seat]
+  const [memberId] = memberIds.slice(2) as [string]
+  const before = (await gossipAt(first)).members[memberId]
   const pidOf = async (): Promise<number> => {
     const own = (await gossipAt(third)).self['router-id']
     const line = waiter
@@ -188,23 +188,23 @@ t.test('a router that hangs is found dead by the others, which go on; one that i
   const pid = await pidOf()
   process.kill(pid, 'SIGSTOP')
   try {
-    for (const port of [first, second]) await believes(port, seat, 'dead')
+    for (const port of [first, second]) await believes(port, memberId, 'dead')
     t.equal((await waiter.request({ port: first, headers: { 'x-waiter-token': 'rude' } })).status, 200)
-    await believes(first, seats[1]!, 'alive')
+    await believes(first, memberIds[1]!, 'alive')
     const { members } = await gossipAt(first)
-    t.equal(members[seat]['router-id'], null, 'nothing is read of the dead')
+    t.equal(members[memberId]['router-id'], null, 'nothing is read of the dead')
   } finally {
     process.kill(pid, 'SIGCONT')
   }
-  for (const port of [first, second]) await believes(port, seat, 'alive')
-  for (const other of seats.slice(0, 2)) await believes(third, other, 'alive')
+  for (const port of [first, second]) await believes(port, memberId, 'alive')
+  for (const other of memberIds.slice(0, 2)) await believes(third, other, 'alive')
   process.kill(pid, 'SIGKILL')
   const after = await eventually(async () => {
-    const member = (await gossipAt(first)).members[seat]
+    const member = (await gossipAt(first)).members[memberId]
     return member.state === 'alive' && member['router-id'] !== null && member['router-id'] !== before['router-id']
       ? member
       : undefined
-  }, 'its successor to take its seat')
+  }, 'its successor to replace it')
   t.ok(after.incarnation > before.incarnation)
   t.match(waiter.log(), /gossip: a router is dead/)
 })

@@ -728,7 +728,7 @@ t.test('overrides apply to a service that runs, and end with it being as describ
   t.equal(w.view(hello.id)?.definition.effective['min-instances'], 1)
 })
 
-t.test('workers of one node are routers of their own; a new one replaces only the one in its seat', async t => {
+t.test('workers of one node are routers of their own; a new one replaces only the one with its number', async t => {
   const w = await world(t)
   const one = w.router('one')
   const two = w.router('two')

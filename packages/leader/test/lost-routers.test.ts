@@ -24,14 +24,14 @@ function lostRouters(isReachable: (routerId: string) => Promise<boolean>) {
   return { clock, lost, asked, dead }
 }
 
-const SEAT = { nodeId: 'n', worker: 1 }
+const WORKER = { nodeId: 'n', worker: 1 }
 
 t.test(
   'who is not heard, or of whom nothing is said in time, is given up when its time is over, not earlier',
   async t => {
     for (const isReachable of [async () => false, () => new Promise<boolean>(() => undefined)]) {
       const { clock, lost, asked, dead } = lostRouters(isReachable)
-      lost.add('a', SEAT, true)
+      lost.add('a', WORKER, true)
       await clock.advance(DEAD_AFTER_MS - 1)
       t.strictSame([asked, dead], [['a'], []])
       await clock.advance(1)
@@ -43,7 +43,7 @@ t.test(
 
 t.test('who is heard stays six times as long, at most', async t => {
   const { clock, lost, asked, dead } = lostRouters(async () => true)
-  lost.add('a', SEAT, true)
+  lost.add('a', WORKER, true)
   await clock.advance(6 * DEAD_AFTER_MS - 1)
   t.strictSame([asked.length, dead], [5, []])
   await clock.advance(1)
@@ -52,15 +52,15 @@ t.test('who is heard stays six times as long, at most', async t => {
 
 t.test('nobody is asked about a router that a new leader expects: it would hold back everybody', async t => {
   const { clock, lost, asked, dead } = lostRouters(async () => true)
-  lost.add('a', SEAT)
+  lost.add('a', WORKER)
   await clock.advance(DEAD_AFTER_MS)
   t.strictSame([asked, dead], [[], ['a']])
 })
 
 t.test('who is back meanwhile is not given up, and nothing goes on after the end', async t => {
   const { clock, lost, dead } = lostRouters(async () => false)
-  lost.add('a', SEAT, true)
-  lost.add('b', SEAT, true)
+  lost.add('a', WORKER, true)
+  lost.add('b', WORKER, true)
   await clock.advance(DEAD_AFTER_MS - OPINION_MS_MAX)
   lost.remove('a')
   t.strictSame([...lost.ids], ['b'])

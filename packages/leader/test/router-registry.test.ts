@@ -69,7 +69,7 @@ t.test('a router that is given up is struck off last; until then, a later leader
   t.strictSame(happened.slice(4), ['removed again', 'unknown'], 'there is nothing to be written')
 })
 
-t.test('who comes back before it is struck off is not; another one at its seat strikes it off', async t => {
+t.test('a router that returns before its removal stays; a new one with its worker id removes it', async t => {
   const world = new World()
   const registry = world.leader()
   const happened: string[] = []

@@ -34,9 +34,9 @@ export function instanceNetworkOf({ advertise, listen }: HostContext): { readonl
 /** The ports for traffic between nodes. 0 means any free port. */
 export interface NodePorts {
   readonly isFixed: boolean
-  /** The gRPC port of the control node on this seat. Seats count from 0. */
-  grpc(seat: number): number
-  raft(seat: number): number
+  /** The gRPC port of the control node with this index on the host. Indexes start at 0. */
+  grpc(control: number): number
+  raft(control: number): number
   /** The port at which other routers borrow slots from this router. Routers count from 0. */
   peers(router: number): number
   /** The gossip port of a router, for UDP and TCP. */
@@ -49,8 +49,8 @@ export function planNodePorts({ 'cluster-config': { port, advertise } }: Setting
   const at = (offset: number): number => (first === 0 ? 0 : first + offset)
   return {
     isFixed: first !== 0,
-    grpc: seat => at(2 * seat),
-    raft: seat => at(2 * seat + 1),
+    grpc: control => at(2 * control),
+    raft: control => at(2 * control + 1),
     peers: router => at(CONTROL_PORTS + 2 * router),
     gossip: router => at(CONTROL_PORTS + 2 * router + 1),
   }

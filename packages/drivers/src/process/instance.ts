@@ -424,7 +424,10 @@ export class Instance {
       })
     } catch (cause) {
       // The instance keeps running. After a crash, Waiter would only read a slightly older state file.
-      this.#context.log.error({ instanceId: record.instanceId, cause: String(cause) }, 'cannot write the state file of an instance')
+      this.#context.log.error(
+        { instanceId: record.instanceId, cause: String(cause) },
+        'cannot write the state file of an instance',
+      )
     }
   }
 }

@@ -115,7 +115,10 @@ async function spawnInstance(
     context.files.writeInstance({ ...stored, pid, startTicks, record })
   } catch (cause) {
     // Continue anyway. The launch intent is on disk, so after a restart Waiter finds the process by its environment.
-    context.log.error({ instanceId: allocation.instanceId, cause: String(cause) }, 'cannot write the state file of an instance')
+    context.log.error(
+      { instanceId: allocation.instanceId, cause: String(cause) },
+      'cannot write the state file of an instance',
+    )
   }
   return instance
 }

@@ -176,7 +176,10 @@ async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch)
     for (const name of OUTPUT_NAMES) {
       const archiveRest = (): void => checks.output?.beforeTruncation(instance.record.instanceId, name)
       await rotateOutput(instance.setup.sandbox, name, checks.options.outputBytesMax, archiveRest).catch(cause =>
-        log.warn({ instanceId: instance.record.instanceId, name, cause: String(cause) }, 'cannot rotate the output file of an instance'),
+        log.warn(
+          { instanceId: instance.record.instanceId, name, cause: String(cause) },
+          'cannot rotate the output file of an instance',
+        ),
       )
     }
   }

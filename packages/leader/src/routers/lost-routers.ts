@@ -1,8 +1,8 @@
 import type { Clock, RouterId } from '@waiter/base'
-import { isSameSeat, type Seat } from './router-registry.ts'
+import { isSameWorker, type WorkerId } from './router-registry.ts'
 
-/** The placeholder seat for a router that only other routers have reported. */
-const NO_SEAT: Seat = { nodeId: '', worker: 0 }
+/** The placeholder worker id for a router that only other routers have reported. */
+const UNKNOWN_WORKER: WorkerId = { nodeId: '', worker: 0 }
 /** A router that others still reach counts as alive for at most this many times `deadAfterMs`. */
 const REACHABLE_FACTOR_MAX = 6
 /** The timeout for asking other routers whether they can reach a lost router. */
@@ -20,7 +20,7 @@ export interface LostRoutersOptions {
 }
 
 interface Lost {
-  readonly seat: Seat
+  readonly workerId: WorkerId
   readonly wasAttached: boolean
   cancel: () => void
 }
@@ -46,8 +46,8 @@ export class LostRouters {
    * @param wasAttached true if the router was attached to this leader, so no other router waits for it. A router that a
    * new leader still expects blocks all slot assignments.
    */
-  add(routerId: RouterId, seat: Seat = NO_SEAT, wasAttached = false): void {
-    const lost: Lost = { seat, wasAttached, cancel: () => undefined }
+  add(routerId: RouterId, workerId: WorkerId = UNKNOWN_WORKER, wasAttached = false): void {
+    const lost: Lost = { workerId, wasAttached, cancel: () => undefined }
     this.#lost.set(routerId, lost)
     this.#watch(routerId, lost, REACHABLE_FACTOR_MAX)
   }
@@ -58,9 +58,9 @@ export class LostRouters {
     this.#lost.delete(routerId)
   }
 
-  /** Returns the lost routers that ran at this seat. */
-  at(seat: Seat): readonly RouterId[] {
-    return [...this.#lost].filter(([, lost]) => isSameSeat(lost.seat, seat)).map(([routerId]) => routerId)
+  /** Returns the lost routers that ran as this worker. */
+  at(workerId: WorkerId): readonly RouterId[] {
+    return [...this.#lost].filter(([, lost]) => isSameWorker(lost.workerId, workerId)).map(([routerId]) => routerId)
   }
 
   stop(): void {

@@ -9,7 +9,7 @@ import { LostRouters } from './lost-routers.ts'
 import { PendingDeaths } from './pending-deaths.ts'
 import { isReachableByOthers } from './reachability.ts'
 import type { RouterQuestions } from './router-questions.ts'
-import { isSameSeat, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
+import { isSameWorker, type RouterIntroduction, RouterRegistry } from './router-registry.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 /** Tracks routers as they attach, drain, get lost, return, and are declared dead. */
@@ -90,7 +90,7 @@ export class RouterLifecycle implements SessionSource {
    */
   async expectEarlier(signal: AbortSignal): Promise<void> {
     for (const router of await this.#registry.takeOver(signal)) {
-      const isHere = [...this.#state.sessions.values()].some(session => isSameSeat(session, router))
+      const isHere = [...this.#state.sessions.values()].some(session => isSameWorker(session, router))
       if (isHere || this.#lost.has(router.routerId) || signal.aborted) continue
       this.#lost.add(router.routerId, router)
     }
@@ -219,10 +219,10 @@ export class RouterLifecycle implements SessionSource {
     return this.#state.sessions.has(routerId) || this.#lost.has(routerId) || this.#deaths.isPending(routerId)
   }
 
-  /** A new router at a seat proves that the previous one has exited, so its slots can be freed without waiting. */
+  /** A new router with the same worker id proves that the previous one has exited, so its slots can be freed without waiting. */
   #endPredecessors(router: RouterIntroduction): void {
     for (const session of [...this.#state.sessions.values()]) {
-      if (!isSameSeat(session, router) || session.routerId === router.routerId) continue
+      if (!isSameWorker(session, router) || session.routerId === router.routerId) continue
       this.#end(session.routerId, session)
     }
     for (const lostId of this.#lost.at(router)) this.#end(lostId, undefined)

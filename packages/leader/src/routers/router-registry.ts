@@ -9,14 +9,14 @@ const STORE_RETRY_MS = 200
 /** The key prefix of the records of attached routers. */
 export const ROUTER_PREFIX = 'routers/'
 
-/** A router's id and the seat (node and worker) where it runs. */
+/** A router's id, node and worker number. */
 export interface RegisteredRouter {
   readonly routerId: RouterId
   readonly nodeId: string
   readonly worker: number
 }
 
-/** The data in a router's hello. A node starts a worker only after the previous worker at that seat has exited. */
+/** The data in a router's hello. A node starts a worker only after the previous worker with that number has exited. */
 export interface RouterIntroduction extends RegisteredRouter {
   readonly httpUrl: string
   /** The router's host and that host's start id. A host restart ends all routers of its previous start. */
@@ -33,15 +33,15 @@ export interface RouterIntroduction extends RegisteredRouter {
   readonly beliefs: readonly ServiceSlotsRow[]
 }
 
-/** The node and worker number of a router. A seat holds one process at a time. */
-export type Seat = Pick<RegisteredRouter, 'nodeId' | 'worker'>
+/** The node and worker number of a router. Only one process at a time has a given worker id. */
+export type WorkerId = Pick<RegisteredRouter, 'nodeId' | 'worker'>
 
-export function isSameSeat(one: Seat, other: Seat): boolean {
+export function isSameWorker(one: WorkerId, other: WorkerId): boolean {
   return one.nodeId === other.nodeId && one.worker === other.worker
 }
 
-/** The stored record of a router. There is one per seat, so the number of machines bounds the number of records. */
-interface SeatRecord {
+/** The stored record of a router. There is one per worker, so the number of machines bounds the number of records. */
+interface RouterRecord {
   readonly 'router-id': RouterId
   readonly node: string
   readonly worker: number
@@ -68,7 +68,7 @@ export interface RouterRegistryOptions {
 
 /** A pending write of a router's record, with its callbacks. */
 interface Wanted {
-  readonly record: SeatRecord | undefined
+  readonly record: RouterRecord | undefined
   readonly onWritten: () => void
   /** The routers whose records this write removes, each with its callback. */
   readonly endings: Map<RouterId, () => void>
@@ -82,7 +82,7 @@ interface Wanted {
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
   /** The cached records of the store, by key. Only the current leader writes them. */
-  readonly #known = new Map<string, { readonly record: SeatRecord | undefined; readonly version: Version }>()
+  readonly #known = new Map<string, { readonly record: RouterRecord | undefined; readonly version: Version }>()
   readonly #keys = new Map<RouterId, string>()
   readonly #wanted = new Map<string, Wanted>()
   readonly #writing = new Set<string>()
@@ -152,14 +152,14 @@ export class RouterRegistry {
     this.#wanted.clear()
   }
 
-  /** Finds a router's stored or pending record. Returns undefined if another router has taken its seat. */
-  #find(routerId: RouterId): { readonly key: string; readonly record: SeatRecord | undefined } {
+  /** Finds a router's stored or pending record. Returns undefined if another router has replaced it. */
+  #find(routerId: RouterId): { readonly key: string; readonly record: RouterRecord | undefined } {
     const key = this.#keys.get(routerId) ?? ''
     const record = this.#wanted.has(key) ? this.#wanted.get(key)?.record : this.#known.get(key)?.record
     return { key, record: record?.['router-id'] === routerId ? record : undefined }
   }
 
-  #want(key: string, record: SeatRecord | undefined, onWritten: () => void, ending?: [RouterId, () => void]): void {
+  #want(key: string, record: RouterRecord | undefined, onWritten: () => void, ending?: [RouterId, () => void]): void {
     if (this.#isOver) return
     const endings = new Map(this.#wanted.get(key)?.endings)
     if (record !== undefined) endings.delete(record['router-id'])
@@ -174,11 +174,11 @@ export class RouterRegistry {
     if (!this.#writing.has(key)) void this.#write(key)
   }
 
-  /** Writes the seat's record, retrying until the store has the latest pending value. */
+  /** Writes a worker's record, retrying until the store has the latest pending value. */
   async #write(key: string): Promise<void> {
     this.#writing.add(key)
     const { log, clock } = this.#options
-    // Batch all changes to this seat in the current turn into one write.
+    // Batch all changes to this record in the current turn into one write.
     await Promise.resolve()
     for (let wanted = this.#wanted.get(key); wanted !== undefined; wanted = this.#wanted.get(key)) {
       try {
@@ -199,7 +199,7 @@ export class RouterRegistry {
   }
 
   /** @returns false if the compare-and-set met a conflict */
-  async #put(key: string, record: SeatRecord | undefined): Promise<boolean> {
+  async #put(key: string, record: RouterRecord | undefined): Promise<boolean> {
     const { store, term } = this.#options
     const known = this.#known.get(key)
     if (isSame(known?.record, record)) return true
@@ -210,7 +210,7 @@ export class RouterRegistry {
       return true
     }
     const { current } = outcome
-    const found = current === undefined ? undefined : (JSON.parse(current.value) as SeatRecord)
+    const found = current === undefined ? undefined : (JSON.parse(current.value) as RouterRecord)
     this.#known.set(key, { record: found, version: current?.version ?? NO_VERSION })
     // A leader of a later term exists, so this one must stop writing.
     if ((found?.term ?? 0) > term) this.stop()
@@ -221,7 +221,7 @@ export class RouterRegistry {
     const { store, own, term } = this.#options
     const keys: string[] = []
     for await (const { key, value, version } of store.list(ROUTER_PREFIX)) {
-      const record = JSON.parse(value) as SeatRecord
+      const record = JSON.parse(value) as RouterRecord
       this.#known.set(key, { record, version })
       if ((record.host ?? own.hostId) === own.hostId && record.start !== own.startId) continue
       keys.push(key)
@@ -247,11 +247,11 @@ export class RouterRegistry {
 
 const NO_VERSION = 0 as Version
 
-function keyOf({ nodeId, worker }: Seat): string {
+function keyOf({ nodeId, worker }: WorkerId): string {
   return `${ROUTER_PREFIX}${nodeId}/${worker}`
 }
 
-function isSame(one: SeatRecord | undefined, other: SeatRecord | undefined): boolean {
+function isSame(one: RouterRecord | undefined, other: RouterRecord | undefined): boolean {
   if (one === undefined || other === undefined) return one === other
   return (
     one['router-id'] === other['router-id'] &&

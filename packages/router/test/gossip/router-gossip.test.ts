@@ -177,7 +177,7 @@ t.test('a router is heard under its own id only, also while it is doubted', asyn
   for (const state of ['alive', 'suspect', 'dead', 'left'] as const) {
     world.member.others = [{ id: 'x', address: 'x:1', incarnation: 1, state, sinceMs: 0 }]
     t.equal(world.gossip.reaches('x'), state === 'alive' || state === 'suspect', state)
-    t.notOk(world.gossip.reaches('an earlier one at that seat'))
+    t.notOk(world.gossip.reaches('an earlier router of that worker'))
   }
 })
 

@@ -15,7 +15,8 @@ export function withAcmeChallenges(options: ProxyServerOptions, webroot: string 
   if (webroot === undefined) return options
   const answer = async (exchange: Exchange): Promise<void> => {
     const body = await readAnswer(join(webroot, exchange.head.path)).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') options.log.warn({ err: error }, 'cannot read the response file of an ACME challenge')
+      if (error.code !== 'ENOENT')
+        options.log.warn({ err: error }, 'cannot read the response file of an ACME challenge')
       return undefined
     })
     if (exchange.isFinished) return

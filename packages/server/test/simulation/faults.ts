@@ -175,13 +175,13 @@ export class FaultInjector {
   #crashRouter(): void {
     const router = this.#pick(this.#world.livingRouters())
     if (router === undefined) return
-    const { seat } = router
+    const { nodeId } = router
     this.#world.crashRouter(router)
-    this.#later(() => this.#world.startRouter(seat), DOWN_MS_MAX)
+    this.#later(() => this.#world.startRouter(nodeId), DOWN_MS_MAX)
   }
 
   #hosts(): string[] {
-    return [...this.#world.controls.map(({ name }) => name), ...this.#world.livingRouters().map(({ seat }) => seat)]
+    return [...this.#world.controls.map(({ name }) => name), ...this.#world.livingRouters().map(({ nodeId }) => nodeId)]
   }
 
   #cut(directions: number): void {

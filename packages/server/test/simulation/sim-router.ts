@@ -37,7 +37,7 @@ const WATCH: Codec = { request: asIs, response: asIs }
 /** A router without HTTP: everything between its clients' requests and the rest of the cluster is the real thing. */
 export class SimRouter {
   readonly id: RouterId
-  readonly seat: string
+  readonly nodeId: string
   readonly process: SimProcess
   readonly table: ServiceTable
   readonly exchange: SlotExchange
@@ -59,11 +59,11 @@ export class SimRouter {
   /** The present line to a leader. */
   stream: SimStream | undefined
 
-  constructor(world: World, seat: string, id: RouterId) {
+  constructor(world: World, nodeId: string, id: RouterId) {
     this.#world = world
-    this.seat = seat
+    this.nodeId = nodeId
     this.id = id
-    this.process = new SimProcess(world.time, id, world.host(seat))
+    this.process = new SimProcess(world.time, id, world.host(nodeId))
     const { process } = this
     const { clock } = process
     const { log } = world
@@ -103,7 +103,7 @@ export class SimRouter {
       locator: this.directory,
       clients,
       routerId: id,
-      nodeId: seat,
+      nodeId,
       worker: 1,
       httpUrl: `http://${id}`,
       peerAddress: id,

@@ -68,7 +68,7 @@ export class World {
     const raftOptions = mutant?.believesAnyTerm === true ? { checkQuorum: false, preVote: false } : {}
     for (const id of [1, 2, 3]) group.push(new SimRaft(id, group, this.network, this.random, raftOptions))
     this.controls = group.map(raft => new SimControl(this, raft))
-    for (let seat = 1; seat <= routers; seat++) this.startRouter(`r${seat}`)
+    for (let index = 1; index <= routers; index++) this.startRouter(`r${index}`)
   }
 
   host(name: string): SimHost {
@@ -83,9 +83,9 @@ export class World {
     return [...this.#hosts.values()]
   }
 
-  startRouter(seat: string): void {
+  startRouter(nodeId: string): void {
     this.#routersMade += 1
-    this.routers.push(new SimRouter(this, seat, `${seat}-${this.#routersMade}`))
+    this.routers.push(new SimRouter(this, nodeId, `${nodeId}-${this.#routersMade}`))
   }
 
   defineVisited(): ServiceDefinition {
@@ -175,7 +175,7 @@ export class World {
   calmMs(router: SimRouter, other: SimProcess): number {
     const { nowMs } = this.time
     const since = Math.max(router.process.calmSinceMs, other.calmSinceMs)
-    return Math.min(nowMs - since, this.network.undisturbedMs(router.seat, other.host))
+    return Math.min(nowMs - since, this.network.undisturbedMs(router.nodeId, other.host))
   }
 
   /** Planted bug: some requests never give their slot back. */

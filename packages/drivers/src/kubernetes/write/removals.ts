@@ -94,7 +94,9 @@ export class Removals {
     const ownGraceMs = service.definition === undefined ? 0 : computeStopGraceMs(service.definition.effective)
     // The count is already lowered, so the kill must not fail now. If this call fails, `Upkeep` deletes the pod later.
     if (isLeft() || graceMs < ownGraceMs)
-      await pods.delete(facts, graceMs).catch(error => log.warn({ err: error, instanceId }, 'cannot delete a pod; retrying in the background'))
+      await pods
+        .delete(facts, graceMs)
+        .catch(error => log.warn({ err: error, instanceId }, 'cannot delete a pod; retrying in the background'))
     await inventory.until(() => !service.pods.has(facts.uid), graceMs + GONE_MS_MAX)
   }
 }
