@@ -40,7 +40,7 @@ async function tagsAt(port: number, serviceId: string): Promise<readonly string[
   return (instances as Record<string, string[]>[]).map(instance => instance['status-tags'] ?? [])
 }
 
-t.test('all routers find each other, and each tells what it is', async t => {
+t.test('all routers discover each other and publish their state', async t => {
   for (const [index, port] of waiter.ports.entries()) {
     for (const memberId of memberIds) if (memberId !== memberIds[index]) await believes(port, memberId, 'alive')
     const known = await eventually(async () => {
@@ -105,7 +105,7 @@ async function ejectAt(port: number, serviceId: string, id: string): Promise<voi
   await eventually(async () => (await waiter.request(call)).status === 200 || undefined, `${id} to be ejected`)
 }
 
-t.test('an instance that two nodes leave alone is left alone by the third, which has others', async t => {
+t.test('an instance that two nodes eject is avoided by the third, which has alternatives', async t => {
   const description = { name: 'several', 'concurrency-level': 10, 'min-instances': 3, 'max-instances': 3 }
   await postToken(waiter, 'several', describeService(RUDE, description))
   const headers = { 'x-waiter-token': 'several', 'x-waiter-debug': 'true' }
@@ -138,7 +138,7 @@ t.test('an instance that two nodes leave alone is left alone by the third, which
   for (let request = 0; request < 5; request++) t.not(await backendOf(third), bad)
 })
 
-t.test('whoever has another secret is refused, and one who lies with the right one takes nothing away', async t => {
+t.test('a peer with a wrong secret is refused, and false gossip with the right one does no harm', async t => {
   const [first = 0] = waiter.ports
   const headers = { 'x-waiter-token': 'rude' }
   const serviceId = await serviceIdOf(waiter, headers)
@@ -173,7 +173,7 @@ t.test('whoever has another secret is refused, and one who lies with the right o
   await believes(first, 'liar', 'left')
 })
 
-t.test('a router that hangs is found dead by the others, which go on; one that is killed is replaced', async t => {
+t.test('a hung router is declared dead while the others continue, and a killed one is replaced', async t => {
   const [first, second, third] = waiter.ports as [number, number, number]
   const [memberId] = memberIds.slice(2) as [string]
   const before = (await gossipAt(first)).members[memberId]
