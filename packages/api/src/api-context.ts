@@ -30,9 +30,39 @@ import type { SuspensionService } from './writers/suspension-service.ts'
 import type { Overview } from './status/overview.ts'
 import type { TokenService } from './writers/token-service.ts'
 
+/** The options of the router that API handlers read. Secrets are not among them. */
+type ApiOptions = Pick<
+  RouterOptions,
+  | 'routerId'
+  | 'nodeId'
+  | 'worker'
+  | 'version'
+  | 'settings'
+  | 'services'
+  | 'entitlements'
+  | 'store'
+  | 'spoolDirectory'
+  | 'cluster'
+  | 'log'
+  | 'messages'
+  | 'supportInfo'
+  | 'renderHeader'
+  | 'connectTimeoutMs'
+  | 'ejection'
+  | 'accessLog'
+  | 'tracer'
+  | 'hasPrivateMetrics'
+  | 'measureControl'
+  | 'measureSiblings'
+  | 'readEventLoopDelay'
+  | 'findContactProblem'
+  | 'tlsState'
+  | 'warnings'
+>
+
 /** The parts of the router that API handlers use. */
 export interface ApiParts {
-  readonly options: RouterOptions
+  readonly options: ApiOptions
   readonly table: ServiceTable
   readonly tokens: TokenReplica
   readonly tokenService: TokenService

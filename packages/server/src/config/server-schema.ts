@@ -1,0 +1,77 @@
+import { z } from 'zod'
+import { positive } from './schema-parts.ts'
+
+const certificate = z.strictObject({
+  cert: z.string().min(1),
+  key: z.string().min(1),
+  names: z
+    .array(z.string().regex(/^(?:\*\.)?[a-z0-9_]([a-z0-9_.-]*[a-z0-9_])?$/i, 'a host name, or `*.` and one'))
+    .min(1)
+    .max(1_000)
+    .optional(),
+})
+
+const CERTIFICATES_MAX = 1_000
+
+const backendTls = z
+  .strictObject({
+    verify: z
+      .boolean()
+      .default(false)
+      .describe('Check the certificates of instances. Off by default, because local processes make their own.'),
+    ca: z.string().min(1).optional().describe('PEM file of the trusted authorities. Default: those of the system.'),
+    'server-name': z.string().min(1).optional().describe('Name that the certificates must have. Default: the host.'),
+    cert: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('PEM file of the certificate that Waiter shows to instances that ask for one.'),
+    key: z.string().min(1).optional().describe('PEM file of the key of that certificate.'),
+  })
+  .refine(({ cert, key }) => (cert === undefined) === (key === undefined), {
+    path: ['cert'],
+    message: 'cert and key go together',
+  })
+  .prefault({})
+  .describe('TLS with instances whose `backend-proto` is `https` or `h2`.')
+
+export const server = z
+  .strictObject({
+    'ssl-port': z
+      .int()
+      .min(0)
+      .max(65_535)
+      .optional()
+      .describe(
+        'Port for HTTPS of the first router; other nodes use the next ports. 0: any free port. Without it there is no HTTPS.',
+      ),
+    certificates: z
+      .array(certificate)
+      .max(CERTIFICATES_MAX)
+      .default([])
+      .describe(
+        'Entries `{cert, key, names}` with two PEM files: the certificate with its chain, and its key. `names` are host names; by ' +
+          'default those in the certificate. The first entry also serves all other names. Waiter reads changed files again.',
+      ),
+    'acme-webroot': z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'Directory in which an ACME client puts `.well-known/acme-challenge`. Waiter serves these files for every host.',
+      ),
+    'ssl-min-version': z.enum(['TLSv1.2', 'TLSv1.3']).default('TLSv1.2').describe('Oldest accepted version of TLS.'),
+    'handshake-timeout-ms': positive(10_000, 'Longest TLS handshake.'),
+    'handshakes-max': positive(
+      512,
+      'TLS handshakes at the same time in a router process. Beyond that the oldest one is dropped.',
+    ),
+    'certificate-check-interval-ms': positive(2_000, 'How often Waiter checks whether certificate files have changed.'),
+    'backend-tls': backendTls,
+  })
+  .refine(({ 'ssl-port': port, certificates }) => port === undefined || certificates.length > 0, {
+    path: ['ssl-port'],
+    message: 'needs at least one of server-options.certificates',
+  })
+  .prefault({})
+  .describe('HTTPS.')
