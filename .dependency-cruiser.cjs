@@ -24,6 +24,16 @@ const noPackageImportsUpwards = ROWS.map((row, index) => ({
 
 /** Folders and files of packages, from the top down. Each imports only what is further down, types included. */
 const FLOORS = {
+  server: [
+    'launch',
+    'launcher|control|router',
+    'reload|cluster-access',
+    'host|listening|node-security|telemetry|tls',
+    'process',
+    'config|logging',
+    'background-writer|count-workers|own-user|service-password|version',
+  ],
+  schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
   leader: ['leader', 'routers|versions|scheduler|scaling|status', 'state', 'services'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host', 'decide|remote'],

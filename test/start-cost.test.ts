@@ -6,8 +6,8 @@ const OPTIONAL = /\/(kubernetes|@kubernetes|mesos|marathon|composite|redis|iored
 
 for (const [program, unwanted] of [
   ['server/src/launch.ts', /\/(@grpc|hono|raft-ts|proxy|fleet)\//],
-  ['server/src/process/control-main.ts', /\/(zod|yaml|hono|proxy)\//],
-  ['server/src/process/router-main.ts', /\/(yaml|raft-ts|schedulers|packages\/dashboard)\//],
+  ['server/src/control/control-main.ts', /\/(zod|yaml|hono|proxy)\//],
+  ['server/src/router/router-main.ts', /\/(yaml|raft-ts|schedulers|packages\/dashboard)\//],
   ['cli/src/program.ts', /\/(zod|yaml|server)\//],
 ] as const) {
   t.test(`${program} loads no module that it does not need`, async t => {

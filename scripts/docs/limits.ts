@@ -37,7 +37,7 @@ import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.t
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
 import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
 import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
-import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/output/platform-output.ts'
+import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
 import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
 import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/log-files.ts'
 import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'

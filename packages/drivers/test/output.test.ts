@@ -8,7 +8,7 @@ import type { OutputPage, OutputQuery } from '../../schedulers/src/output/output
 import { OutputArchive } from '../src/process/output/output-archive.ts'
 import { OutputCollector } from '../src/process/output/output-collector.ts'
 import { BACKLOG_BYTES_MAX, PIECE_BYTES_MAX } from '../src/process/output/output-tail.ts'
-import { readPlatformOutput } from '../../schedulers/src/output/platform-output.ts'
+import { readPlatformOutput } from '../../schedulers/src/composite/platform-output.ts'
 import { readArchive } from '../src/process/output/read-archive.ts'
 import { splitLines } from '../../schedulers/src/output/split-lines.ts'
 import { rotateOutput } from '../src/process/log-files.ts'

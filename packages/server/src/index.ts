@@ -2,8 +2,8 @@
  * The composition root. It reads the configuration, starts processes, and connects the other packages in them.
  *
  * - `launch.ts` and `launcher/`: the first process (`npm start`, `waiter up`), which starts and supervises the others.
- * - `process/`: the entry points of router and control processes, and their messages to the launcher.
- * - `control/`: opens what a control process is configured to use, such as its scheduler.
+ * - `router/` and `control/`: the entry points of router and control processes, which build their parts.
+ * - `process/`: starts and supervises child processes, and defines their messages to the launcher.
  * - `config/`: the schema of the configuration, and its translation into the options of other packages.
  * - `tls/`: reads certificates from files.
  */

@@ -2,7 +2,7 @@ import { silentLogger } from '@waiter/base'
 import { createRecorder, eventually } from '@waiter/testkit'
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { keepGossip } from '../src/process/keep-gossip.ts'
+import { keepGossip } from '../src/router/keep-gossip.ts'
 import type { RouterStart } from '../src/process/messages.ts'
 
 type Gossip = Parameters<typeof keepGossip>[1]

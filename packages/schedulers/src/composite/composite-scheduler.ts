@@ -2,7 +2,7 @@ import { type Logger, type ServiceId, type Term, WaiterError } from '@waiter/bas
 import type { ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
-import { readPlatformOutput } from '../output/platform-output.ts'
+import { readPlatformOutput } from './platform-output.ts'
 import type { LeaderStore } from '../platform/leader-store.ts'
 import type {
   Fence,

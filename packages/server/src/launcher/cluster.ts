@@ -211,7 +211,7 @@ function createRouters(
   const count = countWorkers(options.workers ?? settings.workers, nodes, readMachineSize().cpus)
   const ports = planNodePorts(settings)
   const workers = new RouterWorkers({
-    entry: fileURLToPath(new URL('../process/router-main.ts', import.meta.url)),
+    entry: fileURLToPath(new URL('../router/router-main.ts', import.meta.url)),
     count,
     bind: { host: settings.host, port: portOfNode(port, index) },
     securePort: securePort === undefined ? undefined : portOfNode(securePort, index),

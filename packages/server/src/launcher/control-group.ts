@@ -305,5 +305,5 @@ function toAddresses({ id, grpc, raft }: MemberAddress) {
 }
 
 function entry(): string {
-  return fileURLToPath(new URL('../process/control-main.ts', import.meta.url))
+  return fileURLToPath(new URL('../control/control-main.ts', import.meta.url))
 }

@@ -9,7 +9,7 @@ export interface Release {
 
 export const THIS_RELEASE: Release = {
   node: process.execPath,
-  entry: fileURLToPath(new URL('launcher-main.ts', import.meta.url)),
+  entry: fileURLToPath(new URL('../launcher-main.ts', import.meta.url)),
 }
 
 /** What a launcher must know about the one that it replaces. The supervisor only passes it on. */

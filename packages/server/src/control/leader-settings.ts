@@ -3,7 +3,7 @@ import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '
 import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DEFAULT_JUDGE } from '@waiter/services'
 import type { HostContext } from '../process/messages.ts'
-import type { Settings } from './schema.ts'
+import type { Settings } from '../config/schema.ts'
 import { instanceNetworkOf } from '../host.ts'
 
 /** Routers attach to a new leader within a second. No instance is considered surplus during this time. */

@@ -1,7 +1,7 @@
 import type { Logger } from '@waiter/base'
 import { GossipNode } from '@waiter/gossip/node'
 import type { RouterGossip } from '@waiter/router'
-import type { RouterStart } from './messages.ts'
+import type { RouterStart } from '../process/messages.ts'
 
 /** The cause of a failed start may be temporary, such as a lack of ports or memory. */
 const RETRY_MS = 30_000

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import type { InstanceRecord, Scheduler } from '../scheduler.ts'
-import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from './output.ts'
-import { findLineStart, splitLines } from './split-lines.ts'
+import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from '../output/output.ts'
+import { findLineStart, splitLines } from '../output/split-lines.ts'
 
 /** Each instance costs up to four calls to its platform. */
 export const PLATFORM_INSTANCES_MAX = 16

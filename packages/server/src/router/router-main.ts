@@ -26,7 +26,7 @@ import {
   SlotExchange,
   type Tracer,
 } from '@waiter/router'
-import { type Router, startRouter } from '../router/start-router.ts'
+import { type Router, startRouter } from './start-router.ts'
 import { toEntitlements } from '../config/administrators.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
@@ -40,8 +40,8 @@ import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
-import type { RouterStart } from './messages.ts'
-import { type ParentLink, runChild } from './run-child.ts'
+import type { RouterStart } from '../process/messages.ts'
+import { type ParentLink, runChild } from '../process/run-child.ts'
 
 const nowMs = (): number => performance.now()
 

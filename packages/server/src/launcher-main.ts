@@ -1,6 +1,6 @@
 /** A launcher that a supervisor has started. */
-import { launch } from '../launch.ts'
-import { SupervisorLink } from './supervisor-link.ts'
+import { launch } from './launch.ts'
+import { SupervisorLink } from './reload/supervisor-link.ts'
 
 process.on('disconnect', () => process.exit(1))
 await launch(process.argv.slice(2), { command: 'waiter supervise', supervisor: new SupervisorLink() })
