@@ -1,4 +1,4 @@
-import type { LeaderLink } from '@waiter/protocol'
+import type { LeaderStream } from '@waiter/protocol'
 import type { ProxyServer } from '@waiter/proxy'
 import { STOPPING } from './services/request-errors.ts'
 import type { ServiceTable } from './services/service-table.ts'
@@ -9,7 +9,7 @@ const ANSWER_MS = 250
 export interface StopServingParts {
   readonly server: Pick<ProxyServer, 'close'>
   readonly table: Pick<ServiceTable, 'refuseWaiting'>
-  readonly leader: LeaderLink['leader'] | undefined
+  readonly leader: LeaderStream['leader'] | undefined
 }
 
 /**

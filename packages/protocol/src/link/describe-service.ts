@@ -3,7 +3,8 @@ import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { RecentTraffic, ServiceDetails, ServiceStatus, StatusState } from '@waiter/services/status'
-import type { ServiceSummary, ServiceView } from './leader-link.ts'
+import type { ServiceView } from './leader-api.ts'
+import type { ServiceSummary } from './leader-link.ts'
 import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 
 /** Fewer errors in a minute may be chance. */

@@ -2,10 +2,10 @@ import { type ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type * as proto from '../generated/waiter/v1/coordinator.ts'
+import type { InstancesChange, ServiceView } from './leader-api.ts'
 import type {
   AssignmentChange,
   InstanceLease,
-  InstancesChange,
   ReferenceRow,
   ServiceLeases,
   ServiceLoadRow,
@@ -13,7 +13,6 @@ import type {
   ServiceSlotsRow,
   ServiceSummary,
   ServiceUseRow,
-  ServiceView,
   SourceToken,
   SuccessionRequest,
   SuccessionState,

@@ -14,7 +14,7 @@ import {
   type InstanceSignal,
   isUnimplemented,
   leaderChange,
-  type LeaderLink,
+  type LeaderApi,
   type MergedOutput,
   type RecordedDemand,
   type RouterAnswers,
@@ -59,7 +59,7 @@ export interface LeaderCallsOptions {
 }
 
 /** The calls that a router's API makes to the leader. Reports and assignments have their own stream (`RouterAgent`). */
-export class LeaderCalls {
+export class LeaderCalls implements LeaderApi {
   protected readonly clients: ClientPool<CoordinatorServiceClient>
   protected readonly clock: Clock
   readonly #options: LeaderCallsOptions
@@ -135,7 +135,7 @@ export class LeaderCalls {
     return JSON.parse(response.outputJson) as MergedOutput
   }
 
-  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderLink['probeOutput']> {
+  probeOutput(queries: readonly OutputQuery[]): ReturnType<LeaderApi['probeOutput']> {
     return this.#callIfKnown((client, ...rest) => client.probeOutput({ queriesJson: JSON.stringify(queries) }, ...rest))
   }
 

@@ -1,5 +1,5 @@
 import { BoundedMap, type Logger } from '@waiter/base'
-import type { LeaderLink } from '@waiter/protocol'
+import type { LeaderApi } from '@waiter/protocol'
 import { askRouters } from '../questions/questions.ts'
 import type { AnsweredRequest, AsyncRequests } from './async-requests.ts'
 import type { AsyncTicket } from './async-tickets.ts'
@@ -13,7 +13,7 @@ const LOOKED_MAX = 10_000
 
 export interface AsyncFollowUpOptions {
   readonly requests: () => Pick<AsyncRequests, 'isHeld' | 'complete' | 'adopt'>
-  readonly leader: () => Pick<LeaderLink, 'askRouters'> | undefined
+  readonly leader: () => Pick<LeaderApi, 'askRouters'> | undefined
   readonly nowMs: () => number
   readonly log: Logger
 }

@@ -1,5 +1,5 @@
 import { BoundedMap, type InstanceId, type ServiceId } from '@waiter/base'
-import type { LeaderLink } from '@waiter/protocol'
+import type { LeaderApi } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceTable } from '../services/service-table.ts'
 
@@ -16,7 +16,7 @@ export interface InstancePlace {
 
 export interface InstanceAddressesOptions {
   readonly table: ServiceTable
-  readonly leader: () => Pick<LeaderLink, 'viewServices'>
+  readonly leader: () => Pick<LeaderApi, 'viewServices'>
   readonly nowMs: () => number
 }
 

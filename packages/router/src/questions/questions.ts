@@ -1,4 +1,4 @@
-import type { LeaderLink, LeaderQuestions, RouterAnswers } from '@waiter/protocol'
+import type { LeaderApi, LeaderQuestions, RouterAnswers } from '@waiter/protocol'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 
 /** The service state that a caller waits for. */
@@ -56,7 +56,7 @@ export interface UsageRow {
 
 /** Queries every router, including this one. Returns the responses, and the routers that timed out. */
 export async function askRouters<Topic extends keyof Questions>(
-  link: Pick<LeaderLink, 'askRouters'>,
+  link: Pick<LeaderApi, 'askRouters'>,
   topic: Topic,
   argument: Questions[Topic]['argument'],
   timeoutMs: number,

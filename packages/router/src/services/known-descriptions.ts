@@ -1,5 +1,5 @@
 import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
-import type { LeaderLink } from '@waiter/protocol'
+import type { LeaderApi } from '@waiter/protocol'
 import { joinTokenSets, type ReferenceHistory, type ServiceDescription, type TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'
@@ -17,7 +17,7 @@ export interface KnownDescriptionsOptions {
   readonly table: ServiceTable
   readonly history: ReferenceHistory
   readonly store: KeyValueStore
-  readonly leader: () => LeaderLink | undefined
+  readonly leader: () => LeaderApi | undefined
   readonly log: Logger
 }
 

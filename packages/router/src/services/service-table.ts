@@ -3,7 +3,7 @@ import { systemClock } from '@waiter/base/node'
 import type {
   AgentHost,
   AssignmentChange,
-  LeaderLink,
+  LeaderStream,
   PeerChange,
   ReferenceRow,
   ServiceLoadRow,
@@ -53,7 +53,7 @@ interface TableGossip {
 }
 
 /** The part of the leader link that the table uses. */
-type TableLink = Pick<LeaderLink, 'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService'>
+type TableLink = Pick<LeaderStream, 'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService'>
 
 /** All services that this router knows: what the leader assigned, and what requests here asked for. */
 export class ServiceTable implements AgentHost, RuntimeListener {

@@ -1,5 +1,5 @@
 import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
-import type { LeaderLink, ServiceSummary, SuccessionRequest } from '@waiter/protocol'
+import type { LeaderStream, ServiceSummary, SuccessionRequest } from '@waiter/protocol'
 import type { Descriptor } from '@waiter/services'
 
 /** A live leader responds within milliseconds. A silent one must not keep a healthy version from serving. */
@@ -19,14 +19,14 @@ interface Announced {
 
 /** Which successions this router has asked the leader for, and which ones it has seen succeed. */
 export class SuccessionBook {
-  readonly #leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
+  readonly #leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
   readonly #nowMs: () => Millis
   readonly #announced = new BoundedMap<string, Announced>(SUCCESSIONS_MAX)
   /** By service: the versions of tokens for which it has taken over. */
   readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(SUCCESSIONS_MAX)
 
   constructor(options: {
-    readonly leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
+    readonly leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
     readonly nowMs: () => Millis
   }) {
     this.#leader = options.leader

@@ -1,6 +1,6 @@
 import type { Clocks, Millis, ServiceId } from '@waiter/base'
 import { clampDelayMs } from '@waiter/base/node'
-import type { LeaderLink, SuccessionRequest } from '@waiter/protocol'
+import type { LeaderStream, SuccessionRequest } from '@waiter/protocol'
 import {
   authorizeRequest,
   type Descriptor,
@@ -31,7 +31,7 @@ export interface VersionChooserOptions {
   readonly findWithdrawals: FindWithdrawals
   readonly entitlements: Entitlements
   readonly references: ReferenceRecorder
-  readonly leader: () => Pick<LeaderLink, 'leader' | 'wantSuccession'> | undefined
+  readonly leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
   readonly clocks: Clocks
 }
 
