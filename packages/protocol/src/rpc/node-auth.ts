@@ -10,7 +10,7 @@ import {
   type ServerInterceptor,
   status,
 } from '@grpc/grpc-js'
-import { type Clocks, SetClock } from '@waiter/base'
+import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
@@ -76,7 +76,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
   /** The start time of this process, adjusted when the wall clock is set. */
   let startedAtMs = clocks.wallMs()
   const setClock = new SetClock(clocks)
-  const seenNonces = new Set<string>()
+  const seenNonces = new BoundedMap<string, true>(NONCES_MAX)
 
   const prove = (method: string): string => {
     const claim = `v1 ${nodeId} ${clocks.wallMs()} ${randomBytes(12).toString('hex')}`
@@ -94,8 +94,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
     if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return describeSkew(skewMs)
     if (Number(timeText) < startedAtMs) return 'proof from before this process started'
     if (seenNonces.has(nonce)) return 'replayed proof'
-    if (seenNonces.size >= NONCES_MAX) seenNonces.delete(seenNonces.values().next().value ?? '')
-    seenNonces.add(nonce)
+    seenNonces.set(nonce, true)
     return undefined
   }
 

@@ -1,5 +1,13 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
-import { type Clock, type InstanceId, type Logger, type RouterId, type ServiceId, WaiterError } from '@waiter/base'
+import {
+  BoundedMap,
+  type Clock,
+  type InstanceId,
+  type Logger,
+  type RouterId,
+  type ServiceId,
+  WaiterError,
+} from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { PeerChange, RpcClients } from '@waiter/protocol'
 import type { BorrowRequest, BorrowResponse, RouterServiceServer } from '@waiter/protocol/messages'
@@ -58,7 +66,7 @@ export class SlotExchange {
   readonly #borrower: SlotBorrower
   readonly #addresses: Map<RouterId, string> = new Map()
   /** Routers that were declared dead. They get no slots until they are back. The value: a refusal was logged. */
-  readonly #dead: Map<RouterId, boolean> = new Map()
+  readonly #dead = new BoundedMap<RouterId, boolean>(DEAD_MAX)
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
   readonly #grants: Map<RouterId, SlotGrant[]> = new Map()
@@ -318,7 +326,6 @@ export class SlotExchange {
 
   #declareDead(routerId: RouterId): void {
     this.#dead.set(routerId, false)
-    if (this.#dead.size > DEAD_MAX) this.#dead.delete(this.#dead.keys().next().value ?? '')
     this.#addresses.delete(routerId)
     this.#retries.get(routerId)?.cancel?.()
     this.#retries.delete(routerId)

@@ -1,3 +1,4 @@
+import { BoundedMap } from '@waiter/base'
 import type { ClusterTimers } from '../cluster-timers.ts'
 import { keyOf, type ObjectStore } from '../object-store.ts'
 import type { KubeObject, ReplicaSet } from '../objects.ts'
@@ -22,7 +23,7 @@ const FUTURE_VERSION_WAIT_MS = 3_000
 export class Reads {
   readonly #store: ObjectStore
   readonly #timers: ClusterTimers
-  readonly #rests = new Map<string, Rest>()
+  readonly #rests = new BoundedMap<string, Rest>(RESTS_MAX)
   #lastRest = 0
 
   constructor(store: ObjectStore, timers: ClusterTimers) {
@@ -63,10 +64,6 @@ export class Reads {
       return renderList(resource, { resourceVersion: String(version) }, objects)
     const token = Buffer.from(`{"v":"meta.k8s.io/v1","rest":${++this.#lastRest}}`).toString('base64url')
     this.#rests.set(token, { version, objects: objects.slice(limit) })
-    for (const oldest of this.#rests.keys()) {
-      if (this.#rests.size <= RESTS_MAX) break
-      this.#rests.delete(oldest)
-    }
     const page = {
       resourceVersion: String(version),
       continue: token,
