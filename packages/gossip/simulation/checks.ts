@@ -1,9 +1,9 @@
+import { Violation } from '@waiter/testkit/simulation'
 import { isPresent, type MemberId } from '../src/member.ts'
 import type { Effect } from '../src/message.ts'
 import { suspicionBounds } from '../src/settings.ts'
 import type { Profile } from './profile.ts'
 import type { GroupWatcher, SimGroup, SimNode } from './sim-group.ts'
-import { Violation } from './violation.ts'
 
 interface WrittenEntry {
   readonly value: string

@@ -1,4 +1,5 @@
 import { EventQueue, type Prng } from '@waiter/base'
+import { Violation } from '@waiter/testkit/simulation'
 import { Gossip } from '../src/gossip.ts'
 import { hash32 } from '../src/hash.ts'
 import type { Address, MemberId } from '../src/member.ts'
@@ -8,7 +9,6 @@ import { type Rules, RULES } from '../src/rules.ts'
 import { DEFAULT_SETTINGS, type GossipSettings } from '../src/settings.ts'
 import { encodeStreamMessage, parseStreamMessage } from '../src/stream-codec.ts'
 import { exponentialMs, forkPrng } from './profile.ts'
-import { Violation } from './violation.ts'
 
 /** One process of the simulated group. */
 export interface SimNode {

@@ -1,10 +1,10 @@
+import { type Finding, toFinding, Violation } from '@waiter/testkit/simulation'
 import { disagreement, runUntilAgreed } from './agreement.ts'
 import { Checks } from './checks.ts'
 import { FaultInjector } from './fault-injector.ts'
 import { type Mutant, rulesOf } from './mutants.ts'
 import { drawProfile, type FaultKind } from './profile.ts'
 import { SimGroup } from './sim-group.ts'
-import { Violation } from './violation.ts'
 
 /** The options of a simulation. */
 export interface SimulationOptions {
@@ -24,7 +24,7 @@ export interface SimulationResult {
   readonly virtualMs: number
   /** The time from the repair of all faults until all members agreed. */
   readonly healingMs: number | undefined
-  readonly violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
+  readonly violation: Finding | undefined
 }
 
 const JOIN_MS_MAX = 30_000
@@ -82,13 +82,6 @@ function catchViolation(group: SimGroup, body: () => void): SimulationResult['vi
     body()
     return undefined
   } catch (error) {
-    const atMs = Math.round(group.nowMs)
-    if (error instanceof Violation) return { check: error.check, message: error.message, atMs }
-    // A failed assertion or a plain error inside the code under test is a finding too.
-    return {
-      check: 'assertion',
-      message: error instanceof Error ? (error.stack ?? error.message) : String(error),
-      atMs,
-    }
+    return toFinding(error, Math.round(group.nowMs))
   }
 }

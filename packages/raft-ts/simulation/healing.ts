@@ -1,8 +1,8 @@
+import { Violation } from '@waiter/testkit/simulation'
 import { isJoint, isSameConf } from '../src/config-change.ts'
 import type { Operator } from './operator.ts'
 import type { SimClient } from './sim-client.ts'
 import type { SimNode } from './sim-node.ts'
-import { Violation } from './violation.ts'
 import type { World } from './world.ts'
 
 const SETTLE_DEADLINE_MS = 20_000

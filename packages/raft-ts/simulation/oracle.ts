@@ -1,7 +1,7 @@
+import { Violation } from '@waiter/testkit/simulation'
 import type { KeyValueCommand } from '../src/kv/command.ts'
 import type { Applied, KeyValueResult } from '../src/kv/key-value-machine.ts'
 import type { LogIndex, NodeId } from '../src/types.ts'
-import { Violation } from './violation.ts'
 
 /** Where a write took effect. */
 export interface Effect {

@@ -1,3 +1,4 @@
+import { type Finding, toFinding, Violation } from '@waiter/testkit/simulation'
 import { FaultInjector } from './fault-injector.ts'
 import { Healing } from './healing.ts'
 import { isLinearizable } from './linearizability.ts'
@@ -5,7 +6,6 @@ import type { Mutant } from './mutants/mutant.ts'
 import { Operator } from './operator.ts'
 import { drawProfile, type FaultKind } from './profile.ts'
 import { type KeyedOperation, SimClient } from './sim-client.ts'
-import { Violation } from './violation.ts'
 import { World } from './world.ts'
 
 /** The options of a simulation. */
@@ -22,7 +22,7 @@ export interface SimulationResult {
   readonly events: number
   readonly traceHash: string
   readonly faults: readonly FaultKind[]
-  readonly violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
+  readonly violation: Finding | undefined
   readonly operations: number
   readonly committed: number
   readonly maxTerm: number
@@ -76,10 +76,6 @@ function catchViolation(world: World, body: () => void): SimulationResult['viola
     body()
     return undefined
   } catch (error) {
-    const atMs = world.nowMs
-    if (error instanceof Violation) return { check: error.check, message: error.message, atMs }
-    // A failed assertion or a plain error inside the code under test is a finding too.
-    const message = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    return { check: 'assertion', message, atMs }
+    return toFinding(error, world.nowMs)
   }
 }

@@ -25,7 +25,7 @@ t.test('X5 a failure is reported with its seed, its faults and how to replay it'
 })
 
 for (const [words, why] of [
-  [['--seeds', 'many'], /--seeds must be a whole number above 0, not many/],
+  [['--seeds', 'many'], /--seeds must be a whole number of at least 1, not many/],
   [['--without', 'rain'], /no kind of fault named rain/],
   [['--mutant', 'nobody'], /none named nobody/],
   [['--nonsense'], /--nonsense/],

@@ -1,4 +1,12 @@
 import { parseArgs } from 'node:util'
+import {
+  findFirstFailure,
+  parseCount,
+  parseMutant,
+  parseOrExplain,
+  runRepeatably,
+  searchMutants,
+} from '@waiter/testkit/simulation'
 import { measure, type Measurement } from '../measure.ts'
 import { type Mutant, MUTANTS } from '../mutants.ts'
 import { simulate, type SimulationResult } from '../simulation.ts'
@@ -34,14 +42,14 @@ interface Options {
   readonly isJson: boolean
 }
 
-process.exitCode = main()
+process.exitCode = await main()
 
-function main(): number {
-  const options = parseOptions()
+async function main(): Promise<number> {
+  const options = parseOrExplain(USAGE, parseOptions)
   if (options === undefined) return 2
   const totals = runSeeds(options)
   console.log(`${totals.seeds} seeds, ${totals.events} events: ${totals.violations} violations`)
-  const mutants = options.runsMutants ? runMutants() : undefined
+  const mutants = options.runsMutants ? await searchMutants(MUTANTS, findMutant, console.log) : undefined
   const measured = options.runs === 0 ? [] : MEASURED_SIZES.map(size => measure(size, options.runs))
   for (const measurement of measured) tell(measurement)
   if (options.isJson) console.log(JSON.stringify({ ...totals, mutants, measured }))
@@ -64,30 +72,13 @@ function runSeeds({ seeds, seed: first, size, mutant }: Options) {
 }
 
 function run(seed: number, size: number | undefined, mutant: Mutant | undefined): SimulationResult {
-  const simulateOnce = (): SimulationResult =>
-    simulate({ seed, ...(size === undefined ? {} : { size }), ...(mutant === undefined ? {} : { mutant }) })
-  const result = simulateOnce()
-  if (seed % REPEAT_EVERY !== 0 || result.violation !== undefined) return result
-  if (simulateOnce().traceHash === result.traceHash) return result
-  return { ...result, violation: { check: 'determinism', message: 'it ran differently the second time', atMs: 0 } }
+  return runRepeatably(REPEAT_EVERY, () =>
+    simulate({ seed, ...(size === undefined ? {} : { size }), ...(mutant === undefined ? {} : { mutant }) }),
+  )
 }
 
-function runMutants(): { planted: number; found: number } {
-  let found = 0
-  for (const mutant of MUTANTS) {
-    let first: SimulationResult | undefined
-    for (let seed = 1; seed <= MUTANT_SEEDS_MAX && first === undefined; seed++) {
-      const result = run(seed, MUTANT_SIZES[seed % MUTANT_SIZES.length], mutant)
-      if (result.violation !== undefined) first = result
-    }
-    if (first !== undefined) found++
-    const outcome =
-      first === undefined
-        ? `NOT FOUND within ${MUTANT_SEEDS_MAX} seeds`
-        : `seed ${first.seed}: ${first.violation?.check}`
-    console.log(`mutant ${mutant.name}: ${outcome}`)
-  }
-  return { planted: MUTANTS.length, found }
+function findMutant(mutant: Mutant) {
+  return findFirstFailure(MUTANT_SEEDS_MAX, seed => run(seed, MUTANT_SIZES[seed % MUTANT_SIZES.length], mutant))
 }
 
 function tellFailure({ seed, size, faults, violation }: SimulationResult, mutant: Mutant | undefined): void {
@@ -110,40 +101,25 @@ function tell({ size, joinMs, newcomerRounds, rowRounds, detectFirstMs, detectAl
   console.log(`  idle: ${rest.idlePacketsPerSecond} packets per member and second`)
 }
 
-function parseOptions(): Options | undefined {
-  try {
-    const { values } = parseArgs({
-      options: {
-        seeds: { type: 'string', default: '100' },
-        seed: { type: 'string', default: '1' },
-        size: { type: 'string' },
-        runs: { type: 'string', default: '5' },
-        mutant: { type: 'string' },
-        mutants: { type: 'boolean', default: false },
-        json: { type: 'boolean', default: false },
-      },
-    })
-    const mutant = MUTANTS.find(({ name }) => name === values.mutant)
-    if (values.mutant !== undefined && mutant === undefined) {
-      throw new Error(`--mutant: there is none named ${values.mutant}`)
-    }
-    return {
-      seeds: parseCount('--seeds', values.seeds, 1),
-      seed: parseCount('--seed', values.seed, 1),
-      size: values.size === undefined ? undefined : parseCount('--size', values.size, 2),
-      runs: parseCount('--runs', values.runs, 0),
-      mutant,
-      runsMutants: values.mutants,
-      isJson: values.json,
-    }
-  } catch (error) {
-    console.error(`${error instanceof Error ? error.message : error}\n\n${USAGE}`)
-    return undefined
+function parseOptions(): Options {
+  const { values } = parseArgs({
+    options: {
+      seeds: { type: 'string', default: '100' },
+      seed: { type: 'string', default: '1' },
+      size: { type: 'string' },
+      runs: { type: 'string', default: '5' },
+      mutant: { type: 'string' },
+      mutants: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+    },
+  })
+  return {
+    seeds: parseCount('--seeds', values.seeds),
+    seed: parseCount('--seed', values.seed),
+    size: values.size === undefined ? undefined : parseCount('--size', values.size, 2),
+    runs: parseCount('--runs', values.runs, 0),
+    mutant: parseMutant(MUTANTS, values.mutant),
+    runsMutants: values.mutants,
+    isJson: values.json,
   }
-}
-
-function parseCount(name: string, text: string, min: number): number {
-  const count = Number(text)
-  if (Number.isSafeInteger(count) && count >= min) return count
-  throw new Error(`${name} must be a whole number of at least ${min}, not ${text}`)
 }

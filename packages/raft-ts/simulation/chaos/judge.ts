@@ -1,7 +1,7 @@
+import { Violation } from '@waiter/testkit/simulation'
 import { decodeCommand, type KeyValueCommand, type LogIndex } from '../../src/index.ts'
 import { isLinearizable, type Operation } from '../linearizability.ts'
 import { nameOf, Oracle } from '../oracle.ts'
-import { Violation } from '../violation.ts'
 import type { ClientOperation } from './client.ts'
 import type { LedgerLine } from './ledger.ts'
 

@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { parseCount, parseMutant, parseOrExplain, searchMutants } from '@waiter/testkit/simulation'
 import { MUTANTS } from '../mutants/index.ts'
 import type { Mutant } from '../mutants/mutant.ts'
 import { FAULT_KINDS, type FaultKind } from '../profile.ts'
@@ -41,7 +42,7 @@ interface Options {
 process.exitCode = await main()
 
 async function main(): Promise<number> {
-  const options = parseOptions()
+  const options = parseOrExplain(USAGE, parseOptions)
   if (options === undefined) return 2
   if (options.isTraced) return trace(options)
   await using pool = new WorkerPool(options.jobs)
@@ -50,7 +51,9 @@ async function main(): Promise<number> {
   const seconds = (performance.now() - startedMs) / 1000
   const rate = `${Math.round(totals.events / totals.seeds)} events and ${Math.round(totals.operations / totals.seeds)} operations each`
   console.log(`${totals.seeds} seeds, ${rate}, ${seconds.toFixed(1)} s: ${totals.violations} violations`)
-  const mutants = options.runsMutants ? await runMutants(pool) : undefined
+  const mutants = options.runsMutants
+    ? await searchMutants(MUTANTS, mutant => findMutant(pool, mutant), console.log)
+    : undefined
   if (options.isJson) {
     const { seeds, violations, events } = totals
     console.log(
@@ -78,20 +81,14 @@ async function runSeeds(pool: WorkerPool, options: Options) {
   return totals
 }
 
-async function runMutants(pool: WorkerPool): Promise<{ planted: number; found: number }> {
-  let found = 0
-  for (const mutant of MUTANTS) {
-    let first: SimulationResult | undefined
-    const jobs = chunks({ seed: 1, seeds: MUTANT_SEEDS_MAX, without: [], mutant: mutant.name })
-    await pool.run(jobs, report => {
-      for (const failure of report.failures) if (first === undefined || failure.seed < first.seed) first = failure
-      return first === undefined
-    })
-    if (first !== undefined) found++
-    const outcome = first === undefined ? `NOT FOUND within ${MUTANT_SEEDS_MAX} seeds` : describeFind(first)
-    console.log(`mutant ${mutant.name}: ${outcome}`)
-  }
-  return { planted: MUTANTS.length, found }
+async function findMutant(pool: WorkerPool, mutant: Mutant): Promise<SimulationResult | undefined> {
+  let first: SimulationResult | undefined
+  const jobs = chunks({ seed: 1, seeds: MUTANT_SEEDS_MAX, without: [], mutant: mutant.name })
+  await pool.run(jobs, report => {
+    for (const failure of report.failures) if (first === undefined || failure.seed < first.seed) first = failure
+    return first === undefined
+  })
+  return first
 }
 
 function* chunks(range: Pick<SeedJob, 'mutant' | 'without'> & { seed: number; seeds: number }): Generator<SeedJob> {
@@ -99,10 +96,6 @@ function* chunks(range: Pick<SeedJob, 'mutant' | 'without'> & { seed: number; se
     const count = Math.min(CHUNK_SEEDS, range.seeds - done)
     yield { from: range.seed + done, count, mutant: range.mutant, without: range.without }
   }
-}
-
-function describeFind(result: SimulationResult): string {
-  return `found by seed ${result.seed} (${result.violation?.check} at ${result.violation?.atMs} ms)`
 }
 
 function tellFailure(failure: SimulationResult, mutant: Mutant | undefined): void {
@@ -125,44 +118,30 @@ function trace(options: Options): number {
   return result.violation === undefined ? 0 : 1
 }
 
-function parseOptions(): Options | undefined {
-  try {
-    const { values } = parseArgs({
-      options: {
-        seeds: { type: 'string' },
-        seed: { type: 'string' },
-        without: { type: 'string', default: '' },
-        mutant: { type: 'string' },
-        mutants: { type: 'boolean', default: false },
-        trace: { type: 'boolean', default: false },
-        json: { type: 'boolean', default: false },
-        jobs: { type: 'string', default: String(availableParallelism()) },
-      },
-    })
-    const without = values.without.split(',').filter(kind => kind !== '')
-    const unknown = without.find(kind => !(FAULT_KINDS as readonly string[]).includes(kind))
-    if (unknown !== undefined) throw new Error(`--without: there is no kind of fault named ${unknown}`)
-    const mutant = MUTANTS.find(candidate => candidate.name === values.mutant)
-    if (values.mutant !== undefined && mutant === undefined)
-      throw new Error(`--mutant: there is none named ${values.mutant}`)
-    return {
-      seeds: parseCount('--seeds', values.seeds ?? (values.seed === undefined ? '200' : '1')),
-      seed: parseCount('--seed', values.seed ?? '1'),
-      jobs: parseCount('--jobs', values.jobs),
-      without: without as FaultKind[],
-      mutant,
-      runsMutants: values.mutants,
-      isTraced: values.trace,
-      isJson: values.json,
-    }
-  } catch (error) {
-    console.error(`${error instanceof Error ? error.message : error}\n\n${USAGE}`)
-    return undefined
+function parseOptions(): Options {
+  const { values } = parseArgs({
+    options: {
+      seeds: { type: 'string' },
+      seed: { type: 'string' },
+      without: { type: 'string', default: '' },
+      mutant: { type: 'string' },
+      mutants: { type: 'boolean', default: false },
+      trace: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+      jobs: { type: 'string', default: String(availableParallelism()) },
+    },
+  })
+  const without = values.without.split(',').filter(kind => kind !== '')
+  const unknown = without.find(kind => !(FAULT_KINDS as readonly string[]).includes(kind))
+  if (unknown !== undefined) throw new Error(`--without: there is no kind of fault named ${unknown}`)
+  return {
+    seeds: parseCount('--seeds', values.seeds ?? (values.seed === undefined ? '200' : '1')),
+    seed: parseCount('--seed', values.seed ?? '1'),
+    jobs: parseCount('--jobs', values.jobs),
+    without: without as FaultKind[],
+    mutant: parseMutant(MUTANTS, values.mutant),
+    runsMutants: values.mutants,
+    isTraced: values.trace,
+    isJson: values.json,
   }
-}
-
-function parseCount(name: string, text: string): number {
-  const count = Number(text)
-  if (Number.isSafeInteger(count) && count > 0) return count
-  throw new Error(`${name} must be a whole number above 0, not ${text}`)
 }

@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads'
+import { runRepeatably } from '@waiter/testkit/simulation'
 import { MUTANTS } from '../mutants/index.ts'
 import { simulate, type SimulationResult } from '../simulation.ts'
 import type { SeedJob, SeedReport } from './jobs.ts'
@@ -15,15 +16,11 @@ function runJob(job: SeedJob): SeedReport {
   let [seeds, events, operations] = [0, 0, 0]
   for (let seed = job.from; seed < job.from + job.count; seed++) {
     const run = (): SimulationResult => simulate(mutant === undefined ? { seed, without } : { seed, without, mutant })
-    const result = run()
+    const result = runRepeatably(REPEAT_EVERY, run)
     seeds++
     events += result.events
     operations += result.operations
     if (result.violation !== undefined) failures.push(result)
-    else if (seed % REPEAT_EVERY === 0 && run().traceHash !== result.traceHash) {
-      const message = `seed ${seed} ran differently the second time`
-      failures.push({ ...result, violation: { check: 'determinism', message, atMs: 0 } })
-    }
     // A planted bug needs to be found once.
     if (mutant !== undefined && failures.length > 0) break
   }

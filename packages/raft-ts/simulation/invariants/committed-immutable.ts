@@ -1,4 +1,4 @@
-import { Violation } from '../violation.ts'
+import { Violation } from '@waiter/testkit/simulation'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 6: an index that is committed holds the same entry on every node, for ever. Keeps the ledger. */

@@ -1,5 +1,5 @@
+import { Violation } from '@waiter/testkit/simulation'
 import type { NodeId } from '../../src/types.ts'
-import { Violation } from '../violation.ts'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 5: a leader commits only an entry of its own term that is durable on a majority of each half. */

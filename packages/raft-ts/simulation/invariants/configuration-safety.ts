@@ -1,6 +1,6 @@
+import { Violation } from '@waiter/testkit/simulation'
 import { isSameConf } from '../../src/config-change.ts'
 import type { ConfState, LogIndex, NodeId } from '../../src/types.ts'
-import { Violation } from '../violation.ts'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /**

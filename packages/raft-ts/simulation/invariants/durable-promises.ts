@@ -1,6 +1,6 @@
+import { Violation } from '@waiter/testkit/simulation'
 import type { Message } from '../../src/message.ts'
 import type { SimNode } from '../sim-node.ts'
-import { Violation } from '../violation.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Invariant 12: no message speaks of a term, vote or entry that a crash could make its sender forget. */

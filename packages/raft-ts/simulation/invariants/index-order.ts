@@ -1,4 +1,4 @@
-import { Violation } from '../violation.ts'
+import { Violation } from '@waiter/testkit/simulation'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 8: compacted <= snapshot <= applied <= commit <= last. */

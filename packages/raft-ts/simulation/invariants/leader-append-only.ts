@@ -1,4 +1,4 @@
-import { Violation } from '../violation.ts'
+import { Violation } from '@waiter/testkit/simulation'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 2: a leader never overwrites or deletes entries of its own log. */

@@ -1,4 +1,4 @@
-import { Violation } from '../violation.ts'
+import { Violation } from '@waiter/testkit/simulation'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 3: a new leader's log holds everything that was committed in earlier terms, and opens its own term. */

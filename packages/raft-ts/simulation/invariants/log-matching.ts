@@ -1,5 +1,5 @@
+import { Violation } from '@waiter/testkit/simulation'
 import type { Entry } from '../../src/types.ts'
-import { Violation } from '../violation.ts'
 import type { Invariant, NodeView } from './invariant.ts'
 
 interface KnownEntry {

@@ -1,4 +1,4 @@
-import { Violation } from '../violation.ts'
+import { Violation } from '@waiter/testkit/simulation'
 import type { Invariant, NodeView } from './invariant.ts'
 
 /** Invariant 10: a leader's picture of its followers is possible: match < next, window within its limit. */

@@ -1,5 +1,5 @@
+import { Violation } from '@waiter/testkit/simulation'
 import type { SimNode } from '../sim-node.ts'
-import { Violation } from '../violation.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Invariant 7: state machines that have applied the same index hold the same state. */

@@ -1,11 +1,11 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
 import type { AgentHost } from '@waiter/protocol'
 import type { MemoryService } from '@waiter/testkit/memory-scheduler'
+import { Violation } from '@waiter/testkit/simulation'
 import { isReportMissing, SilentPeerChecks } from './silent-peer-checks.ts'
 import { SETTINGS, type SimControl } from './sim-control.ts'
 import type { SimRequest, SimRouter } from './sim-router.ts'
 import type { SimInstance } from './sim-scheduler.ts'
-import { Violation } from './violation.ts'
 import type { World } from './world.ts'
 
 /** S4: a request waits no longer than this while a router that it could borrow from has a free slot. */

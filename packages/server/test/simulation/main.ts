@@ -5,31 +5,15 @@
  */
 import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { POLICIES, type PolicyName } from '@waiter/scaling'
+import { findFirstFailure, parseCount, parseMutant, parseOrExplain, searchMutants } from '@waiter/testkit/simulation'
 import { MUTANTS, type Mutant } from './mutants.ts'
 import { type SimulationResult, simulate } from './simulation.ts'
 
-const SEEDS_MAX = 100_000
+const USAGE = 'npm run sim -- cluster [--json] [--seeds 100] [--seed 1] [--policy NAME] [--mutants] [--mutant NAME]'
 /** A planted bug that so many seeds do not show counts as not found. */
 const MUTANT_SEEDS_MAX = 100
 
-const { values } = parseArgs({
-  options: {
-    json: { type: 'boolean' },
-    seeds: { type: 'string', default: '100' },
-    seed: { type: 'string', default: '1' },
-    policy: { type: 'string' },
-    mutant: { type: 'string' },
-    mutants: { type: 'boolean' },
-  },
-})
-const first = wholeNumber('--seed', values.seed)
-const count = wholeNumber('--seeds', values.seeds)
-const planted = MUTANTS.find(({ name }) => name === values.mutant)
-if (values.mutant !== undefined && planted === undefined)
-  refuse(`--mutant takes ${MUTANTS.map(({ name }) => name).join(', ')}`)
-const policy = values.policy as PolicyName | undefined
-if (policy !== undefined && !Object.hasOwn(POLICIES, policy))
-  refuse(`--policy takes ${Object.keys(POLICIES).join(', ')}`)
+const { values, first, count, planted, policy } = parseOrExplain(USAGE, parseOptions) ?? process.exit(2)
 const say = (line: string): void => console.error(line)
 
 const violations: SimulationResult[] = []
@@ -43,7 +27,7 @@ for (let seed = first; seed < first + count; seed++) {
 }
 const again = { seed: first, policy, hasDigest: true }
 const isRepeatable = isDeepStrictEqual(await simulate(again), await simulate(again))
-const found = values.mutants ? await findMutants() : []
+const mutants = values.mutants ? await searchMutants(MUTANTS, findMutant, say) : undefined
 const result = {
   seeds: count,
   violations: violations.length,
@@ -51,30 +35,28 @@ const result = {
   violatingSeeds: violations.slice(0, 20).map(({ seed }) => seed),
   ...sums,
   isRepeatable,
-  ...(values.mutants
-    ? {
-        mutants: {
-          planted: MUTANTS.length,
-          found: found.filter(({ seed }) => seed !== undefined).length,
-          slowestSeed: Math.max(...found.map(({ seed }) => seed ?? 0)),
-          missed: found.filter(({ seed }) => seed === undefined).map(({ name }) => name),
-        },
-      }
-    : {}),
+  mutants,
 }
 console.log(JSON.stringify(result, null, values.json ? undefined : 2))
 const isClean = violations.length === 0 && result.isRepeatable && (result.mutants?.missed.length ?? 0) === 0
 process.exitCode = isClean || planted !== undefined ? 0 : 1
 
-function wholeNumber(option: string, text: string): number {
-  const value = Number(text)
-  if (/^\d{1,6}$/.test(text) && value >= 1 && value <= SEEDS_MAX) return value
-  return refuse(`${option} takes a whole number from 1 to ${SEEDS_MAX}, not ${JSON.stringify(text)}`)
-}
-
-function refuse(message: string): never {
-  console.error(message)
-  process.exit(2)
+function parseOptions() {
+  const { values } = parseArgs({
+    options: {
+      json: { type: 'boolean' },
+      seeds: { type: 'string', default: '100' },
+      seed: { type: 'string', default: '1' },
+      policy: { type: 'string' },
+      mutant: { type: 'string' },
+      mutants: { type: 'boolean' },
+    },
+  })
+  const policy = values.policy as PolicyName | undefined
+  if (policy !== undefined && !Object.hasOwn(POLICIES, policy))
+    throw new Error(`--policy takes ${Object.keys(POLICIES).join(', ')}`)
+  const [first, count] = [parseCount('--seed', values.seed), parseCount('--seeds', values.seeds)]
+  return { values, first, count, planted: parseMutant(MUTANTS, values.mutant), policy }
 }
 
 function countByCheck(): Record<string, number> {
@@ -86,20 +68,6 @@ function countByCheck(): Record<string, number> {
   return Object.fromEntries(counts)
 }
 
-async function findMutants(): Promise<readonly { readonly name: string; readonly seed: number | undefined }[]> {
-  const all: { name: string; seed: number | undefined }[] = []
-  for (const mutant of MUTANTS) {
-    const seed = await firstSeedThatShows(mutant)
-    say(`${mutant.name} (${mutant.shownBy}): ${seed === undefined ? 'NOT FOUND' : `found by seed ${seed}`}`)
-    all.push({ name: mutant.name, seed })
-  }
-  return all
-}
-
-async function firstSeedThatShows(mutant: Mutant): Promise<number | undefined> {
-  for (let seed = 1; seed <= MUTANT_SEEDS_MAX; seed++) {
-    const { violation } = await simulate({ seed, mutant })
-    if (violation?.check === mutant.shownBy) return seed
-  }
-  return undefined
+function findMutant(mutant: Mutant) {
+  return findFirstFailure(MUTANT_SEEDS_MAX, seed => simulate({ seed, mutant }), mutant.shownBy)
 }

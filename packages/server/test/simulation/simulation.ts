@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 import { createPrng, type Logger } from '@waiter/base'
 import type { PolicyName } from '@waiter/scaling'
+import { type Finding, Violation } from '@waiter/testkit/simulation'
 import { FAULT_KINDS, FaultInjector, type FaultKind } from './faults.ts'
 import type { Mutant } from './mutants.ts'
-import { Violation } from './violation.ts'
 import { Workload } from './workload.ts'
 import { World } from './world.ts'
 
@@ -30,7 +30,7 @@ export interface SimulationResult {
   readonly givenUpAlive: number
   /** Of every event, every message and every grant, in order. */
   readonly digest?: string
-  readonly violation: { readonly check: string; readonly message: string; readonly atMs: number } | undefined
+  readonly violation: Finding | undefined
 }
 
 const FAULTS_MS = 30_000
