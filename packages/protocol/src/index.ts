@@ -1,9 +1,10 @@
 /**
- * What the processes of a cluster say to each other. Nodes of different releases meet here, so every change must stay compatible.
+ * The messages and calls between the processes of a cluster. Nodes of different releases use them with each other, so
+ * every change must stay compatible.
  *
- * - `link/`: what a router and the leader exchange, and its form on the wire. Start with `leader-link.ts`.
+ * - `link/`: the messages between a router and the leader, and their wire format. Start with `leader-link.ts`.
  * - `journal/`: the events and cold starts of one service.
- * - `rpc/`: gRPC with proofs of membership, and the store as a remote service.
+ * - `rpc/`: authenticated gRPC, and the store as a remote service.
  * - `generated/`: the messages of `proto/`.
  */
 export {

@@ -2,10 +2,10 @@ import type { ScaleDecision } from './scaling-policy.ts'
 
 /** The limits on a single scaling step. */
 export interface ScaleLimits {
-  /** All instances that are being started at the same time may have this many cpus together. */
+  /** The limit on the total CPUs of all instances that are starting at the same time. */
   readonly quantumCpus: number
   readonly quantumMemMb: number
-  /** At most this share of the idle instances is stopped by one decision, but always one. Within (0, 1]. */
+  /** The maximum share of idle instances that one decision stops, within (0, 1]. At least one may always be stopped. */
   readonly killsPerDecisionIdleShareMax: number
 }
 
@@ -23,9 +23,9 @@ export const DEFAULT_SCALE_LIMITS: ScaleLimits = {
 /** The scaling step that the leader should take for one service now. */
 export type ScaleAction =
   | { readonly kind: 'none'; readonly reason: string }
-  /** Request `to` instances, more than now. */
+  /** Raises the requested count to `to`. */
   | { readonly kind: 'scale-up'; readonly to: number; readonly reason: string }
-  /** Stop this many, chosen by `chooseVictims`. */
+  /** Stops `count` instances, which `chooseVictims` selects. */
   | { readonly kind: 'kill'; readonly count: number; readonly reason: string }
   /** Lowers the requested count to `to`. The surplus instances have not started, so none has to be stopped. */
   | { readonly kind: 'lower-request'; readonly to: number; readonly reason: string }
@@ -44,7 +44,7 @@ export interface ApplyLimitsInput {
 /**
  * Turns a decision into the step that may be taken now (rules L1 to L5).
  *
- * A start that was asked for and has not happened yet counts against the quantum, and does not block further starts.
+ * Instances that are requested but not yet scheduled count against the step limit, but do not block further starts.
  */
 export function applyLimits(input: ApplyLimitsInput): ScaleAction {
   const { amount, scaleTo } = input.decision
@@ -58,7 +58,7 @@ export function applyLimits(input: ApplyLimitsInput): ScaleAction {
   return { kind: 'kill', count, reason: count < -amount ? `${reason} Stopping ${count} first.` : reason }
 }
 
-/** Most decisions change nothing, and nobody reads their reason. */
+/** An empty action. Its reason is formatted lazily, because most decisions change nothing and are never displayed. */
 class NoAction {
   readonly kind = 'none'
   readonly #decision: ScaleDecision

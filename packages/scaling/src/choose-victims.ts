@@ -1,13 +1,13 @@
 import type { InstanceId } from '@waiter/base'
 import type { LoadBalancing } from '@waiter/services'
 
-/** Requests older than this may be cut when their instance has expired. */
+/** Requests older than this may be aborted when their instance has expired. */
 export const LINGERING_REQUEST_MS = 60_000
 
 /** A running instance that may be chosen for a scale-down. */
 export interface VictimCandidate {
   readonly instanceId: InstanceId
-  /** Requests in flight there, summed over all routers. */
+  /** The number of in-flight requests on the instance, summed over all routers. */
   readonly inUse: number
   /** When the newest in-flight request began, or null if there is none. Pass the present time if it is unknown. */
   readonly newestRequestStartedAtMs: number | null
@@ -16,7 +16,7 @@ export interface VictimCandidate {
   /** True if at least one router has ejected the instance because of failures. */
   readonly isEjected: boolean
   readonly isExpired: boolean
-  /** Being drained or stopped already. */
+  /** True if the instance is already draining or stopping. */
   readonly isLeaving: boolean
 }
 
@@ -29,10 +29,9 @@ export interface ChooseVictimsInput {
 }
 
 /**
- * Chooses which instances to stop, best first; maybe fewer than `count`, maybe none (rules V1 to V6).
+ * Chooses up to `count` instances to stop, best candidate first (rules V1 to V6).
  *
- * An instance that serves a request is never chosen, unless it has expired and serves nothing but requests that have
- * been lingering.
+ * An instance with requests is chosen only if it has expired and all its requests are long-running.
  */
 export function chooseVictims(input: ChooseVictimsInput): readonly InstanceId[] {
   const running = input.instances.filter(instance => !instance.isLeaving)
@@ -49,8 +48,8 @@ export function chooseVictims(input: ChooseVictimsInput): readonly InstanceId[] 
 }
 
 /**
- * Chooses busy instances that get no more requests, and stop when theirs have ended (rule V7). Load balancing that spreads
- * requests may never leave a surplus instance idle.
+ * Chooses busy instances to drain and then stop (rule V7). This is needed because load balancing that spreads requests
+ * may never leave a surplus instance idle.
  */
 export function chooseSurplus({ instances, count, loadBalancing }: ChooseVictimsInput): readonly InstanceId[] {
   const running = instances.filter(instance => !instance.isLeaving)
@@ -84,7 +83,7 @@ function compareAge(isOldestFirst: boolean, a: VictimCandidate, b: VictimCandida
   return a.instanceId < b.instanceId ? -1 : 1
 }
 
-/** Negative when only `a` is true. */
+/** A comparator that sorts true before false. */
 function first(a: boolean, b: boolean): number {
   return Number(b) - Number(a)
 }

@@ -1,6 +1,6 @@
-/** For this long, an instance is assumed to be working on a request. */
+/** The minimum time for which an unresponsive instance is assumed to be working on a request. */
 const UNANSWERED_MS_MIN = 60_000
-/** The assumed time is at least this many times the duration of the slowest recent successful request. */
+/** An unresponsive instance counts as busy for at least this multiple of the slowest recent successful request. */
 const SLOWEST_FACTOR = 2
 
 export interface DecideBusyInput {

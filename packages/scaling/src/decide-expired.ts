@@ -19,7 +19,7 @@ export interface DecideExpiredInput {
     readonly findings?: StartFindings
   }[]
   readonly nowMs: number
-  /** `instance-expiry-mins`; 0: age does not matter. */
+  /** The value of `instance-expiry-mins`. With 0, instances never expire by age. */
   readonly instanceExpiryMins: number
   /** The instances that any router reports as failing repeatedly (see `ReservationMachine.suspectInstances`). */
   readonly suspects: ReadonlySet<InstanceId>
@@ -32,8 +32,8 @@ export interface ExpiredInstances {
 }
 
 /**
- * Says which instances are to be replaced: flagged by the scheduler, failing, or too old (rules X1 to X4).
- * How many at a time is up to `decideScale`.
+ * Returns the instances that must be replaced: flagged by the scheduler, failing, or too old (rules X1 to X4).
+ * `decideScale` decides how many are replaced at a time.
  */
 export function decideExpired(input: DecideExpiredInput): ExpiredInstances {
   const expired: ExpiredInstance[] = []
@@ -57,7 +57,8 @@ function reasonOf(
   expiresAtMs: number,
 ): ExpiryReason | undefined {
   if (instance.flags.includes('expired')) return 'flagged'
-  // Its health page passes, and it has not opened its port yet. A replacement would only start the wait again.
+  // The instance passes its health check but has not opened its service port yet. A replacement would only restart the
+  // wait.
   const isPortAwaited = instance.state === 'healthy' && instance.findings?.check?.problem === 'refused'
   if (input.suspects.has(instance.instanceId) && !isPortAwaited) return 'failing'
   return input.nowMs >= expiresAtMs ? 'too-old' : undefined

@@ -1,7 +1,9 @@
 const MS_PER_MINUTE = 60_000
 const MS_PER_SECOND = 1000
 
-/** With `keep`, the caller decides again at `untilMs` (which may be `Infinity`), or when an input changes. */
+/**
+ * Whether to keep or delete a service. After `keep`, the caller decides again at `untilMs` or when an input changes.
+ */
 export type GarbageVerdict =
   | { readonly kind: 'keep'; readonly untilMs: number }
   | { readonly kind: 'collect'; readonly reason: string }
@@ -16,21 +18,24 @@ export interface ServiceUsage {
 
 export interface DecideIdleInput {
   readonly usage: ServiceUsage
-  /** `idle-timeout-mins`; 0: never collected for being idle. */
+  /** The value of `idle-timeout-mins`. With 0, the service is never deleted for being idle. */
   readonly idleTimeoutMins: number
-  /** All references of the service are outdated; it lives on only for fallback. */
+  /** Set if all token references to the service are outdated, so that it is kept only as a fallback. */
   readonly stale?: {
     /** When the last reference was superseded. */
     readonly sinceMs: number
-    /** Greatest `fallback-period-secs` + `stale-timeout-mins` of the references. */
+    /** The largest sum of `fallback-period-secs` and `stale-timeout-mins` among the service's references. */
     readonly keepMs: number
-    /** The drain time for requests that still run by then. Otherwise a WebSocket would keep the old version forever. */
+    /**
+     * The extra time for requests that still run after `keepMs`. Without a limit, a WebSocket would keep the service
+     * forever.
+     */
     readonly drainMs: number
   }
   readonly nowMs: number
 }
 
-/** Says whether a service has been unused for so long that it is deleted (rules G1 to G5). */
+/** Decides whether a service has been unused for long enough to be deleted (rules G1 to G5). */
 export function decideIdle(input: DecideIdleInput): GarbageVerdict {
   const { usage, idleTimeoutMins, stale, nowMs } = input
   if (usage.outstanding > 0) {
@@ -56,14 +61,14 @@ export function decideIdle(input: DecideIdleInput): GarbageVerdict {
   )
 }
 
-/** When a service counts as broken. */
+/** The thresholds at which a service counts as broken. */
 export interface BrokenServiceConfig {
   readonly timeoutMins: number
   /** Failures must have been seen on this many hosts. */
   readonly minHosts: number
 }
 
-/** One host is enough, or services on a single machine would restart for ever. */
+/** Failures on one host are enough by default. Otherwise services on a single machine would restart forever. */
 export const DEFAULT_BROKEN_SERVICE: BrokenServiceConfig = { timeoutMins: 30, minHosts: 1 }
 
 export interface DecideBrokenInput {

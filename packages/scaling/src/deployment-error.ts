@@ -4,7 +4,7 @@ import { explainStart, type StartCause } from './explain-start.ts'
 import { hasExited, type InstanceFacts, isOverMemory } from './instance-facts.ts'
 import { stderrLinesOf, stdoutLinesOf } from './last-output.ts'
 
-/** Keys of `messages`, in the order in which they are tried. */
+/** The deployment error codes, in the order in which they are tested. They are also keys of the `messages` setting. */
 export type DeploymentErrorCode =
   | 'not-enough-memory'
   | 'bad-startup-command'
@@ -15,41 +15,41 @@ export type DeploymentErrorCode =
   | 'invalid-health-check-response'
   | 'health-check-requires-authentication'
 
-/** The failure that a person would look at first. */
+/** The details of the failed instance that is most useful for debugging. */
 export interface FailureFacts {
   readonly instanceId: InstanceId
   readonly host: string
   readonly endedAtMs: number | null
   readonly exitCode: number | null
   readonly message: string | null
-  /** Last lines that it wrote to stderr, oldest first. */
+  /** The last lines of stderr, oldest first. */
   readonly stderrLines: readonly string[]
   /** The last lines of stdout. They are known only if stderr is empty. */
   readonly stdoutLines: readonly string[]
 }
 
-/** Why no instance of a service gets healthy. */
+/** The reason why no instance of a service becomes healthy. */
 export interface DeploymentError {
-  /** A `DeploymentErrorCode`, or the scheduler's own. */
+  /** A `DeploymentErrorCode`, or an error code from the scheduler. */
   readonly code: string
   /** A short, stable text that follows `Deployment error: ` in the response. */
   readonly message: string
-  /** The facts, in one sentence; null: the message says all that is known. */
+  /** The specific cause in one sentence, or null if nothing is known beyond `message`. */
   readonly cause: string | null
-  /** What to do about it. */
+  /** Advice on how to fix the problem. */
   readonly advice: string
   readonly failedInstances: number
   readonly failedHosts: number
   readonly newestFailure: FailureFacts | null
 }
 
-/** How much evidence a deployment error needs. */
+/** The number of failures that are required before a deployment error is reported. */
 export interface DeploymentErrorConfig {
   readonly minFailedInstances: number
   readonly minHosts: number
 }
 
-/** One host is enough: a laptop has only one, and two failures there say as much as two elsewhere. */
+/** Failures on one host are enough by default, because a single-machine cluster has no other. */
 export const DEFAULT_DEPLOYMENT_ERROR: DeploymentErrorConfig = { minFailedInstances: 2, minHosts: 1 }
 
 export interface DecideDeploymentErrorInput {
@@ -61,12 +61,12 @@ export interface DecideDeploymentErrorInput {
   readonly failed: readonly InstanceFacts[]
   /** The running instances that do not pass health checks, including starting ones. The first one's status is used. */
   readonly unhealthy: readonly InstanceFacts[]
-  /** What the scheduler says about the service itself, for example that its image cannot be pulled. */
+  /** A service-level error from the scheduler, such as an image that cannot be pulled. */
   readonly schedulerError?: { readonly code: string; readonly message: string; readonly advice: string }
   readonly config: DeploymentErrorConfig
 }
 
-/** Says why a service cannot start, or undefined when it can or when it is too early to tell (rules D1 to D13). */
+/** Returns why a service cannot start, or undefined if it can or if it is too early to tell (rules D1 to D13). */
 export function decideDeploymentError(input: DecideDeploymentErrorInput): DeploymentError | undefined {
   const { failed, schedulerError } = input
   const newest = newestOf(failed)
@@ -84,7 +84,7 @@ export function decideDeploymentError(input: DecideDeploymentErrorInput): Deploy
   }
 }
 
-/** `not-enough-memory` when any instance was stopped for using too much memory (rule D11). */
+/** Returns `not-enough-memory` if any instance was killed for exceeding its memory limit (rule D11). */
 export function decideInstability(failed: readonly InstanceFacts[]): 'not-enough-memory' | undefined {
   return failed.some(isOverMemory) ? 'not-enough-memory' : undefined
 }
@@ -136,7 +136,7 @@ function isOutliving({ startedAtMs }: InstanceFacts, failure: InstanceFacts | un
   return isOfItsTime && startedAtMs < (failure.endedAtMs ?? Number.POSITIVE_INFINITY)
 }
 
-/** First match wins. */
+/** Maps the failures to an error code. The first matching rule wins. */
 function classify(failed: readonly InstanceFacts[]): DeploymentErrorCode | undefined {
   const all = (flag: string): boolean => failed.every(instance => instance.flags.includes(flag))
   const none = (flag: string): boolean => !failed.some(instance => instance.flags.includes(flag))

@@ -1,12 +1,12 @@
 import { computeHealthCheckTarget, type HealthCheckFinding, type ServiceDefinition } from '@waiter/services'
 import { hasExited, type InstanceFacts, isOverMemory } from './instance-facts.ts'
 
-/** A command that ends this soon has not waited for anything. */
+/** A command that exits within this time has failed immediately, without waiting for a dependency. */
 const AT_ONCE_MS = 1_000
-/** Exit codes of a shell that did not find the command, or may not run it. */
+/** The shell's exit codes for a command that was not found or is not executable. */
 const NOT_FOUND = 127
 const NOT_EXECUTABLE = 126
-/** Longer paths are cut. */
+/** The length at which paths in messages are truncated. */
 const PATH_CHARS_MAX = 200
 /** The statuses with which servers reject an unknown `Host`: 400 (Django), 403 (Rails) and 421 (standard HTTP). */
 const MAY_REFUSE_HOST: ReadonlySet<number> = new Set([400, 403, 421])
@@ -14,9 +14,9 @@ const CLIENT_ERROR = 400
 const SERVER_ERROR = 500
 const UNAUTHORIZED = 401
 
-/** What a shell adds to the number of the signal that killed its command. */
+/** A shell reports a command that was killed by a signal as this number plus the signal number. */
 const SIGNAL_CODE_BASE = 128
-/** Signals that end a program unintentionally. */
+/** The signals that indicate a crash or a forced kill, by number. */
 const SIGNALS: Readonly<Record<number, string>> = {
   4: 'SIGILL',
   6: 'SIGABRT',
@@ -33,19 +33,19 @@ const MAY_PASS = /ECONNREFUSED|connection refused|EAGAIN|temporarily unavailable
 
 const IS_LOOPBACK = /^(?:127\.|::1$|localhost$)/
 
-/** Why an instance does not serve. */
+/** The diagnosis of an instance that failed to start or has not started yet. */
 export interface StartCause {
   /** One sentence with the facts. It contains no output of the service, because every user may read it. */
   readonly text: string
   /** What the user should do. Empty if the user should just wait. */
   readonly advice: string
-  /** Another start would end the same way, so that one failure is evidence enough. */
+  /** True if another start would fail in the same way, so that one failure is enough evidence. */
   readonly isCertain: boolean
 }
 
 /**
- * Says why an instance has failed to start, or has not started yet (rules D12 and D13). Undefined: nothing is known that
- * its `message` does not say.
+ * Explains why an instance has failed to start, or has not started yet (rules D12 and D13). Returns undefined if
+ * nothing is known beyond the instance's `message`.
  */
 export function explainStart(instance: InstanceFacts, definition: ServiceDefinition): StartCause | undefined {
   return (
@@ -154,7 +154,7 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   const check = lastCheckOf(instance, definition)
   const otherPorts = findings?.otherPorts ?? []
   if (check.problem !== 'refused') return explainCheck(check, definition)
-  // A check of a page with its own port ends at the service's port only if the page has answered.
+  // With a separate health check port, the check reaches the service port only after the health check has responded.
   const { portIndex } = computeHealthCheckTarget(definition.effective)
   const hasPageAnswered = portIndex !== 0 && check.port === instance.port
   const wanted = { port: check.port, variable: `$PORT${hasPageAnswered ? 0 : portIndex}` }

@@ -1,51 +1,58 @@
 /**
- * Shares a platform that is full (rules F1 to F9). The size of the platform is unknown. So the services that it refuses
- * share what they hold together, and all other services are left alone.
+ * Shares a full platform among services (rules F1 to F9). The platform's size is unknown, so the services whose
+ * instances it rejects share the capacity that they hold together. All other services are unaffected.
  */
 import type { Millis } from '@waiter/base'
 import { AMOUNT_TOLERANCE, type Claim, type Quota, type Resources, shareCapacity } from './share-capacity.ts'
 
-/** A service's claim. `held` is the number of its instances that have room, whether they run yet or not. */
+/**
+ * A service's claim on the platform. `held` is the number of its instances that are placed, even if not yet running.
+ */
 export interface Contender<Resource extends string> extends Omit<Claim, 'size'> {
-  /** What one instance takes. */
+  /** The resources that one instance needs. */
   readonly size: Readonly<Record<Resource, number>>
-  /** The resources for which the platform refuses its missing instances. Empty if it refuses none. */
+  /** The resources that the platform lacks for the service's missing instances. Empty if it rejects none. */
   readonly lacks: readonly Resource[]
-  /** How long a stopped instance may keep its room. */
+  /** How long a stopping instance may keep its resources. */
   readonly stopMs: number
 }
 
 export const FULL_PLATFORM_TIMES = {
-  /** A platform takes some seconds to refuse a service again, so a service competes for this long after a refusal. */
+  /**
+   * A service takes part in sharing for this long after a rejection, because the next rejection takes a few seconds.
+   */
   competeMs: 30_000,
   /** A resource counts as scarce for this long. Otherwise the shares would change with the wording of each refusal. */
   scarceMs: 600_000,
-  /** The platform gets this long to use free room. The scheduler of Kubernetes backs off for up to ten seconds. */
+  /** How long the platform may take to use freed capacity. The Kubernetes scheduler backs off for up to ten seconds. */
   placeMs: 10_000,
-  /** After room was made in vain, the service gets none for this long. The pause doubles with each failure. */
+  /** The back-off after capacity was freed for a service without success. It doubles with each failure. */
   pauseMs: 30_000,
   pauseMsMax: 600_000,
-  /** A service that has made room claims none for this long. The total changes with its holders, so two could alternate. */
+  /**
+   * A service that has given up capacity claims no more for this long. Otherwise two services could keep evicting each
+   * other.
+   */
   restMs: 60_000,
 } as const
 
 interface Member {
   facts: Contender<string>
   refusedAtMs: Millis
-  /** `Infinity` unless room is being made. */
+  /** The service's instance limit. It is `Infinity` unless capacity is being freed. */
   share: number
-  /** Room is made for this many instances at least, because less has not helped. */
+  /** The minimum number of instances to free capacity for, raised when freeing less has not helped. */
   wantedMin: number
-  /** The room is free, and the platform should have used it by this time. */
+  /** The deadline by which the platform should have used the freed capacity. */
   dueMs: Millis | undefined
   failures: number
   pausedUntilMs: Millis
   restsUntilMs: Millis
 }
 
-/** A round lasts while a refused service is below its share. Only then are the members limited to their shares. */
+/** A period of rebalancing, which lasts while a rejected service is below its share. Shares are enforced only then. */
 interface Round {
-  /** What the round shares out: the most that the members have held together since it began. */
+  /** The resources to share: the most that the services have held together since the round began. */
   readonly totals: Amounts
   readonly endsAtMs: Millis
 }
@@ -57,15 +64,15 @@ const OUTSIDE_ROUND = { share: UNLIMITED, wantedMin: 0, dueMs: undefined }
 
 export class FullPlatform<Key, Resource extends string> {
   readonly #members = new Map<Key, Member>()
-  /** When each resource was last named in a refusal, in the order in which they ran out. */
+  /** When each resource was last named in a rejection, in the order in which they ran out. */
   readonly #scarce = new Map<Resource, Millis>()
   readonly #weights: ReadonlyMap<string, Quota>
   readonly #roundMsMax: number
   #round: Round | undefined
 
   /**
-   * @param quotas only their weights count
-   * @param roundMsMax ends a round whose surplus instances cannot be stopped
+   * @param quotas the users' quotas, of which only the weights are used
+   * @param roundMsMax the timeout for a rebalancing round whose surplus instances cannot be stopped
    */
   constructor(quotas: ReadonlyMap<string, Quota>, roundMsMax: number) {
     const limits = { cpus: UNLIMITED, memMb: UNLIMITED }
@@ -85,12 +92,12 @@ export class FullPlatform<Key, Resource extends string> {
     return this.#members.size === 0
   }
 
-  /** What the platform has run out of. */
+  /** The resources that the platform has run out of. */
   get scarce(): readonly Resource[] {
     return [...this.#scarce.keys()]
   }
 
-  /** The platform has refused a service that is not a member yet. */
+  /** Adds a service whose instances the platform has rejected. */
   add(key: Key, facts: Contender<Resource>, nowMs: Millis): void {
     const times = { refusedAtMs: nowMs, pausedUntilMs: nowMs, restsUntilMs: nowMs }
     this.#members.set(key, { facts, failures: 0, ...times, ...OUTSIDE_ROUND })
@@ -100,12 +107,12 @@ export class FullPlatform<Key, Resource extends string> {
     this.#members.delete(key)
   }
 
-  /** The most instances that the service may request now. */
+  /** Returns the maximum number of instances that the service may request now. */
   shareOf(key: Key): number {
     return this.#members.get(key)?.share ?? UNLIMITED
   }
 
-  /** Other services are making room for this one. */
+  /** Returns true if other services are freeing capacity for this one. */
   isGettingRoom(key: Key): boolean {
     const member = this.#members.get(key)
     return member !== undefined && waitsInRound(member)
@@ -172,12 +179,14 @@ function isOwed({ facts, share }: Member): boolean {
   return facts.lacks.length > 0 && facts.held < share
 }
 
-/** A member that has just joined has no share yet. */
+/** Returns true if the service is below its share. A service that has just joined has no share yet. */
 function waitsInRound(member: Member): boolean {
   return member.share !== UNLIMITED && isOwed(member)
 }
 
-/** A service claims no further instances if stopping others cannot help it, or has not helped lately. */
+/**
+ * Returns how many instances a service claims. It claims no more if stopping others cannot help, or recently did not.
+ */
 function countWanted(member: Member, totals: Amounts, nowMs: Millis): number {
   const { facts, wantedMin, pausedUntilMs, restsUntilMs } = member
   const { wanted, held, size, lacks } = facts
@@ -187,7 +196,10 @@ function countWanted(member: Member, totals: Amounts, nowMs: Millis): number {
   return lacks.length > 0 ? Math.max(wanted, wantedMin) : wanted
 }
 
-/** Free room may be useless to a service, for example if it is spread over many nodes. Then the service gets more, or none. */
+/**
+ * Handles services that could not use the freed capacity, for example because it is spread over many nodes. Such a
+ * service either claims more, or backs off.
+ */
 function judgeRound(members: readonly Member[], round: Round, nowMs: Millis): void {
   const isFree = members.every(({ facts, share }) => facts.held <= share)
   const stopMs = members.reduce((longest, { facts }) => Math.max(longest, facts.stopMs), 0)

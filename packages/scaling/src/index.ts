@@ -1,18 +1,19 @@
 /**
- * How many instances a service needs, which of them may go, and when a service as a whole may.
+ * Decides how many instances a service needs, which of them to stop, and when to delete the service.
  *
- * Every function takes a snapshot and answers with a decision *and its reason*; none of them acts, waits or remembers.
- * The leader calls them in this order:
+ * Every function is pure: it takes a snapshot and returns a decision *and its reason*. The leader calls them in this
+ * order:
  *
- * 1. `decideExpired` says which instances are to be replaced;
- * 2. one of the `POLICIES` says how many should be requested;
- * 3. `applyLimits` says which step towards that may be taken now;
- * 4. `chooseVictims` names the instances to stop, which the leader then takes away from all routers *before* it stops
- *    them (`SlotLedger.isReleased` in `@waiter/slots`).
+ * 1. `decideExpired` finds the instances that must be replaced.
+ * 2. One of the `POLICIES` computes how many instances to request.
+ * 3. `applyLimits` computes the step that may be taken now.
+ * 4. `chooseVictims` selects the instances to stop. The leader removes them from all routers *before* it stops them
+ * (`SlotLedger.isReleased` in `@waiter/slots`).
  *
- * `decideDeploymentError` says that a service cannot start, `explainStart` why an instance does not, `describeProgress`
- * and `describeFailingStarts` what is known meanwhile; `decideIdle` and `decideBroken` say when a service is deleted.
- * Whatever depends on time answers with the next moment at which its answer can change, so no caller has to poll.
+ * `decideDeploymentError` detects that a service cannot start, and `explainStart` explains why an instance does not.
+ * `describeProgress` and `describeFailingStarts` describe starts in progress. `decideIdle` and `decideBroken` decide
+ * when a service is deleted. A function that depends on time also returns when its result can next change, so no caller
+ * has to poll.
  *
  * Rules are numbered in SPEC.md.
  */

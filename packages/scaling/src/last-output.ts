@@ -1,20 +1,20 @@
 import type { InstanceFacts } from './instance-facts.ts'
 
-/** Lines of output that are shown to users. Stack traces of common languages fit, with the message above them. */
+/** The limit on output lines that are shown to users. It fits a typical stack trace and the message above it. */
 const LINES_MAX = 20
-/** Longer lines are cut, so that an answer stays readable. */
+/** Longer lines are truncated, so that an error response stays readable. */
 const LINE_CHARS_MAX = 300
-/** A line that names an error, as common languages and shells write it. */
+/** Matches a line that reports an error, in the wording of common languages and shells. */
 const ERROR_LINE = /error|exception|fatal|panic|cannot|can't|could not|denied|in use|not found|no such|failed/i
-/** Lines of a stack trace, and the facts that Node prints below one. */
+/** Matches the lines of a stack trace, and the error properties that Node prints below one. */
 const TRACE_LINE = /^\s+(?:at\s|[\w$]+: |File ")|^\s*[{}[\]^]|^Emitted 'error' event|^Node\.js v\d/
 
-/** The last lines of an instance's stderr, oldest first. */
+/** Returns the last lines of an instance's stderr, oldest first. */
 export function stderrLinesOf({ stderrTail }: InstanceFacts): readonly string[] {
   return lastLines(stderrTail)
 }
 
-/** The last lines of its stdout, which are known when it wrote nothing to stderr. */
+/** Returns the last lines of an instance's stdout. They are available only if it wrote nothing to stderr. */
 export function stdoutLinesOf({ findings }: InstanceFacts): readonly string[] {
   return lastLines(findings?.stdoutTail ?? '')
 }

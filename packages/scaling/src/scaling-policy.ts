@@ -5,7 +5,7 @@
 export interface ScalingPolicy<Memory = unknown> {
   readonly name: string
   decide(input: PolicyInput<Memory>): PolicyOutcome<Memory>
-  /** What the next leader should know: at most 40 numbers. They come back as `restored.learned`. */
+  /** Returns at most 40 numbers to store for the next leader, which passes them back as `restored.learned`. */
   learned?(memory: Memory): readonly number[]
 }
 
@@ -16,20 +16,20 @@ export interface PolicyInput<Memory> {
   readonly memory: Memory | undefined
   /** The fractional seconds since the previous decision. Undefined for the first decision. */
   readonly elapsedSeconds: number | undefined
-  /** If it is unknown, the policy estimates it from the outstanding requests. */
+  /** The traffic since the last decision. If it is unknown, the policy estimates it from the outstanding requests. */
   readonly traffic?: Traffic | undefined
   /** The mean start time of the instances that have become healthy since the previous decision, if any have. */
   readonly startSeconds?: number | undefined
-  /** What a previous leader knew. It is read only if there is no memory. */
+  /** The state that a previous leader saved. It is used only if `memory` is undefined. */
   readonly restored?: { readonly learned: readonly number[]; readonly idleSeconds: number } | undefined
 }
 
-/** What has happened since the previous decision, summed over all routers. */
+/** The traffic since the previous decision, summed over all routers. */
 export interface Traffic {
   /** The integral of outstanding requests over time. */
   readonly requestSeconds: number
   readonly arrivals: number
-  /** Requests that have ended, in any way. */
+  /** The number of requests that have ended, with any outcome. */
   readonly answers: number
 }
 
@@ -50,13 +50,13 @@ export interface ScaleSpec {
   /** The share of the gap by which the target rises in one second, between 0 and 1 (exclusive). */
   readonly scaleUpFactor: number
   readonly scaleDownFactor: number
-  /** Smaller differences than this between target and requested instances are left alone. */
+  /** Differences between the target and the requested count that are smaller than this are ignored. */
   readonly jitterThreshold: number
   /** Share of the expired instances for which a replacement is started at a time. */
   readonly expiredInstanceRestartRate: number
   /** `adaptive`: how many instance-seconds it is worth to save one request one second of waiting. */
   readonly price?: number | undefined
-  /** `adaptive`: what a start costs besides its time, in instance-seconds. */
+  /** For the `adaptive` policy: the cost of a start in addition to its duration, in instance-seconds. */
   readonly wear?: number | undefined
   readonly kpa?: Partial<KpaSettings> | undefined
 }
@@ -64,7 +64,7 @@ export interface ScaleSpec {
 /** The settings of Knative's autoscaler, named after its annotations. */
 export interface KpaSettings {
   readonly metric: 'concurrency' | 'rps'
-  /** Per instance. 0 means the concurrency level, or 200 requests per second. */
+  /** The target value per instance. 0 means the concurrency level, or 200 requests per second. */
   readonly target: number
   readonly targetUtilizationPercentage: number
   readonly windowSecs: number
@@ -95,7 +95,7 @@ export interface ScaleSnapshot {
 
 export type ScaleLabel = 'scale-up' | 'scale-down' | 'stable'
 
-/** What should be done about one service, before limits. */
+/** A policy's scaling decision for one service, before step limits are applied. */
 export interface ScaleDecision {
   /** The smoothed target (`g'`), not rounded. */
   readonly target: number
@@ -104,6 +104,6 @@ export interface ScaleDecision {
   /** `scaleTo` minus the instances requested now. */
   readonly amount: number
   readonly label: ScaleLabel
-  /** A sentence with the numbers that led here. It is rendered when it is read, so `{ ...decision }` omits it. */
+  /** A sentence that explains the decision. It is formatted lazily by a getter, so `{ ...decision }` omits it. */
   readonly reason: string
 }

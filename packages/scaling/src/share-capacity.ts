@@ -1,26 +1,26 @@
-/** An amount of CPUs and memory. In a limit, `Infinity` means none. */
+/** An amount of CPUs and memory. In a limit, `Infinity` means unlimited. */
 export interface Resources {
   readonly cpus: number
   readonly memMb: number
 }
 
-/** The most that one user's instances may have, and the user's weight in a full cluster. */
+/** The resource limit for one user's instances, and the user's weight when the cluster is full. */
 export interface Quota extends Resources {
   readonly weight: number
 }
 
 export interface CapacityConfig {
   readonly capacity: Resources
-  /** By `run-as-user`. `*` applies to each user without an entry. */
+  /** The quotas by `run-as-user`. The entry `*` applies to each user without their own entry. */
   readonly quotas: ReadonlyMap<string, Quota>
 }
 
-/** What one service asks for. */
+/** One service's request for capacity. */
 export interface Claim {
   readonly user: string
   /** The resources of one instance. */
   readonly size: Resources
-  /** Its weight among the services of its user. */
+  /** The service's weight among the services of the same user. */
   readonly priority: number
   readonly wanted: number
   readonly held: number
@@ -28,7 +28,7 @@ export interface Claim {
   readonly isIdle: boolean
 }
 
-/** One instance of a claim. Steps with a lower `share` get room first. */
+/** One instance of a claim. Instances with a lower `share` are granted first. */
 interface Step {
   readonly claim: Claim
   readonly isHeld: boolean
@@ -36,7 +36,7 @@ interface Step {
 }
 
 const NO_QUOTA: Quota = { cpus: Number.POSITIVE_INFINITY, memMb: Number.POSITIVE_INFINITY, weight: 1 }
-/** Sums of fractions such as 0.1 CPUs are not exact. */
+/** The tolerance for floating-point errors in sums of fractions such as 0.1 CPUs. */
 export const AMOUNT_TOLERANCE = 1e-9
 
 export function quotaOf(user: string, { quotas }: CapacityConfig): Quota {
@@ -57,7 +57,7 @@ export class Budget {
     this.used.memMb += size.memMb * count
   }
 
-  /** How many more instances fit. It is negative if the limit is exceeded. */
+  /** Returns how many more instances fit. The result is negative if the limit is exceeded. */
   roomFor(size: Resources): number {
     const { cpus, memMb } = this.#limit
     const room = Math.min(timesIn(cpus - this.used.cpus, size.cpus), timesIn(memMb - this.used.memMb, size.memMb))
@@ -70,8 +70,8 @@ function timesIn(free: number, size: number): number {
 }
 
 /**
- * Says how many instances each claim gets (rules C1 to C5). This is weighted dominant resource fairness on two levels:
- * the next instance goes to the user with the smallest share, and there to the service with the smallest share.
+ * Computes how many instances each claim gets (rules C1 to C5), by weighted dominant resource fairness on two levels:
+ * the next instance goes to the user with the smallest share, and then to that user's service with the smallest share.
  */
 export function shareCapacity(claims: readonly Claim[], config: CapacityConfig): ReadonlyMap<Claim, number> {
   const steps = [...Map.groupBy(claims, claim => claim.user)].flatMap(([user, own]) =>
@@ -87,7 +87,7 @@ export function shareCapacity(claims: readonly Claim[], config: CapacityConfig):
   return granted
 }
 
-/** The instances that one user would get in an empty cluster, each with the user's share before it. */
+/** Lists the instances that one user would get in an empty cluster, each with the user's share before it is granted. */
 function listSteps(claims: readonly Claim[], quota: Quota, capacity: Resources): readonly Step[] {
   const limit = { cpus: Math.min(quota.cpus, capacity.cpus), memMb: Math.min(quota.memMb, capacity.memMb) }
   const budget = new Budget(limit)
@@ -97,7 +97,7 @@ function listSteps(claims: readonly Claim[], quota: Quota, capacity: Resources):
       (_, index): Step => ({
         claim,
         isHeld: index < claim.held,
-        // First instances come before all others, by priority.
+        // Each service's first instance comes before all further instances, in order of priority.
         share: index === 0 ? -claim.priority : (index * dominantShare(claim.size, limit)) / claim.priority,
       }),
     ),
@@ -116,7 +116,7 @@ function dominantShare(used: Resources, total: Resources): number {
   return Math.max(used.cpus / total.cpus, used.memMb / total.memMb)
 }
 
-/** In a tie, an instance that runs stays. */
+/** Orders active services before idle ones, then by share. Ties go to instances that are already running. */
 function compareSteps(a: Step, b: Step): number {
   return Number(a.claim.isIdle) - Number(b.claim.isIdle) || a.share - b.share || Number(b.isHeld) - Number(a.isHeld)
 }

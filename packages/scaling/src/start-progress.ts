@@ -4,11 +4,11 @@ import { explainMemory, explainStart } from './explain-start.ts'
 import type { InstanceFacts } from './instance-facts.ts'
 import { tellingLineOf } from './last-output.ts'
 
-/** Most services have started by then, so earlier progress is not reported. */
+/** Progress is reported only for starts that take longer than this. Most services start faster. */
 const QUIET_MS = 1_000
 /** A failure is no longer reported after this long. The progress message adds the grace period. */
 const FORGOTTEN_AFTER_MS = 300_000
-/** A single failed start may be chance while other instances are running. */
+/** The number of failed starts before they are reported. One may be a fluke while other instances are running. */
 const VAIN_STARTS_MIN = 2
 
 /** A status message about starts, for users. Its text is null if there is nothing to report. */
@@ -16,7 +16,7 @@ export interface StartNews {
   readonly text: string | null
   /** The most relevant output line of the failed instance, or null. Only users who manage the service may see it. */
   readonly output: string | null
-  /** When this message next changes without any event. */
+  /** When this message next changes through the passage of time alone. */
   readonly untilMs: number
 }
 

@@ -1,4 +1,4 @@
-/** How a service is doing, in one word. */
+/** A one-word status of a service. */
 export type StatusLabel = 'Failing' | 'Inactive' | 'Starting' | 'Running'
 
 export interface StatusFacts {
@@ -8,7 +8,7 @@ export interface StatusFacts {
   readonly healthy: number
 }
 
-/** Chooses the label (rule S1); the first that holds, in the order of `StatusLabel`. */
+/** Returns the first status label that applies, in the order of `StatusLabel` (rule S1). */
 export function statusLabel(facts: StatusFacts): StatusLabel {
   if (facts.hasDeploymentError) return 'Failing'
   if (facts.requested === 0 && facts.scheduled === 0) return 'Inactive'

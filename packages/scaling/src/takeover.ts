@@ -3,7 +3,7 @@ import type { ScaleSpec } from './scaling-policy.ts'
 export interface SuccessorSizeInput {
   /** The version that currently serves the traffic. */
   readonly predecessor: {
-    /** Instances that its policy wants now, not rounded. */
+    /** The unrounded number of instances that the version's scaling policy currently wants. */
     readonly target: number
     readonly outstanding: number
     readonly spec: ScaleSpec
@@ -13,7 +13,7 @@ export interface SuccessorSizeInput {
   readonly share: number
 }
 
-/** How many instances a new version needs to carry what the old one carries now (rules N1 to N3). */
+/** Returns how many instances a new version needs to serve the old version's current load (rules N1 to N3). */
 export function computeSuccessorSize({ predecessor, successor, share }: SuccessorSizeInput): number {
   const { spec } = predecessor
   const requests = Math.max(predecessor.outstanding, (predecessor.target * spec.concurrencyLevel) / spec.scaleFactor)
@@ -24,7 +24,7 @@ export function computeSuccessorSize({ predecessor, successor, share }: Successo
 export interface TakeoverConfig {
   /** The share of the wanted instances that must be healthy, within (0, 1]. */
   readonly fraction: number
-  /** A version that is healthy, but does not become large enough, takes over anyway after this. */
+  /** After this long, a healthy version takes over even if it has not reached the required size. */
   readonly timeoutMs: number
 }
 
@@ -43,7 +43,7 @@ export type TakeoverDecision =
   | { readonly kind: 'wait'; readonly untilMs: number; readonly reason: string }
   | { readonly kind: 'take-over'; readonly reason: string }
 
-/** May traffic move to the new version (rules N4 to N6)? */
+/** Decides whether traffic may move to the new version (rules N4 to N6). */
 export function decideTakeover({ healthy, wanted, healthySinceMs, config, nowMs }: TakeoverInput): TakeoverDecision {
   const enough = Math.max(1, Math.ceil(wanted * config.fraction))
   const numbers = `${healthy} of ${wanted} instances are healthy`

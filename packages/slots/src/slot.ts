@@ -11,13 +11,13 @@ export interface AssignedInstance {
   /** How many requests this router may have in flight on the instance. With 0, the instance is still tracked. */
   readonly slots: number
   readonly startedAtMs: Millis
-  /** Too old or failing too often: granted only when no other instance has a free slot. */
+  /** True if the instance is too old or fails too often. It is then used only if no other instance has a free slot. */
   readonly expired?: boolean
 }
 
 /**
- * What a grant hands out: the instance to send the request to. One mutable object per instance, shared by all requests
- * there, so that a grant allocates nothing. Each grant must be answered by exactly one `release` of the same object.
+ * The instance to which a request is sent. All requests to an instance share one mutable object, so that a grant
+ * allocates nothing. Each grant must be followed by exactly one `release` of the same object.
  */
 export interface Slot {
   readonly instanceId: InstanceId
@@ -28,7 +28,7 @@ export interface Slot {
   readonly slots: number
   readonly inUse: number
   readonly isExpired: boolean
-  /** True when the leader took the instance away: running requests finish, none is added. */
+  /** True if the leader has withdrawn the instance. Running requests may finish, but it gets no new ones. */
   readonly isRetired: boolean
 }
 
@@ -56,13 +56,15 @@ export type ReleaseStatus =
 
 /** How long failing instances are ejected. */
 export interface EjectionConfig {
-  /** First ejection after an `instance-error` or `instance-busy`; doubles with each further one, at most 4 times. */
+  /**
+   * The first ejection time after an `instance-error` or `instance-busy`. It doubles with each repeat, up to 4 times.
+   */
   readonly baseMs: number
   readonly maxMs: number
-  /** First ejection after a `connect-failed`; doubles with each further one. */
+  /** The first ejection time after a `connect-failed`. It doubles with each repeat. */
   readonly connectBaseMs: number
   readonly connectMaxMs: number
-  /** From this many consecutive failures on, the instance is reported as suspect, so that the leader replaces it. */
+  /** After this many consecutive failures, the instance is reported as suspect, so that the leader replaces it. */
   readonly suspectAfterFailures: number
 }
 

@@ -3,7 +3,7 @@ import { isSameWorker, type WorkerId } from './router-registry.ts'
 
 /** The placeholder worker id for a router that only other routers have reported. */
 const UNKNOWN_WORKER: WorkerId = { nodeId: '', worker: 0 }
-/** A router that others still reach counts as alive for at most this many times `deadAfterMs`. */
+/** A lost router that other routers still reach is declared dead after at most this multiple of `deadAfterMs`. */
 const REACHABLE_FACTOR_MAX = 6
 /** The timeout for asking other routers whether they can reach a lost router. */
 export const OPINION_MS_MAX = 1_000
@@ -12,8 +12,8 @@ export interface LostRoutersOptions {
   readonly clock: Clock
   readonly deadAfterMs: number
   /**
-   * Asks whether other routers reach a lost router, before it is declared dead. Only for routers that were attached to
-   * this leader. The answer can delay the declaration, but never speed it up.
+   * Asks whether other routers can reach a lost router before it is declared dead. Applies only to routers that were
+   * attached to this leader. The result can delay the declaration, but never speed it up.
    */
   readonly isReachable?: (routerId: RouterId) => Promise<boolean>
   readonly onDead: (routerId: RouterId) => void
@@ -25,7 +25,7 @@ interface Lost {
   cancel: () => void
 }
 
-/** Routers that are not attached but may still be serving. Each is declared dead after a while. */
+/** Tracks routers that are disconnected but may still be serving, and declares each one dead after a timeout. */
 export class LostRouters {
   readonly #options: LostRoutersOptions
   readonly #lost = new Map<RouterId, Lost>()
@@ -43,8 +43,10 @@ export class LostRouters {
   }
 
   /**
-   * @param wasAttached true if the router was attached to this leader, so no other router waits for it. A router that a
-   * new leader still expects blocks all slot assignments.
+   * Starts the timeout of a lost router.
+   *
+   * @param wasAttached true if the router was attached to this leader. Otherwise its timeout is not extended, because a
+   * router that a new leader still waits for blocks all slot assignments.
    */
   add(routerId: RouterId, workerId: WorkerId = UNKNOWN_WORKER, wasAttached = false): void {
     const lost: Lost = { workerId, wasAttached, cancel: () => undefined }

@@ -19,7 +19,9 @@ export interface RegisteredRouter {
 /** The data in a router's hello. A node starts a worker only after the previous worker with that number has exited. */
 export interface RouterIntroduction extends RegisteredRouter {
   readonly httpUrl: string
-  /** The router's host and that host's start id. A host restart ends all routers of its previous start. */
+  /**
+   * The ids of the router's host and of the host's current run. A host restart ends all routers of the previous run.
+   */
   readonly hostId?: string
   readonly startId?: string
   /** The address at which the router lends slots. Empty if it lends none. */
@@ -45,7 +47,7 @@ interface RouterRecord {
   readonly 'router-id': RouterId
   readonly node: string
   readonly worker: number
-  /** The router's host and that host's start id. */
+  /** The ids of the router's host and of the host's run. */
   readonly host?: string
   readonly start: string
   /**
@@ -57,9 +59,9 @@ interface RouterRecord {
 }
 
 export interface RouterRegistryOptions {
-  /** The store must discard a deposed leader's writes, because a later leader would trust them. */
+  /** The store must reject a deposed leader's writes, because a later leader would trust them. */
   readonly store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
-  /** This host's current start. Routers from its earlier starts have exited. */
+  /** The current run of this host. Routers from its earlier runs have exited. */
   readonly own: HostStart
   readonly term: Term
   readonly clock: Clock
@@ -96,7 +98,7 @@ export class RouterRegistry {
    * Takes the registry over from the previous leader. Store calls are retried, because a leader cannot assign slots
    * until it knows which routers to wait for.
    *
-   * @returns the routers of this host's current start and of other hosts
+   * @returns the routers of this host's current run and of other hosts
    */
   async takeOver(signal: AbortSignal): Promise<readonly RegisteredRouter[]> {
     const { clock, log } = this.#options
@@ -109,7 +111,7 @@ export class RouterRegistry {
         await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
       }
     }
-    // There is a later leader. This one's writes no longer count, and it will be deposed.
+    // A newer leader exists, so wait until this one steps down.
     if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }))
     return []
   }
@@ -131,7 +133,7 @@ export class RouterRegistry {
     return this.#keys.has(routerId)
   }
 
-  /** @param onMarked called when the mark is stored, which also proves that this node still leads */
+  /** Marks a router as dead. @param onMarked called once the mark is stored, which proves that this node still leads */
   markDead(routerId: RouterId, onMarked: () => void): void {
     const { key, record } = this.#find(routerId)
     if (record === undefined) onMarked()
@@ -198,7 +200,7 @@ export class RouterRegistry {
     this.#writing.delete(key)
   }
 
-  /** @returns false if the compare-and-set met a conflict */
+  /** Writes one record. @returns false on a compare-and-set conflict */
   async #put(key: string, record: RouterRecord | undefined): Promise<boolean> {
     const { store, term } = this.#options
     const known = this.#known.get(key)

@@ -4,10 +4,12 @@ import type { ColdStartPhase, ServiceHistory } from '@waiter/services/status'
 
 /** Beyond this number, the oldest cold start of a service is dropped. */
 export const COLD_STARTS_MAX = 10
-/** Routers confirm within milliseconds. A later confirmation is about another request. */
+/**
+ * Routers confirm a cold start's first request within milliseconds. A later confirmation belongs to another request.
+ */
 const ROUTE_MS_MAX = 2_000
 
-/** Moments by the leader's clock, so that the clocks of other hosts do not matter. */
+/** The timestamps of one cold start. They use the leader's clock, so that clock skew between hosts does not matter. */
 interface ColdStart {
   readonly orderedMs: Millis
   scheduledMs?: Millis
@@ -34,7 +36,7 @@ export class ColdStarts {
     this.#open = undefined
   }
 
-  /** The instance is new, or its state has changed. */
+  /** Handles a new instance, or a change of an instance's state. */
   observe({ state, instanceId }: InstanceRecord, clocks: Clocks): void {
     const open = this.#open
     if (open === undefined || state === 'killed') return
@@ -47,13 +49,15 @@ export class ColdStarts {
     this.#open = undefined
   }
 
-  /** A router has confirmed that a request runs on an instance. */
+  /** Records a router's confirmation that a request is running on an instance. */
   noteUse(clocks: Clocks): void {
     const last = this.#done.at(-1)
     if (last !== undefined) last.routedMs ??= clocks.nowMs()
   }
 
-  /** No request waits for the healthy instance, as after a deployment. A later request is not part of the cold start. */
+  /**
+   * Records that no request is waiting, as after a deployment, so that a later one is not counted in the cold start.
+   */
   noteNoRequest(): void {
     const last = this.#done.at(-1)
     if (last !== undefined) last.routedMs ??= Number.POSITIVE_INFINITY

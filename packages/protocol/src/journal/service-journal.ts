@@ -6,14 +6,14 @@ import type { EventKind, ServiceHistory, StatusState } from '@waiter/services/st
 import { ColdStarts } from './cold-starts.ts'
 import { EventLog, type LoggedEvent } from './event-log.ts'
 
-/** Remembers what happened to one service, and why. Times are by the wall clock, because they are only shown. */
+/** Records the events of one service and their causes. It uses wall-clock times, because they are only displayed. */
 export class ServiceJournal {
   readonly coldStarts: ColdStarts = new ColdStarts()
-  /** Grows with each event and each change of state. */
+  /** A counter that increases with each event and each state change. */
   revision = 0
-  /** Grows with each report and review, which may change figures and reasons. */
+  /** A counter that increases with each load report and review, which may change statistics and reasons. */
   updates = 0
-  /** The reason for the most recent order of instances. */
+  /** The reason for the most recent scale-up. */
   orderCause = 'The cause is unknown: the leader has changed since.'
   /** False if the service was already running before this leader took over. */
   isComplete = false
@@ -34,7 +34,7 @@ export class ServiceJournal {
     return this.#firstFailureMs ?? null
   }
 
-  /** This leader starts the service. */
+  /** Records that this leader is starting the service. */
   begin(cause: string, clocks: Clocks): void {
     this.isComplete = true
     this.orderCause = 'The service needs its first instances.'
@@ -96,7 +96,7 @@ export class ServiceJournal {
       })
   }
 
-  /** @param instances the service's instances now */
+  /** Returns the events in time order, each with the healthy count after it. @param instances the current instances */
   events(instances: Iterable<InstanceRecord>): ServiceHistory['events'] {
     const healthy = [...instances].filter(({ state }) => state === 'healthy').length
     const entries = this.#log.list()
@@ -115,7 +115,7 @@ export class ServiceJournal {
       })
   }
 
-  /** Schedulers may remember an ended instance for longer than the leader does. */
+  /** Detects an ended instance that is already logged. Schedulers may list it for longer than the leader keeps it. */
   #isListedAgain(record: InstanceRecord): boolean {
     return record.endedAtMs !== null && this.#log.mentions(record.instanceId)
   }
@@ -130,7 +130,7 @@ export class ServiceJournal {
     const { kind, atMs } = entry
     this.revision += 1
     this.#log.add(entry)
-    // A listing brings instances in any order.
+    // Compare timestamps, because the scheduler lists instances in any order.
     if (kind === 'instance-failed' && atMs >= this.#lastHealthyMs)
       this.#firstFailureMs = Math.min(this.#firstFailureMs ?? atMs, atMs)
     if (kind !== 'instance-healthy') return

@@ -7,7 +7,7 @@ import type { ServiceView } from './leader-api.ts'
 import type { ServiceSummary } from './leader-link.ts'
 import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 
-/** Fewer errors in a minute may be chance. */
+/** The minimum number of errors per minute. Fewer are treated as noise. */
 const ERRORS_MIN = 3
 /** At these error rates, a service needs attention or counts as failing. */
 const ERROR_SHARE_ATTENTION = 0.1
@@ -26,7 +26,7 @@ export interface ServiceFacts {
   readonly scalingReason: string
   readonly sinceMs: Millis | null
   readonly recent: RecentTraffic | null
-  /** Since when most of its requests fail. */
+  /** The time since which most of the service's requests have been failing. */
   readonly errorsSinceMs: Millis | null
 }
 
@@ -39,7 +39,7 @@ export function stateOf(healthy: number, requested: number, hasProblem: boolean)
 export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const { definition, summary, recent, waiting } = facts
   const { healthy, requested, problem } = summary
-  // Refused requests say nothing about the instances that are healthy now.
+  // Ignore rejected requests, because they never reached the instances that are healthy now.
   const isErring = healthy > 0 && errorShareOf(recent, recent?.refused) >= ERROR_SHARE_FAILING
   const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
   const trouble = findTrouble(facts)

@@ -3,7 +3,7 @@ import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PeerChange } from './peer-change.ts'
 
-/** A token that led to a service, with the version that was read. */
+/** A token through which a service was reached, with the token version that was read. */
 export interface SourceToken {
   readonly token: string
   readonly version: string
@@ -50,7 +50,9 @@ export interface SuccessionState {
   readonly predecessorId: ServiceId
   readonly token: string
   readonly version: string
-  /** `pending`: the version is still scaling up. `ready`: it serves on probation. `withdrawn`: it was rolled back. */
+  /**
+   * `pending`: the version is scaling up. `ready`: it serves and is being evaluated. `withdrawn`: it was rolled back.
+   */
   readonly kind: 'pending' | 'ready' | 'withdrawn'
   readonly reason: string
   /** The number of instances that the new version needs. */
@@ -90,7 +92,7 @@ export interface ServiceSummary {
   readonly isStale: boolean
   /** The rollouts in which this service replaces older versions. */
   readonly successions: readonly SuccessionState[]
-  /** Sums over all routers. */
+  /** The request counts, summed over all routers. */
   readonly outstanding: number
   readonly total: number
   readonly lastRequestMs: Millis
@@ -109,18 +111,18 @@ export interface ServiceLeases {
   readonly lenderIds?: readonly RouterId[]
 }
 
-/** What a router must apply at once. */
+/** An update from the leader, which a router must apply atomically. */
 export interface AssignmentChange {
   /** If true, the services that are not listed have been removed. */
   readonly isFull: boolean
   readonly upserts: readonly ServiceLeases[]
   readonly removals: readonly ServiceId[]
   readonly peers?: PeerChange
-  /** Instances that nobody can reach. The requests that run there must end. */
+  /** The unreachable instances, whose running requests must be aborted. */
   readonly unreachable?: readonly InstanceRef[]
 }
 
-/** One service's figures on one router. */
+/** One service's load report from one router. */
 export interface ServiceLoadRow {
   readonly serviceId: ServiceId
   /** Requests that were accepted and have not finished, including queued ones. */
@@ -147,7 +149,7 @@ export interface InstanceLoadRow {
   readonly instanceId: InstanceId
   readonly inUse: number
   readonly consecutiveFailures: number
-  /** For how much longer clients may ask the instance about asynchronous requests. */
+  /** How much longer clients may poll the instance for asynchronous requests. */
   readonly asyncMs?: number | undefined
   /**
    * How long the instance has had requests without sending any part of a response. Undefined if it has none, or if that
@@ -156,7 +158,7 @@ export interface InstanceLoadRow {
   readonly unansweredMs?: number | undefined
 }
 
-/** Requests in flight of one service on this router; an instance that is not listed has none. */
+/** One service's in-flight requests on this router. Instances without requests are omitted. */
 export interface ServiceUseRow {
   readonly serviceId: ServiceId
   readonly instances: readonly { readonly instanceId: InstanceId; readonly inUse: number }[]
@@ -171,13 +173,13 @@ export interface ServiceSlotsRow {
 /** The interface that a router provides to its agent. Every call is synchronous. */
 export interface AgentHost {
   applyAssignment(change: AssignmentChange): void
-  /** The leader is unreachable, so its data about other routers may be outdated. */
+  /** Called when the leader becomes unreachable, so that its data about other routers may be outdated. */
   leaderLost(): void
-  /** Rows that changed since the last call; all rows when `all` is set (after a new leader). */
+  /** Returns the load reports that have changed since the last call, or all of them for a new leader. */
   collectLoads(all: boolean): readonly ServiceLoadRow[]
   /** Marks every service that has requests as changed, so that the next rows are complete. */
   markLoaded?(): void
-  /** Requests in flight of the given services, all instances. */
+  /** Returns the in-flight requests of the given services on all their instances. */
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[]
   /**
    * Like `collectUse`, for services that exceed their assigned slots on some instance, and once more when that ends.
@@ -189,24 +191,24 @@ export interface AgentHost {
    * Returns the services that have waiting requests but no instance. They are requested again from every new leader.
    */
   collectNeeds(): readonly { definition: ServiceDefinition; sourceTokens: readonly SourceToken[] }[]
-  /** Routers with which slots are lent or borrowed: a new leader waits for them, or declares them dead. */
+  /** Returns the routers that this one lends to or borrows from. A new leader waits for them, or declares them dead. */
   collectRelated(): readonly RouterId[]
-  /** References that have not been sent to a leader yet. With `all`, every remembered reference. */
+  /** Returns the token references that have not been sent to a leader yet, or all known ones if `all` is set. */
   collectReferences(all: boolean): readonly ReferenceRow[]
-  /** Pending and recent successions. Every new leader gets them. */
+  /** Returns the pending and recent rollouts, which are sent to every new leader. */
   collectSuccessions(): readonly SuccessionRequest[]
 }
 
-/** Answers a question that the leader passes on. The topic determines the type of the argument. */
+/** Handles a query that the leader forwards. The topic determines the type of the argument. */
 export type AnswerQuestion = (topic: string, argument: unknown) => Promise<unknown>
 
 /** The stream on which a router reports its load and gets its assignments. */
 export interface LeaderStream {
-  /** Who leads, as far as this router knows; `isConnected` says whether it is reachable now. */
+  /** The last known leader, and whether this router is connected to it. */
   readonly leader: { readonly isConnected: boolean; readonly leaderId: string | null; readonly term: Term }
-  /** What the leader last reported about its platforms. Empty or absent: all instances are local processes. */
+  /** The leader's last report about its platforms. Empty or absent if all instances are local processes. */
   readonly platforms?: readonly PlatformStatus[]
-  /** A request waits for this service and no instance is assigned: tells the leader at once. */
+  /** Immediately asks the leader to start a service for which a request is waiting and no instance is assigned. */
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
   /** Asks the leader to scale up a new version for a takeover. The service's summary says when it is ready. */
   wantSuccession(request: SuccessionRequest): void
@@ -219,7 +221,7 @@ export interface LeaderStream {
    * Signals a changed load or a new reference. It is sent with the next report, immediately if the interval has passed.
    */
   noteLoadChange(): void
-  /** While this router is draining, the leader gives it no slots. That holds after a change of leader, too. */
+  /** Starts or ends draining. A draining router gets no slots, even after a leader change. */
   setDraining(isDraining: boolean): void
   /** Signals that a request has finished on an instance whose slots were withdrawn or reduced. */
   noteReducedUse(): void

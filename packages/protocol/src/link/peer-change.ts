@@ -2,7 +2,7 @@ import type { RouterId } from '@waiter/base'
 
 /** The leader's update about other routers. */
 export interface PeerChange {
-  /** If true, unlisted routers must not be asked any more. Only those in `dead` are known to have ended. */
+  /** If true, unlisted routers must no longer be asked for slots. Only those in `dead` are known to have exited. */
   readonly isFull: boolean
   readonly peers: readonly {
     readonly routerId: RouterId

@@ -20,7 +20,7 @@ import type {
 
 /** Converts between wire messages and internal types. Embedded JSON is trusted, because it comes from cluster nodes. */
 
-/** @param known the definitions received earlier on this stream; each is sent only once */
+/** Decodes an assignment. @param known the definitions received earlier on this stream; each is sent only once */
 export function toAssignmentChange(
   message: proto.Assignment,
   known: Map<ServiceId, ServiceDefinition>,
@@ -59,7 +59,7 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
 /** Caches the JSON of definitions and references, which are immutable and are sent to many routers. */
 let rendered = new WeakMap<object, string>()
 let lookups = 0
-/** Most definitions are sent only while their service is new, so the cache is emptied after so many lookups. */
+/** The cache is cleared after this many lookups, because most definitions are sent only while their service is new. */
 const LOOKUPS_MAX = 200_000
 
 function renderOnce(value: object): string {
@@ -71,7 +71,9 @@ function renderOnce(value: object): string {
   return json
 }
 
-/** @param isKnown the router already got the definition on this stream, so it is omitted */
+/**
+ * Encodes a service's assignment. @param isKnown true if the router already has the definition, which is then omitted
+ */
 export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): proto.ServiceAssignment {
   return {
     serviceId: service.definition.id,
@@ -82,7 +84,7 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
       port: lease.port,
       slots: lease.slots,
       expired: lease.expired,
-      // Schedulers know the start to the microsecond; the wire carries whole milliseconds.
+      // Round the start time, because schedulers report microseconds and the wire format has whole milliseconds.
       startedAtMs: Math.round(lease.startedAtMs),
       extraPorts: [...lease.extraPorts],
       logDirectory: lease.logDirectory ?? '',

@@ -1,4 +1,4 @@
-/** A host and a port of it. */
+/** A network address. */
 export interface HostAndPort {
   readonly host: string
   readonly port: number
@@ -7,12 +7,12 @@ export interface HostAndPort {
 const WITH_PORT = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/
 const PORT_MAX = 65_535
 
-/** `host:port`; IPv6 in brackets. */
+/** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatAddress(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** Reads what `formatAddress` writes; undefined for anything else. */
+/** Parses the format of `formatAddress`. Returns undefined for any other text. */
 export function parseAddress(text: string): HostAndPort | undefined {
   const [, bracketed, plain, port] = WITH_PORT.exec(text) ?? []
   const host = bracketed ?? plain

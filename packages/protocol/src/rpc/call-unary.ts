@@ -11,9 +11,9 @@ type Start<Response> = (
 ) => { cancel(): void }
 
 /**
- * Makes one call as a promise. When the signal aborts it fails as if the server were unreachable.
+ * Makes a unary gRPC call. If the signal aborts, the call fails as if the server were unreachable.
  *
- * @throws WaiterError the far side's own failure, or `WTR_CONTROL_UNREACHABLE` (503, retryable)
+ * @throws WaiterError the remote node's error, or `WTR_CONTROL_UNREACHABLE` (503, retryable)
  */
 export function callUnary<Response>(
   start: Start<Response>,
@@ -32,7 +32,7 @@ export function callUnary<Response>(
   })
 }
 
-/** This node is not the leader. The call had no effect. */
+/** Creates the error for a call to a node that is not the leader. Such a call has no effect. */
 export function notLeader(leaderId: string): WaiterError {
   const who = leaderId === '' ? 'no leader is known at present' : `${leaderId} leads`
   return new WaiterError(`this control node does not lead; ${who}`, {
@@ -52,15 +52,15 @@ export function toServiceError(error: unknown): ServiceError {
   return Object.assign(new Error(details), { code, details, metadata })
 }
 
-/** Metadata key of the HTTP status that a failure is to be answered with. */
+/** The metadata key that carries an error's HTTP status. */
 const STATUS_KEY = 'waiter-status'
 
-/** The call had no effect, or its outcome is unknown. A retry may succeed. */
+/** The gRPC statuses after which a retry may succeed. The call had no effect, or its outcome is unknown. */
 const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.UNAUTHENTICATED])
 
 /** Rebuilds the error that the remote node sent. */
 export function fromServiceError(error: ServiceError): WaiterError {
-  // A refused proof is a problem between nodes. The client is not at fault, and may retry.
+  // Failed authentication between nodes counts as unreachable, because the HTTP client is not at fault and may retry.
   const isUnreachable = error.code !== undefined && UNREACHABLE.has(error.code)
   const [, code, message] = /^(WTR_[A-Z_]+): (.*)$/s.exec(error.details ?? '') ?? []
   if (code !== undefined && message !== undefined)
@@ -78,13 +78,13 @@ export function fromServiceError(error: ServiceError): WaiterError {
   })
 }
 
-/** The remote side says whose fault it is. An error without that information is not the request's fault. */
+/** Returns the HTTP status that the remote node sent with the error, or 500 if it sent none. */
 function statusOf(error: ServiceError): number {
   const given = Number(error.metadata?.get(STATUS_KEY)[0])
   return Number.isInteger(given) && given >= 400 && given < 600 ? given : 500
 }
 
-/** The other node runs an earlier release, which does not know the call. */
+/** Returns true if the other node runs an earlier release that does not implement the call. */
 export function isUnimplemented(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause)
     if ((cause as Partial<ServiceError>).code === status.UNIMPLEMENTED) return true

@@ -10,7 +10,7 @@ const WINDOW_BYTES = 1024 * 1024
 /** The timeout for a stream's first message, which is sent immediately. Even a busy process takes less time. */
 const GREETING_MS_MAX = 10_000
 
-/** Options of every client that talks to another node: proofs, limits, quick reconnects. */
+/** Returns the options of every gRPC client between nodes: authentication, limits and fast reconnects. */
 export function channelOptions(auth: NodeAuth): ClientOptions {
   return {
     ...auth.channelOptions,
@@ -23,18 +23,17 @@ export function channelOptions(auth: NodeAuth): ClientOptions {
     // A running host accepts immediately. Linux retransmits a SYN after 1, 3, 7, 15 … seconds, so a new attempt every 3
     // s finds a recovered host sooner, however long it was down.
     [ACCEPT_MS_MAX]: 3_000,
-    // A busy process needs some turns for the TLS and HTTP/2 handshakes. A hung one is dropped before its host could
-    // reboot.
+    // Allow a busy process time for the TLS and HTTP/2 handshakes, but drop a hung one before its host could reboot.
     [HANDSHAKE_MS_MAX]: 6_000,
     // A restarted control process should be found at once, not after gRPC's default back-off of up to two minutes.
     'grpc.initial_reconnect_backoff_ms': 50,
     'grpc.max_reconnect_backoff_ms': 1_000,
-    // A rebooted host no longer knows the connection, so keepalive must close it before then.
+    // Keepalive must close a dead connection before its host has rebooted and lost the connection's state.
     'grpc.keepalive_time_ms': 2_000,
     'grpc.keepalive_timeout_ms': 4_000,
     // A host that is advertised by name may move: its name is looked up again when the connection is lost.
     'grpc.dns_min_time_between_resolutions_ms': 1_000,
-    // Otherwise the owner of the DNS zone could set time limits and retries, by a TXT record.
+    // Ignore DNS service configs. Otherwise the zone's owner could set timeouts and retries through a TXT record.
     'grpc.service_config_disable_resolution': 1,
   }
 }

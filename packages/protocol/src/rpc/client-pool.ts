@@ -1,4 +1,4 @@
-/** This exceeds the number of control nodes in a cluster, and keeps the clients of old addresses from piling up. */
+/** The limit on cached clients. It exceeds the number of control nodes, and keeps old addresses from piling up. */
 const CLIENTS_MAX = 16
 
 /** Keeps one client for each control node. Beyond the limit, the oldest client is closed. */

@@ -20,7 +20,7 @@ export interface RpcClients {
  */
 const SMALL_RETRY_BUFFER = { 'grpc.per_rpc_retry_buffer_size': 256 }
 
-/** Clients over gRPC that prove which cluster they belong to. */
+/** Creates gRPC clients that authenticate with the cluster secret. */
 export function createRpcClients(auth: NodeAuth): RpcClients {
   const options = channelOptions(auth)
   const rest = [auth.channelCredentials, options] as const

@@ -27,7 +27,7 @@ const LEADER_WAIT_MS = 1_500
 /** The timeout of an announcement, which is retried until it succeeds. */
 const ANNOUNCE_MS = 1_000
 
-/** A control process that hangs must not make a scrape time out. A leader may wait a second for a silent member. */
+/** The timeout for a control node's metrics: less than a scrape's, but more than a leader's 1 s wait for a member. */
 const MEASURE_MS = 3_000
 
 /** Calls to the group of control nodes. */

@@ -25,10 +25,10 @@ import type {
 import { toServiceError } from './call-unary.ts'
 import type { ControlMeasures } from './control-measures.ts'
 
-/** One watch per router and control node is enough; more are refused. */
+/** The limit on leader watches. Each router needs only one per control node. */
 const WATCHES_MAX = 1_000
 
-/** The leader that a control node knows. The texts are empty if it knows none. */
+/** The current leader as a control node knows it. The strings are empty if it knows none. */
 export interface LeaderNews {
   readonly term: Term
   readonly leaderId: string
@@ -58,17 +58,20 @@ export type ControlReport = MembersView & ControlMeasures
 export interface ClusterNode {
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   leaderNews(): LeaderNews
-  /** @returns a function that removes the listener */
+  /** Subscribes to leader changes. @returns a function that removes the listener */
   onLeaderNews(listener: () => void): () => void
   members(): Promise<MembersView>
   measure?(): ControlMeasures
-  /** @throws WaiterError when this node does not lead, or there is no such voter */
+  /** Transfers the leadership. @throws WaiterError if this node is not the leader, or the target is not a voter */
   transferLeader(nodeId: string): Promise<void>
-  /** @throws WaiterError when the caller is of another cluster or protocol, or its name is taken */
+  /** Adds a node. @throws WaiterError if it belongs to another cluster, uses another protocol, or its name is taken */
   join(request: JoinRequest): Promise<JoinResponse>
-  /** @throws WaiterError when the caller is of another group or protocol */
+  /** Handles a member's announcement. @throws WaiterError if it belongs to another group or uses another protocol */
   announce(request: AnnounceRequest): Promise<AnnounceResponse>
-  /** @throws WaiterError when this node does not lead, there is no such member, or the majority would be lost */
+  /**
+   * Removes a member. @throws WaiterError if this node is not the leader, the member is unknown, or quorum would be
+   * lost
+   */
   leave(request: LeaveRequest): Promise<void>
 }
 

@@ -7,9 +7,9 @@ export const HANDSHAKE_MS_MAX = 'waiter.handshake_ms_max'
 type Connect = Http2SubchannelConnector['connect']
 
 /**
- * gRPC's specification limits the time for connecting. grpc-js has no such limit (grpc/grpc-node#2785): one silent peer would keep
- * all clients of its address waiting for ever. It has no option for that either, and no way to replace its connector: so the limit
- * is put around the connector's own method.
+ * Adds a connect timeout to grpc-js, which lacks the one in gRPC's specification (grpc/grpc-node#2785). Without it, one
+ * unresponsive peer would block all clients of its address forever. The library has no option for this and no way to
+ * replace its connector, so the connector's method is wrapped.
  */
 function limitTime(connect: Connect): Connect {
   return async function (this: Http2SubchannelConnector, address, secureConnector, options) {

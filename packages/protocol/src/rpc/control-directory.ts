@@ -22,7 +22,7 @@ export interface ControlDirectoryOptions {
   /** Called when the control nodes send the list of their addresses. */
   readonly onMembers?: (members: readonly MemberAddress[], version: number) => void
   readonly clients: Pick<RpcClients, 'cluster'>
-  /** See `confirmTerm`. Without it, a leader of a lower term is never followed. */
+  /** Verifies a leader's term (see `confirmTerm`). If it is absent, a leader with a lower term is never followed. */
   readonly confirmTerm?: (address: string) => Promise<Term>
   readonly clock?: Clock
   readonly log: Logger
@@ -131,7 +131,7 @@ export class ControlDirectory implements ControlLocator {
     this.#followAll()
   }
 
-  /** Whether a node is connected and has reached the known term. */
+  /** Returns true if a node is connected and has reached the known term. */
   #isCurrent(news: WatchLeaderResponse | undefined): boolean {
     return news !== undefined && news.term >= (this.#known?.term ?? 0)
   }
@@ -155,7 +155,7 @@ export class ControlDirectory implements ControlLocator {
     for (const listener of [...this.#listeners]) listener()
   }
 
-  /** Looks for signs of a restore: all connected nodes have a lower term, or an older list of members. */
+  /** Checks for signs of a restore: all connected nodes have a lower term, or an older member list. */
   #review(): void {
     const all = [...this.#watches.values()].flatMap(({ news }) => news ?? [])
     const current = all.find(news => this.#isCurrent(news) && namesLeader(news) && news.membersVersion > 0)
@@ -165,7 +165,7 @@ export class ControlDirectory implements ControlLocator {
     if (address !== undefined && !this.#isConfirming) void this.#confirm(address)
   }
 
-  /** The address of a node that names a leader, if no connected node has reached the known term. */
+  /** Returns the address of a node that reports a leader, if no connected node has reached the known term. */
   #findRestored(): string | undefined {
     const watches = [...this.#watches]
     if (watches.some(([, { news }]) => this.#isCurrent(news))) return undefined
@@ -205,7 +205,7 @@ function namesLeader({ leaderId, address }: WatchLeaderResponse): boolean {
 class ControlWatch {
   readonly #client: ClusterServiceClient
   readonly #clock: Clock
-  /** Gets undefined when an open connection breaks. */
+  /** Called with each message, and with undefined when an open connection breaks. */
   readonly #onNews: (news: WatchLeaderResponse | undefined) => void
   #stream: ClientReadableStream<WatchLeaderResponse> | undefined
   #retryMs = RETRY_MS_FIRST

@@ -8,7 +8,7 @@ export interface ControlLocator {
   any(): string
   /** True if the cluster has other control nodes that could become the leader. */
   readonly hasOthers: boolean
-  /** The first known leader since the cluster was last restored or founded again. Terms from before then do not count. */
+  /** The first known leader since the cluster was last restored or bootstrapped again. Earlier terms are ignored. */
   readonly restored?: { readonly term: Term } | undefined
   /** Changes whenever the cluster may have been replaced: with each new leader, and each lost connection. */
   readonly generation?: number

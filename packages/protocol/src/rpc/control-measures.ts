@@ -4,7 +4,7 @@ import type { SharedHealth } from '@waiter/store'
 export type StartReason = 'first' | 'scale-up' | 'replacement'
 export type FailureReason = 'memory' | 'start-timeout' | 'start-failed' | 'exited' | 'other'
 
-/** What happened to the instances of one service under the present leader. */
+/** The instance starts and failures of one service under the current leader. */
 export interface InstanceCounts {
   readonly serviceId: ServiceId
   readonly starts: Record<StartReason, number>
@@ -12,14 +12,14 @@ export interface InstanceCounts {
   readonly startTimes: Durations
 }
 
-/** What a control process has measured. The routers of its node show it to Prometheus. */
+/** The metrics of a control process. The routers of its node export them to Prometheus. */
 export interface ControlMeasures {
   readonly eventLoopDelay: Durations
   readonly diskSyncs: Durations
   /** The age of the oldest sync that has not finished. */
   readonly diskWaitMs: number
-  /** Absent unless the tokens are in Redis. */
+  /** The health of Redis. Absent unless the tokens are stored there. */
   readonly redis?: SharedHealth | undefined
-  /** Empty unless this node is the leader. */
+  /** The instance counters of each service. Empty unless this node is the leader. */
   readonly services: readonly InstanceCounts[]
 }

@@ -7,7 +7,7 @@ import { type ControlLocator, leaderChange } from './control-locator.ts'
 
 /** How long a failed call waits for a leader change before it is retried. */
 const NEWS_MS = 200
-/** No attempt is begun with less time left. */
+/** A call is not retried if less time than this remains before its deadline. */
 const ATTEMPT_MS_MIN = 50
 /** The gRPC error text for a call that was never sent. */
 const NEVER_SENT = /^No connection established/
@@ -32,7 +32,7 @@ export class LedCalls {
     return this.#locator.generation ?? 0
   }
 
-  /** @param mayRepeat returns whether to retry; it is called after every failed attempt, including the last */
+  /** Makes a call with retries. @param mayRepeat decides whether to retry; it is called after every failed attempt */
   async call<Response>(start: StartCall<Response>, mayRepeat: (error: unknown) => boolean): Promise<Response> {
     const giveUpAtMs = performance.now() + CALL_TIMEOUT_MS
     for (;;) {

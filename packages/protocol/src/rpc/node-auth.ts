@@ -15,30 +15,30 @@ import { systemClock } from '@waiter/base/node'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
 const METADATA_KEY = 'waiter-node-proof'
-/** How far two nodes' clocks may be apart; also how long nonces must be remembered. */
+/** The tolerated clock skew between nodes. Nonces must be kept for this long. */
 const CLOCK_SKEW_MS_MAX = 60_000
-/** Nonces remembered against replays: the newest ones. At 1,000 calls/s they cover more than the skew window. */
+/** The limit on recent nonces that are kept to detect replays. At 1,000 calls/s they cover the clock skew window. */
 const NONCES_MAX = 65_536
 const NODE_ID = /^[A-Za-z0-9._-]{1,128}$/
 
 /**
- * Proof of membership for calls between nodes: HMAC-SHA256 over the caller's id, the time, a nonce and the method,
- * under a key derived (HKDF) from the cluster secret. The secret itself never travels. Calls without a valid proof are
- * refused before their message is read.
+ * Authenticates calls between nodes. The proof is an HMAC-SHA256 over the caller's id, the time, a nonce and the
+ * method, with a key derived (HKDF) from the cluster secret. The secret itself is never sent. Calls without a valid
+ * proof are rejected before their message is read.
  */
 export interface NodeAuth {
   /** Adds a proof to every call that a client makes. */
   readonly clientInterceptor: Interceptor
   /** Rejects calls without a valid proof. */
   readonly serverInterceptor: ServerInterceptor
-  /** How a client connects: in the clear, or by mutual TLS. */
+  /** The client's credentials: plaintext, or mutual TLS. */
   readonly channelCredentials: ChannelCredentials
   readonly channelOptions: ClientOptions
   /** The server's credentials: plaintext, or mutual TLS. */
   readonly serverCredentials: ServerCredentials
 }
 
-/** Mutual TLS between nodes: both sides show a certificate that the cluster's own authority signed. All PEM. */
+/** The PEM data for mutual TLS between nodes. Both sides present a certificate signed by the cluster's own CA. */
 export interface NodeTls {
   readonly ca: Buffer
   readonly cert: Buffer
@@ -48,7 +48,7 @@ export interface NodeTls {
 }
 
 export interface NodeAuthOptions {
-  /** Shared by all nodes of a cluster, at least 16 characters each. The first makes proofs, all are accepted. */
+  /** The cluster secrets, at least 16 characters each. The first one signs calls, and all are accepted. */
   readonly secrets: readonly string[]
   /** The identity of this caller. */
   readonly nodeId: string

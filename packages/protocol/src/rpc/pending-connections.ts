@@ -8,7 +8,7 @@ export interface PendingLimits {
   readonly ageMsMax: number
 }
 
-/** A thousand routers may reconnect at once. Nodes make their first call immediately after connecting. */
+/** The limits allow a thousand routers to reconnect at once. A node makes its first call right after connecting. */
 export const PENDING_LIMITS: PendingLimits = { max: 1_024, ageMsMax: 10_000 }
 
 interface FarEnd {

@@ -4,7 +4,7 @@ import { type OnceOutcome, type Outcome, type Write, WriteSession } from '@waite
 import type { CompareAndSetResponse, OpenSessionResponse } from '../generated/waiter/v1/key_value.ts'
 import { type LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 
-/** The session id from a control node without sessions: one of an earlier release, or one with its own store. */
+/** The session id from a control node without write sessions: one of an earlier release, or one with its own store. */
 const NO_SESSION = 0
 
 /**
@@ -17,7 +17,8 @@ export class RemoteWrites {
 
   constructor(calls: LedCalls) {
     this.#calls = calls
-    // A restored cluster gives out the same session ids again, and would answer with another router's results.
+    // Open a new session after a restore, because the cluster reuses session ids and would return another router's
+    // results.
     this.#session = new WriteSession({ open: () => this.#openSession(), generation: () => calls.generation })
   }
 

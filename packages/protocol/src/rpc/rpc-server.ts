@@ -12,18 +12,18 @@ import { formatAddress, type HostAndPort } from './address.ts'
 import type { NodeAuth } from './node-auth.ts'
 import { PENDING_LIMITS, PendingConnections, type PendingLimits } from './pending-connections.ts'
 
-/** Largest message a node accepts. What grows with the number of services comes in pieces (`pieces.ts`). */
+/** The maximum message size. Data that grows with the number of services is split (`pieces.ts`). */
 export const RPC_MESSAGE_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** A running control-plane listener. */
 export interface RpcServer {
   /** The address at which other nodes reach this listener, such as `127.0.0.1:41234`. */
   readonly address: string
-  /** Ends open streams at once; callers reconnect elsewhere. */
+  /** Closes the listener and all open streams immediately. Callers reconnect to another node. */
   close(): void
 }
 
-/** One service to offer: the generated definition and its handlers. */
+/** A gRPC service to serve: its generated definition and its handlers. */
 export interface RpcService {
   readonly definition: ServiceDefinition
   readonly handlers: UntypedServiceImplementation
@@ -43,10 +43,10 @@ function listenFailed({ host, port }: HostAndPort, cause: Error): WaiterError {
 }
 
 /**
- * Opens the control-plane listener. Every call must carry a proof of membership.
+ * Opens the control-plane listener. Every call must be authenticated with the cluster secret.
  *
- * @param bind host and port; port 0 lets the system choose. `advertise`: how others call that host, if not so
- * @throws WaiterError WTR_LISTEN_FAILED when the address is taken or not ours
+ * @param bind the address; port 0 picks a free port, and `advertise` overrides the host that other nodes use
+ * @throws WaiterError WTR_LISTEN_FAILED if the address is in use or does not belong to this machine
  */
 export async function startRpcServer(
   bind: HostAndPort & { readonly advertise?: string },
@@ -61,7 +61,7 @@ export async function startRpcServer(
     interceptors: [auth.serverInterceptor, pending.interceptor],
     'grpc.max_receive_message_length': RPC_MESSAGE_BYTES_MAX,
     'grpc.max_send_message_length': RPC_MESSAGE_BYTES_MAX,
-    // A silent peer is noticed in 15 s: a half-open TCP connection would otherwise look alive for minutes.
+    // Detect an unresponsive peer within 15 s. A half-open TCP connection would otherwise look alive for minutes.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 5_000,
   })

@@ -1,6 +1,6 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 
-/** A writer keeps its largest buffer, so it is dropped after a larger message. */
+/** The writer is not reused after a message larger than this, because it keeps its largest buffer. */
 const KEPT_BYTES_MAX = 256 * 1024
 
 interface Codec<Message> {
@@ -10,7 +10,7 @@ interface Codec<Message> {
 
 let spare: BinaryWriter | undefined
 
-/** Encodes a message for gRPC. The writer is reused: growing a new one takes a third of the time. */
+/** Encodes a message for gRPC. The writer is reused, because growing a new one takes a third of the encoding time. */
 export function serialize<Message>(codec: Codec<Message>, message: Message): Buffer {
   const writer = spare ?? new CountWriter()
   spare = undefined // a writer that has thrown holds half a message
@@ -19,18 +19,18 @@ export function serialize<Message>(codec: Codec<Message>, message: Message): Buf
   return Buffer.from(buffer, byteOffset, length)
 }
 
-/** The library would make a BigInt of each count and time. */
+/** Writes 64-bit counts and times without the BigInt that the library would allocate for each. */
 class CountWriter extends BinaryWriter {
   override uint64(value: string | number | bigint): this {
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) return super.uint64(value)
     if (value < 2 ** 28) return this.uint32(value)
-    // The first four bytes of the varint have seven bits each, and the flag that more follow.
+    // Each of the varint's first four bytes holds seven bits and the continuation flag.
     const low = (value & 0x7f) | ((value & 0x3f80) << 1) | ((value & 0x1fc000) << 2) | ((value & 0xfe00000) << 3)
     return this.sfixed32(low | 0x80808080).uint32(Math.floor(value / 2 ** 28))
   }
 }
 
-/** A varint of this many bytes always fits into a number. */
+/** A varint of up to this many bytes always fits into a JavaScript number. */
 const SAFE_BYTES = 7
 
 /** Reads counts and times as numbers. The generated code accepts these, and would convert a BigInt anyway. */

@@ -8,9 +8,9 @@ export interface Source {
 const PAUSES_PER_STEP = 4
 
 /**
- * Pauses a source that delivers much work at once until the next turn of the event loop, so that timers and other sockets
- * are served in between. The limit grows with the length of the burst and the number of its sources, because fewer turns
- * take less time in all.
+ * Pauses a source that delivers a burst of work until the next event loop turn, so that timers and other sockets are
+ * served in between. The limit grows with the length of the burst and the number of its sources, because fewer turns
+ * take less total time.
  */
 export class TurnLimit {
   readonly #first: number

@@ -45,7 +45,7 @@ const LEADER_WAIT_MS = 1_500
 const LEADER_RETRY_MS = 100
 /** The page size of a service listing, in characters. Pages are large because a busy leader delays each one. */
 const LISTING_SIZE = 16 * 1024 * 1024
-/** The call had no effect, or its outcome is unknown. Another leader may answer. */
+/** The error codes after which a call is retried with another leader. The call had no effect, or an unknown one. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
 
 type StartCall<Response> = ClientCall<CoordinatorServiceClient, Response>
@@ -53,7 +53,7 @@ type StartCall<Response> = ClientCall<CoordinatorServiceClient, Response>
 export interface LeaderCallsOptions {
   readonly locator: ControlLocator
   readonly clients: Pick<RpcClients, 'coordinator'>
-  /** How much of the list of services is asked for at a time. */
+  /** The page size for listing services, in characters. */
   readonly listingSize?: number
   readonly clock?: Clock
 }
@@ -147,7 +147,7 @@ export class LeaderCalls implements LeaderApi {
   }
 
   async askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers> {
-    // The leader gives up on silent routers at `timeoutMs`; its answer needs a moment more to get here.
+    // The leader stops waiting for routers after `timeoutMs`, and its response needs some more time to arrive.
     const ANSWER_SLACK_MS = 2_000
     const request = { topic, argumentJson: JSON.stringify(argument), timeoutMs }
     const response = await this.#call<AskRoutersResponse>(
@@ -184,7 +184,7 @@ export class LeaderCalls implements LeaderApi {
     const address = this.leaderAddress()
     const stream = this.clients.get(address).watchInstances({ joinsPieces: true })
     const cancel = (): void => stream.cancel()
-    // Watchers start again with the new leader.
+    // Cancel the watch when the leader changes, so that the caller restarts it with the new leader.
     const unsubscribe = this.#options.locator.onLeader(cancel)
     signal.addEventListener('abort', cancel, { once: true })
     try {
@@ -227,7 +227,7 @@ export class LeaderCalls implements LeaderApi {
     }
   }
 
-  /** @returns undefined if the leader's release lacks the call */
+  /** Calls the leader. @returns undefined if the leader runs a release that does not implement the call */
   async #callIfKnown<Answer>(start: StartCall<{ json: string }>): Promise<Answer | undefined> {
     const response = await this.#call<{ json: string } | undefined>((client, metadata, options, callback) =>
       start(client, metadata, options, (error, got) =>

@@ -20,9 +20,9 @@ import { joinAssignments } from './join-pieces.ts'
 import { LeaderCalls, type LeaderCallsOptions } from './leader-calls.ts'
 import { RouterUplink } from './router-uplink.ts'
 
-/** The minimum interval between load reports. Under load, the figures change with every request. */
+/** The minimum interval between load reports. Under load, the counters change with every request. */
 const REPORT_FLOOR_MS = 50
-/** The whole load is repeated at this interval, so that a lost report cannot keep an instance alive. */
+/** A full load report is sent at this interval, so that a lost report cannot keep an instance running. */
 const REPEAT_LOADS_MS = 30_000
 /** The first reconnect delay. It doubles up to the maximum. */
 const RECONNECT_MS_FIRST = 20
@@ -33,7 +33,7 @@ type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
 export interface RouterAgentOptions extends LeaderCallsOptions {
   readonly routerId: RouterId
   readonly nodeId: string
-  /** The host it runs on, and which start of it. */
+  /** The ids of the router's host and of the host's current run. */
   readonly hostId?: string
   readonly startId?: string
   /** The worker's number within its node, starting at 1. */
@@ -44,7 +44,7 @@ export interface RouterAgentOptions extends LeaderCallsOptions {
   /** Returns this router's gossip address, or an empty string while it has none. */
   readonly gossipAddress?: () => string
   readonly host: AgentHost
-  /** Handles the leader's queries. Without it, the router answers none. */
+  /** Handles the leader's queries. If it is absent, the router responds to every query with null. */
   readonly answer?: AnswerQuestion
   readonly onLeaderEvent?: (event: LeaderEvent) => void
   readonly log: Logger
@@ -63,14 +63,14 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #isClosed = false
   #leaderId: string | null = null
   #term: Term = 0
-  /** The last restore of the cluster that `#term` reflects. */
+  /** The most recent restore of the cluster that has been applied to `#term`. */
   #restored: object | undefined
-  /** Undefined while no leader has welcomed it. Needs and loads are collected again for the next one. */
+  /** Undefined until a leader has accepted this router. Start requests and loads are collected anew for each leader. */
   #uplink: RouterUplink | undefined
   #platforms: readonly PlatformStatus[] = []
   /** The definitions of services. The leader sends each only once. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
-  /** Pieces of an assignment whose last one has not come yet. */
+  /** The parts of a split assignment that have arrived so far. */
   #pieces: AssignmentChange | undefined
   #reconnectMs = RECONNECT_MS_FIRST
   #cancelReconnect: () => void = () => undefined
@@ -100,8 +100,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
 
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
     this.#uplink?.need(fromNeed(definition, sourceTokens))
-    // Report the load at once, ignoring the minimum interval: the leader needs it to move a slot from another router,
-    // and no local request will ever free a slot for this one. All needs of an event loop turn share one report.
+    // Report the load immediately, ignoring the minimum interval: the leader needs it to move a slot from another
+    // router, and no local request will ever free one. All start requests of an event loop turn share one report.
     if (this.#isNeedReportDue) return
     this.#isNeedReportDue = true
     setImmediate(() => {
@@ -122,7 +122,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     if (this.#isReportDue) return
     this.#isReportDue = true
     const waitMs = this.#lastReportMs + REPORT_FLOOR_MS - this.clock.nowMs()
-    // Even an "at once" report waits for the end of this loop turn, so that one burst is one report.
+    // Even a report that is due waits until the end of this event loop turn, so that a burst causes only one report.
     if (waitMs <= 0) this.clock.soon(() => this.#report())
     else this.#cancelReport = this.clock.schedule(waitMs, () => this.#report())
   }
@@ -133,8 +133,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   }
 
   /**
-   * Reports that another router's process has ended. Without a leader the report is dropped, and the next one finds out
-   * later.
+   * Reports that another router's process has exited. Without a leader the report is dropped, and the next leader
+   * detects the exit later.
    */
   reportEnded(routerId: RouterId): void {
     this.#uplink?.send({ $case: 'ended', value: { routerId } })
@@ -165,7 +165,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     return this.#uplink !== undefined
   }
 
-  /** Moves the stream to the new leader, even if the stream to the old one is only hanging. */
+  /** Reconnects to the new leader, even if the stream to the old one is still open but unresponsive. */
   #onLeader(): void {
     const address = this.leaderAddress()
     if (this.#isClosed || (address === this.#address && this.#isWelcome)) return
@@ -238,7 +238,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#options.log.info({ term, leaderId }, 'attached to the leader')
     this.#options.onLeaderEvent?.('attached')
     if (this.#isDraining) this.#tellDraining()
-    // Send needs first, because the leader ignores the load of a service that it does not know.
+    // Send start requests first, because the leader ignores the load of a service that it does not know.
     for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
     this.#report()
     for (const request of this.#options.host.collectSuccessions()) this.wantSuccession(request)
@@ -259,7 +259,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink?.acknowledge(assignment.version, serviceIds)
   }
 
-  /** Answers a query from the leader. A failure only makes the caller wait. */
+  /** Responds to a query from the leader. On a failure, the caller waits until its timeout. */
   async #answer(stream: AttachStream, question: RouterQuestion): Promise<void> {
     const { answer, log } = this.#options
     try {
@@ -299,7 +299,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #report(): void {
     this.#isReportDue = false
     this.#cancelReport()
-    // Rows stay marked as changed until a leader is there to receive them.
+    // Without a leader, services stay marked as changed, and are reported to the next one.
     if (!this.#isWelcome) return
     this.#lastReportMs = this.clock.nowMs()
     this.#uplink?.report()

@@ -6,7 +6,7 @@ import type { AsyncTicket } from './async-tickets.ts'
 
 /** Healthy routers respond within milliseconds. */
 const ASK_TIMEOUT_MS = 2_000
-/** The router that holds the slot is looked up at most this often, however often the client polls. */
+/** The minimum interval between lookups of the router that holds the slot, however often the client polls. */
 const LOOK_INTERVAL_MS = 5_000
 /** Limits the cache of last lookup times. */
 const LOOKED_MAX = 10_000
@@ -27,10 +27,10 @@ export class AsyncFollowUp {
     this.#options = options
   }
 
-  /** The request is over: the router that keeps its slot gives it back. */
+  /** Handles the end of an asynchronous request: the router that holds its slot releases it. */
   onOver({ requestId }: AsyncTicket): void {
     if (this.#options.requests().complete(requestId)) return
-    // An unreachable router finds out at its next check of the instance.
+    // If that router is unreachable, it notices the end at its next status check.
     this.#ask('async-complete', requestId).catch(error =>
       this.#options.log.info(
         { err: error, requestId },
@@ -39,7 +39,7 @@ export class AsyncFollowUp {
     )
   }
 
-  /** The instance still works. Some router must hold the slot, even if the one that accepted the request is gone. */
+  /** Ensures that some router holds the slot of a still-running request, even if the original router is gone. */
   onWorking(ticket: AsyncTicket, request: Pick<AnsweredRequest, 'runtime' | 'base' | 'headers'>): void {
     const { requests, nowMs, log } = this.#options
     const { requestId } = ticket
@@ -54,7 +54,7 @@ export class AsyncFollowUp {
     )
   }
 
-  /** Did any router say yes? Undefined if that is unknown because some did not answer. */
+  /** Returns true if any router responds with true, or undefined if that is unknown because some did not respond. */
   async #ask(topic: 'async-held' | 'async-complete', requestId: string): Promise<boolean | undefined> {
     const link = this.#options.leader()
     if (link === undefined) return undefined

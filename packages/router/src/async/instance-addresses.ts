@@ -20,7 +20,7 @@ export interface InstanceAddressesOptions {
   readonly nowMs: () => number
 }
 
-/** Finds instances whether or not any of their slots are this router's. */
+/** Looks up the addresses of instances, including those on which this router has no slots. */
 export class InstanceAddresses {
   readonly #options: InstanceAddressesOptions
   readonly #seen = new BoundedMap<InstanceId, { readonly place: InstancePlace; readonly untilMs: number }>(

@@ -29,10 +29,12 @@ import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 /** The first retry delay for an unreachable lender. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 20
 const RETRY_MS_MAX = 1_000
-/** A stream is closed after one to two such periods without use. Not sooner, because opening one delays a request. */
+/**
+ * A stream is closed after one to two such periods without use. The period is long because reopening delays a request.
+ */
 const IDLE_CHECK_MS = 300_000
 
-/** How many dead routers are remembered. */
+/** The limit on dead routers that are tracked. */
 const DEAD_MAX = 1_000
 
 export interface SlotExchangeOptions {
@@ -65,7 +67,7 @@ export class SlotExchange {
   readonly #lender: SlotLender
   readonly #borrower: SlotBorrower
   readonly #addresses: Map<RouterId, string> = new Map()
-  /** Routers that were declared dead. They get no slots until they are back. The value: a refusal was logged. */
+  /** The routers that were declared dead and get no slots until they rejoin. The value is true once that was logged. */
   readonly #dead = new BoundedMap<RouterId, boolean>(DEAD_MAX)
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
@@ -92,7 +94,7 @@ export class SlotExchange {
     return { borrow: (call: BorrowCall) => this.#serve(call) }
   }
 
-  /** The queue of this service may have changed. */
+  /** Notifies the borrower that this service's queue may have changed. */
   noteQueue(serviceId: ServiceId): void {
     this.#borrower.noteQueue(serviceId)
   }
@@ -102,8 +104,8 @@ export class SlotExchange {
   }
 
   /**
-   * Registers a new service. Until the leader names its lenders, the router borrows from its homes (rule H2), which
-   * saves one message and works without a leader.
+   * Registers a new service. Until the leader lists its lenders, the router borrows from the service's home routers
+   * (rule H2), which saves one message and works without a leader.
    */
   serviceOpened(serviceId: ServiceId): void {
     this.#lender.serviceOpened(serviceId)
@@ -118,7 +120,7 @@ export class SlotExchange {
     this.#borrower.release(slot, status, latencyMs)
   }
 
-  /** Refuses further slots of these instances for a while. @returns the borrowed slots that are in use on them */
+  /** Temporarily rejects borrowed slots of these instances. @returns the borrowed slots that are in use on them */
   refuseSlotsOf(instanceIds: ReadonlySet<InstanceId>): readonly BorrowedSlot[] {
     return this.#borrower.refuseSlotsOf(instanceIds)
   }
@@ -133,7 +135,7 @@ export class SlotExchange {
     return [...this.#addresses.values()]
   }
 
-  /** Routers that a new leader must wait for, or declare dead. */
+  /** The routers that this one lends to or borrows from. A new leader must wait for them or declare them dead. */
   get relatedRouterIds(): readonly RouterId[] {
     return [...new Set([...this.#lender.borrowerIds, ...this.#borrower.lenderIds])]
   }
@@ -283,7 +285,7 @@ export class SlotExchange {
     call.on('error', leave)
   }
 
-  /** A live router that was declared dead keeps retrying. This is logged once. */
+  /** Logs why a borrower's stream is closed. A router that was declared dead keeps retrying, so it is logged once. */
   #explain(error: unknown, borrowerId: RouterId | undefined): void {
     const { log } = this.#options
     if (!(error instanceof WaiterError) || error.code !== 'WTR_ROUTER_GIVEN_UP' || borrowerId === undefined) {
@@ -318,7 +320,10 @@ export class SlotExchange {
     this.#lender.gone(borrowerId)
   }
 
-  /** Deaths during this router's absence are not repeated. The dead routers are just missing from the list. */
+  /**
+   * Treats routers that are missing from a full list as dead. The leader does not resend deaths that this router
+   * missed.
+   */
   #declareOthersDead(living: ReadonlySet<RouterId>): void {
     const known = [...this.relatedRouterIds, ...this.#lines.keys(), ...this.#borrowers.keys(), ...this.#retries.keys()]
     for (const routerId of new Set(known)) if (!living.has(routerId)) this.#declareDead(routerId)

@@ -4,7 +4,7 @@ import type { ServiceDescription, TokenSets } from '@waiter/services'
 /** The service state that a caller waits for. */
 export type GoalState = 'deleted' | 'exist' | 'healthy'
 
-/** What routers ask each other through the leader, by topic. `cluster/answers.ts` has the answers. */
+/** The queries that routers send each other through the leader, by topic. `cluster/answers.ts` has the handlers. */
 export interface Questions extends LeaderQuestions {
   /** Reloads a service's overrides and suspension after a change. */
   refresh: { readonly argument: { readonly serviceId: string }; readonly answer: true }
@@ -12,15 +12,15 @@ export interface Questions extends LeaderQuestions {
   await: { readonly argument: AwaitArgument; readonly answer: AwaitAnswer }
   /** Returns this router's metrics for a service, or null if the service is unknown. */
   metrics: { readonly argument: { readonly serviceId: string }; readonly answer: Record<string, unknown> | null }
-  /** The core description of a service; null: this router does not know it. */
+  /** Returns the core description of a service, or null if this router does not know it. */
   description: { readonly argument: { readonly serviceId: string }; readonly answer: ServiceDescription | null }
   /** Returns the tokens through which requests reached a service on this router. Routers of 0.1.0 return null. */
   references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
   /** Returns this router's counters, one row per service. */
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
-  /** Does this router keep the slot of this asynchronous request? */
+  /** Returns true if this router holds the slot of the asynchronous request. */
   'async-held': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
-  /** The client has seen an asynchronous request end. The answer is true if this router held its slot. */
+  /** Reports that a client has seen an asynchronous request end. Returns true if this router held its slot. */
   'async-complete': { readonly argument: { readonly requestId: string }; readonly answer: boolean }
   /** Tells the node's routers to drain. Every worker of the node confirms. */
   drain: {
@@ -43,7 +43,7 @@ interface AwaitAnswer {
   readonly isHealthy: boolean
 }
 
-/** One service's figures on one router, as `/state` shows them. */
+/** One service's counters on one router, as shown by `/state`. */
 export interface UsageRow {
   readonly 'last-request-time': string
   readonly outstanding: number

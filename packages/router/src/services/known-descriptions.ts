@@ -7,7 +7,7 @@ import type { ServiceTable } from './service-table.ts'
 
 /** Limits the cached descriptions from `/service-id` calls, which may never run. The oldest are evicted. */
 const REMEMBERED_MAX = 10_000
-/** Other routers answer at once or not at all. */
+/** The timeout for queries to other routers. It is short because a healthy router responds immediately. */
 const ASK_TIMEOUT_MS = 1_000
 /** The store prefix under which the leader records running services. */
 const SERVICE_PREFIX = 'services/'
@@ -52,7 +52,7 @@ export class KnownDescriptions {
     return joinTokenSets(...[...(asked?.answers.values() ?? [])].map(sets => sets ?? []), history.find(id))
   }
 
-  /** Asks the store, then the other routers. @returns true when it is known now */
+  /** Loads a description from the store, or else from other routers. @returns true if it was found */
   async learn(id: ServiceId): Promise<boolean> {
     if (!SERVICE_ID.test(id)) return false
     const core = (await this.#readStored(id)) ?? (await this.#askOthers(id))

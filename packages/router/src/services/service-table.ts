@@ -18,12 +18,12 @@ import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
 
-/** The minimum interval between repeated needs while requests wait. Each need carries the whole definition. */
+/** The minimum interval between repeated start requests for a service. Each one carries the whole definition. */
 const NEED_REPEAT_MS = 1_000
 /** Limits the cache of recently announced services. */
 const ANNOUNCED_MAX = 10_000
 
-/** An unreachable instance is ejected for this long, in case the assignment that withdraws it is still to come. */
+/** An unreachable instance is ejected for this long, in case the assignment that removes it has not arrived yet. */
 const UNREACHABLE_EJECTION_MS = 3_000
 
 /** Limits the API calls and pings that wait for a service to appear or disappear. */
@@ -34,14 +34,14 @@ export interface ServiceTableOptions {
   readonly random: { next(): number; below(bound: number): number }
   /** Defaults to the system clock. */
   readonly clock?: Clock
-  /** Nothing is assigned from this instance any more: pooled connections to it can go. */
+  /** Called when an instance is no longer assigned to this router, so that its pooled connections can be closed. */
   readonly onInstanceRetired: (host: string, port: number) => void
-  /** Nobody can reach this instance: its connections must be broken, so that their requests end. */
+  /** Called when an instance is unreachable. Its connections must be destroyed, so that their requests end. */
   readonly onInstanceUnreachable?: (host: string, port: number) => void
   /** The service's last suspension or resumption. */
   readonly findSuspension?: (id: ServiceId) => SuspensionRecord | undefined
   readonly references: ReferenceRecorder
-  /** Successions that a new leader must be sent. */
+  /** Returns the rollouts that must be sent to a new leader. */
   readonly successions: () => readonly SuccessionRequest[]
 }
 
@@ -55,18 +55,18 @@ interface TableGossip {
 /** The part of the leader link that the table uses. */
 type TableLink = Pick<LeaderStream, 'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService'>
 
-/** All services that this router knows: what the leader assigned, and what requests here asked for. */
+/** Holds all services that this router knows, whether the leader assigned them or local requests named them. */
 export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #options: ServiceTableOptions
   readonly #clock: Clock
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
   readonly #dirty = new Set<ServiceRuntime>()
-  /** Services whose last report had requests. The leader counts those until it gets another report. */
+  /** The services whose last load report had requests. The leader counts those requests until the next report. */
   readonly #reportedInUse = new Set<ServiceRuntime>()
-  /** The final reports of such services, if they were forgotten before the next report. */
+  /** The final load reports of services that were dropped while the leader still counted requests for them. */
   readonly #finalLoads = new Map<ServiceId, ServiceLoadRow>()
   readonly #assignmentListeners = new Set<() => void>()
-  /** Services with requests on instances that were taken away or shrunk. */
+  /** The services with requests on instances whose slots were revoked or reduced. */
   readonly #reduced = new Set<ServiceRuntime>()
   /** The services that were in `#reduced` when a full assignment arrived. Other routers may have those slots by now. */
   readonly #doubted = new Set<ServiceRuntime>()
@@ -86,7 +86,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#clock = options.clock ?? systemClock
   }
 
-  /** Connects the table with the leader, once; before that, changes are only remembered. */
+  /** Connects the table to the leader link. Call it once; until then, changes are only recorded. */
   connect(link: TableLink): void {
     this.#link = link
   }
@@ -96,7 +96,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#exchange = exchange
   }
 
-  /** Lets the table exchange ejections with other routers. Without this call it does not. */
+  /** Enables the exchange of ejections with other routers by gossip. */
   gossipThrough(gossip: TableGossip | undefined): void {
     this.#gossip = gossip
   }
@@ -118,7 +118,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.#runtimes.size
   }
 
-  /** The service's runtime; made when a request names the service for the first time here. */
+  /** Returns the service's runtime, and creates it on first use. */
   open(definition: ServiceDefinition): ServiceRuntime {
     const known = this.#runtimes.get(definition.id)
     if (known !== undefined) return known
@@ -144,18 +144,18 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (!isHopelessOnly || runtime.leases.size === 0) runtime.refuseWaiting(reason)
   }
 
-  /** A request waits and no instance is assigned. Notifies the leader at once, unless the service runs. */
+  /** Asks the leader to start a service for a queued request, unless the service is already running. */
   need(runtime: ServiceRuntime, sourceTokens: readonly SourceToken[]): void {
     const nowMs = this.#clock.nowMs()
     if (runtime.sourceTokens === sourceTokens && nowMs < runtime.neededAtMs + NEED_REPEAT_MS) return
     runtime.sourceTokens = sourceTokens
-    // The request borrows a slot, and the next load report tells the leader all that it needs.
+    // The request will borrow a slot, and the next load report informs the leader.
     if (runtime.hasLenders) return
     runtime.neededAtMs = nowMs
     this.#link?.needService(runtime.definition, sourceTokens)
   }
 
-  /** The first full assignment has arrived. */
+  /** True once the first full assignment has arrived. */
   get isInformed(): boolean {
     return this.#isInformed
   }
@@ -168,7 +168,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#link?.needService(definition, sourceTokens)
   }
 
-  /** Subscribes to a service without a request for it. With many routers, not all follow it by default. */
+  /**
+   * Subscribes to a service without a request for it. In a large cluster, routers do not get all services by default.
+   */
   follow(id: ServiceId): void {
     const nowMs = this.#clock.nowMs()
     if (this.statusOf(id).exists) return
@@ -239,7 +241,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     // Notify only after the whole assignment is applied, because a decision about one service may depend on another.
     for (const id of [...listed, ...removed]) this.onServiceChange(id)
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
-    // This comes after the new leases, so that repeated requests get other instances.
+    // Abort requests only after the new slots are applied, so that their retries get other instances.
     if (change.unreachable?.length) this.#endRequestsOn(change.unreachable)
     for (const listener of [...this.#assignmentListeners]) listener()
   }
@@ -267,7 +269,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#gossip?.applyPeers(peers)
   }
 
-  /** A service was suspended or resumed. */
+  /** Handles the suspension or resumption of a service. */
   onSuspension(id: ServiceId): void {
     const runtime = this.#runtimes.get(id)
     if (runtime !== undefined) runtime.suspension = this.#suspensionOf(id)
@@ -278,14 +280,14 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return known?.suspended ? known : undefined
   }
 
-  /** Whether the leader knows the service, and whether any instance of it is healthy. */
+  /** Returns whether the leader knows the service, and whether any of its instances is healthy. */
   statusOf(id: ServiceId): { readonly exists: boolean; readonly isHealthy: boolean } {
     const runtime = this.#runtimes.get(id)
     const exists = runtime?.summary !== undefined && !runtime.isRemoved
     return { exists, isHealthy: exists && (runtime.summary?.healthy ?? 0) > 0 }
   }
 
-  /** Resolves with true once `isReached` is true after some assignment; with false when time is up. */
+  /** Resolves to true as soon as `isReached` holds after an assignment, or to false on a timeout. */
   until(isReached: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isReached()) return Promise.resolve(true)
     if (this.#assignmentListeners.size >= ASSIGNMENT_LISTENERS_MAX) return Promise.resolve(false)
@@ -311,7 +313,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   collectLoads(all: boolean): readonly ServiceLoadRow[] {
-    // A service may have been opened again. Its newer row comes later, and replaces the final one.
+    // Final reports go first, so that the newer report of a recreated service replaces them.
     const rows = [...this.#finalLoads.values()]
     for (const runtime of all ? this.#runtimes.values() : this.#dirty) {
       rows.push(runtime.loadRow())
@@ -342,7 +344,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   collectSlots(): readonly ServiceSlotsRow[] {
-    // Their lenders may never attach to this leader.
+    // Report borrowed slots as our own, because their lenders may never attach to this leader.
     this.#exchange?.adoptAll()
     return [...this.#runtimes.values()].map(runtime => ({
       serviceId: runtime.id,
@@ -386,7 +388,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#forgetIfIdle(runtime)
   }
 
-  /** @param service undefined if it was removed */
+  /** Applies a service's assignment. @param service undefined if the service was removed */
   #apply(runtime: ServiceRuntime, service: AssignmentChange['upserts'][number] | undefined): void {
     const before = [...runtime.leases.values()]
     const hadSlots = before.length > 0 || runtime.hasLenders
@@ -396,8 +398,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)
     if (isReduced(runtime)) this.#reduced.add(runtime)
     runtime.neededAtMs = Number.NEGATIVE_INFINITY
-    // If requests wait when the last instance or the service goes, the need is sent again. That is not necessary while
-    // the first instance still starts, because the leader knows of it.
+    // Ask the leader again if requests are queued when the last instance or the service is removed. That is not
+    // necessary while the first instance is still starting, because the leader already knows of the demand.
     const isTakenAway = (hadSlots && !runtime.hasLenders) || runtime.isRemoved
     if (isTakenAway && runtime.isNeeded) this.#link?.needService(runtime.definition, runtime.sourceTokens)
   }

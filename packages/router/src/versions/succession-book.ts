@@ -2,13 +2,13 @@ import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
 import type { LeaderStream, ServiceSummary, SuccessionRequest } from '@waiter/protocol'
 import type { Descriptor } from '@waiter/services'
 
-/** A live leader responds within milliseconds. A silent one must not keep a healthy version from serving. */
+/** The timeout for the leader's response. An unresponsive leader must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000
 /** The minimum interval between repeated announcements of a version that became unhealthy after taking over. */
 const AGAIN_MS = 5_000
-/** Limits the successions that are kept for sending to a new leader. */
+/** The limit on rollouts that are kept for sending to a new leader. */
 const SUCCESSIONS_MAX = 1_000
-/** A new leader is sent successions up to this age. Older versions are no longer on probation. */
+/** Rollouts up to this age are sent to a new leader. The evaluation of older ones has ended. */
 const REMEMBERED_MS = 600_000
 
 interface Announced {
@@ -17,12 +17,12 @@ interface Announced {
   readonly atMs: Millis
 }
 
-/** Which successions this router has asked the leader for, and which ones it has seen succeed. */
+/** Tracks the rollouts that this router has requested from the leader, and those that it has seen succeed. */
 export class SuccessionBook {
   readonly #leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
   readonly #nowMs: () => Millis
   readonly #announced = new BoundedMap<string, Announced>(SUCCESSIONS_MAX)
-  /** By service: the versions of tokens for which it has taken over. */
+  /** For each service, the token versions for which it has taken over the traffic. */
   readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(SUCCESSIONS_MAX)
 
   constructor(options: {
@@ -42,7 +42,7 @@ export class SuccessionBook {
     const isDue = !isSame || (isFalling && nowMs >= known.atMs + AGAIN_MS)
     if (!isDue) return
     if (!isSame && isAnswered) {
-      // Another router has asked already.
+      // Another router has already requested this rollout.
       this.#announced.setNewest(key, { request, firstAtMs: nowMs, atMs: nowMs - ANSWER_MS })
       return
     }
@@ -72,7 +72,7 @@ export class SuccessionBook {
     return isConnected && announced !== undefined && this.#nowMs() < announced.atMs + ANSWER_MS
   }
 
-  /** When the wait for the last answer about a version ends. `Infinity` if none is awaited. */
+  /** Returns when the next pending request about this version times out, or `Infinity` if none is pending. */
   answerDueAtMs(successorId: ServiceId): Millis {
     let dueAtMs = Number.POSITIVE_INFINITY
     for (const [key, { atMs }] of this.#announced)

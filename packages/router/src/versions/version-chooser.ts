@@ -72,12 +72,12 @@ export class VersionChooser implements VersionFacts {
     const { requester } = input
     const rollout = isLatest ? undefined : Rollout.of(latest, input, this, this.#options.clocks.wallMs())
     const resolution = this.#permit(latest, undefined, requester)
-    // A user whom the tokens refuse now gets no former version either.
+    // A user who is not authorized for the current version must not get a previous version either.
     if (rollout === undefined || !resolution.ok) {
       if (resolution.ok) this.#options.references.note(latest)
       return { resolution, splitter: undefined }
     }
-    // A router only knows the health of versions that it follows.
+    // Subscribe to all candidate versions, because a router knows the health only of services that it subscribes to.
     for (const { serviceId } of rollout.versions) this.#options.table.follow(serviceId)
     const followed: Followed = { rollout, requester, resolution, splitter: undefined, timer: undefined }
     const delayMs = this.#update(followed)
@@ -130,7 +130,7 @@ export class VersionChooser implements VersionFacts {
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 
-  /** @returns the delay after which the choice must be repeated even if nothing else changes */
+  /** Chooses the version again. @returns the delay after which the choice must be repeated even if nothing changes */
   #update(followed: Followed): Millis {
     const { rollout, requester } = followed
     const { clocks } = this.#options
@@ -192,7 +192,7 @@ export class VersionChooser implements VersionFacts {
     if (split === undefined || !own.ok || !other.ok) return undefined
     this.#options.references.note(partner)
     if (!this.isHealthy(partner.serviceId)) {
-      // Until the partner version is running, the newest version serves its share.
+      // Until the previous version is running, the newest version also serves that version's share.
       this.#options.table.need(this.#options.table.open(partner.definition), partner.reference)
       return undefined
     }

@@ -1,4 +1,7 @@
-/** Each instance but the first has an account. It earns the waiting that it prevents, and pays for its running time. */
+/**
+ * The cost accounting of the adaptive policy. Each instance except the first has an account, which is credited with the
+ * waiting time that the instance prevents and charged for its running time.
+ */
 import { clamp } from './decision.ts'
 
 /** All costs are in instance-seconds. */
@@ -14,9 +17,9 @@ export interface Costs {
 /** Balances in instance-seconds, from the second instance on. Empty accounts at the end are not stored. */
 export type Accounts = readonly number[]
 
-/** No service has more instances, so a flood of requests opens no more accounts. */
+/** The limit on instances per service. It keeps a flood of requests from creating more accounts. */
 export const INSTANCES_MAX = 2_000
-/** A smaller difference of balances is a rounding error. */
+/** Balances that differ by less than this are treated as equal, to absorb rounding errors. */
 export const BALANCE_TOLERANCE = 1e-6
 
 export function costsOf(price: number, wear: number, startSeconds: number): Costs {
@@ -24,22 +27,22 @@ export function costsOf(price: number, wear: number, startSeconds: number): Cost
   return { price, start, coldStart: start + price * startSeconds }
 }
 
-/** Instances are numbered from 1, in the order in which requests fill them. */
+/** Returns an instance's balance. Instances are numbered from 1, in the order in which requests fill them. */
 export function balanceOf(accounts: Accounts, instance: number): number {
   return instance >= 2 && instance - 2 < accounts.length ? accounts[instance - 2]! : 0
 }
 
-/** Whether one of the first `instances` has a balance. */
+/** Returns true if any of the first `instances` instances has a positive balance. */
 export function hasCredit(accounts: Accounts, instances: number): boolean {
   return accounts.some((balance, index) => balance > 0 && index + 2 <= instances)
 }
 
-/** What an account gains per second while `load` requests are outstanding. */
+/** Returns an account's net gain per second while `load` requests are outstanding. */
 export function incomeOf(instance: number, load: number, slots: number, costs: Costs): number {
   return costs.price * clamp(0, slots, load - (instance - 1) * slots) - 1
 }
 
-/** Books `seconds` at a constant load. Instances that do not run earn what they would have earned. */
+/** Updates all accounts for `seconds` at a constant load. Instances that are not running earn as if they were. */
 export function settle(accounts: Accounts, load: number, seconds: number, slots: number, costs: Costs): number[] {
   const last = clamp(accounts.length + 1, INSTANCES_MAX, Math.ceil(load / slots))
   const next = accounts.slice()
@@ -55,7 +58,10 @@ function trim(accounts: number[]): void {
   while (accounts.length > 0 && accounts[accounts.length - 1] === 0) accounts.pop()
 }
 
-/** The instances after the first `lasting` ones keep what they had `before`. They earn their start, and then nothing. */
+/**
+ * Caps the accounts of instances beyond the first `lasting`, which are needed only for a backlog. Each may keep its
+ * previous balance, or earn the cost of its start if it has not started yet.
+ */
 export function limitEarnings(
   accounts: number[],
   before: Accounts,
@@ -69,14 +75,16 @@ export function limitEarnings(
   }
 }
 
-/** A lasting instance begins with credit for at least a start. Any other pays for its start. */
+/**
+ * Accounts for a start. An instance needed beyond the backlog gets credit for at least one start; others pay for it.
+ */
 export function bookStart(accounts: number[], instance: number, isLasting: boolean, costs: Costs): void {
   while (accounts.length < instance - 1) accounts.push(0)
   const balance = Math.max(accounts[instance - 2]!, costs.start)
   accounts[instance - 2] = isLasting ? balance : balance - costs.start
 }
 
-/** Empties the accounts that would not last for `seconds` without load. */
+/** Empties the accounts whose balance would not cover `seconds` of idle time. */
 export function forfeit(accounts: number[], seconds: number): void {
   for (let index = 0; index < accounts.length; index++) if (accounts[index]! < seconds) accounts[index] = 0
   trim(accounts)

@@ -1,4 +1,7 @@
-/** The level and the trend of the demand, from the arrivals. Unlike the outstanding requests, they do not grow with a queue. */
+/**
+ * The level and trend of the demand. They are based on arrivals, which unlike outstanding requests do not grow with a
+ * queue.
+ */
 import type { Costs } from './adaptive-accounts.ts'
 import { clamp } from './decision.ts'
 
@@ -8,26 +11,26 @@ export interface Demand {
   readonly earlier: number
   readonly earliest: number
   readonly lagSeconds: number
-  /** The service time that turns these rates into requests in flight. */
+  /** The mean service time, which converts arrival rates into in-flight requests. */
   readonly serviceSeconds: number
   /** The mean of the outstanding requests over one lag. The variance covers the same time. */
   readonly mean: number
   readonly variance: number
-  /** Their highest average between two decisions. It fades within a lag. */
+  /** The highest average load between two decisions. It decays over one lag. */
   readonly peak: number
 }
 
 const LAG_SECONDS_MIN = 5
-/** Requests that never end make the service time grow without limit. The past must still fade. */
+/** Caps the averaging time, because requests that never end make the service time grow without limit. */
 const LAG_SECONDS_MAX = 60
-/** The load takes a service time to change, so an average must span several. */
+/** The averaging time spans this many service times, because the load takes one service time to change. */
 const LAG_SERVICE_TIMES = 6
-/** A rise of up to this many standard deviations is chance. */
+/** A rise of up to this many standard deviations is treated as noise. */
 const CHANCE_DEVIATIONS = 1.5
 /** The measured variance is rough. The load counts as random unless it is this many times smaller than that of random load. */
 const VARIANCE_TOLERANCE = 2
 
-/** Random demand that has long kept `load` requests in flight. */
+/** Returns the state of a random demand that has kept `load` requests in flight for a long time. */
 export function steadyDemand(load: number, serviceSeconds: number): Demand {
   const rate = load / serviceSeconds
   return {
@@ -42,7 +45,7 @@ export function steadyDemand(load: number, serviceSeconds: number): Demand {
   }
 }
 
-/** Books `seconds` with an average of `load` outstanding requests, and the arrivals at their end. */
+/** Updates the averages for `seconds` with a mean of `load` outstanding requests. Arrivals count at the end. */
 export function followDemand(
   before: Demand,
   arrivals: number,
@@ -66,12 +69,12 @@ export function followDemand(
   }
 }
 
-/** The mean load, without the part that only a queue explains. */
+/** Returns the mean load, excluding the part that is caused only by queueing. */
 export function usualLoadOf(demand: Demand): number {
   return Math.min(demand.mean, demand.earlier * demand.serviceSeconds)
 }
 
-/** The requests in flight after `seconds`, if the demand has risen for two lags and goes on like that. Otherwise 0. */
+/** Forecasts the in-flight requests after `seconds` if the demand has been rising for two lags. Otherwise returns 0. */
 export function forecastRise(
   { recent, earlier, earliest, lagSeconds, serviceSeconds }: Demand,
   seconds: number,
@@ -82,11 +85,12 @@ export function forecastRise(
 }
 
 /**
- * The instances that are worth keeping for the usual load and its random peaks. An account cannot tell if requests are long:
- * it is empty before the next peak comes.
+ * Returns how many instances are worth keeping for the usual load and its random peaks. Accounts cannot capture this
+ * for long requests, because they run empty before the next peak.
  *
- * With random arrivals, the load is about normal, and its variance is its mean. Spare slots pay up to the load at which the
- * density falls to 1 / `gain`. The gain is the waiting that they prevent, or the cold starts if those cost less.
+ * With random arrivals, the load is about normally distributed, and its variance equals its mean. Spare slots pay off
+ * up to the load at which the density falls to 1 / `gain`. The gain is the waiting that they prevent, or the cold
+ * starts if those cost less.
  */
 export function computeReserve(demand: Demand, slots: number, costs: Costs): number {
   const load = usualLoadOf(demand)

@@ -1,4 +1,4 @@
-/** What the adaptive policy learns about a service: its start time, its service time, its load and its pauses. */
+/** The adaptive policy's estimates of a service's start time, service time, load and idle periods. */
 import type { PolicyInput, Traffic } from '../scaling-policy.ts'
 import { type Demand, followDemand, steadyDemand } from './adaptive-demand.ts'
 import { PAUSE_BINS, type Pauses, recordPause } from './adaptive-pauses.ts'
@@ -6,7 +6,7 @@ import { clamp } from './decision.ts'
 import { loadOf } from './traffic.ts'
 
 export interface Estimates {
-  /** A moving average; 0 until a start has been measured. */
+  /** The moving average of the start time, or 0 until a start has been measured. */
   readonly startSeconds: number
   /** For how long requests have been waiting without a healthy instance. A start takes at least that long. */
   readonly coldSeconds: number
@@ -18,7 +18,7 @@ export interface Estimates {
   /** A moving average of the outstanding requests. */
   readonly meanLoad: number
   readonly demand: Demand
-  /** The age of the current pause. */
+  /** The length of the current idle period so far. */
   readonly idleSeconds: number
   readonly pauses: Pauses
   /** The outstanding requests at the last decision. */
@@ -29,9 +29,9 @@ export interface Estimates {
 const ASSUMED_START_SECONDS = 2
 const START_SECONDS_MIN = 0.001
 const NEW_START_WEIGHT = 0.2
-/** The mean load is an average over about this time. */
+/** The approximate averaging time of the mean load. */
 const MEAN_SECONDS = 10
-/** The service time is the average of this many answers, or over that time if it has more. One report may bring thousands. */
+/** The service time is averaged over this many responses, or over `MEAN_SECONDS` if that period has more. */
 const ANSWERS_REMEMBERED = 100
 /** An arrival causes a decision within this time, so the arrivals since the last decision are no older. */
 const ARRIVAL_SECONDS = 0.1
@@ -43,8 +43,8 @@ export function startSecondsOf(estimates: Times): number {
 }
 
 /**
- * One imagined answer stands in for missing data: services that start slowly tend to answer slowly. It fades as real answers
- * come, or it would outweigh a hundred short ones.
+ * Estimates the service time. The prior is one assumed response based on the start time, because services that start
+ * slowly tend to respond slowly. Its weight falls with real responses, or it would outweigh a hundred short ones.
  */
 export function serviceSecondsOf(estimates: Times): number {
   const weight = 1 / (1 + estimates.answers)
@@ -55,7 +55,7 @@ export function serviceSecondsOf(estimates: Times): number {
 export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: Traffic, seconds: number): Estimates {
   const { outstanding, healthy } = input.snapshot
   const busySeconds = Math.min(traffic.requestSeconds, before.healthy * input.spec.concurrencyLevel * seconds)
-  // Requests that end without an instance have given up. They say nothing about the service time.
+  // Requests that end while there is no instance were abandoned, so they do not count towards the service time.
   const answers = before.answers + (before.healthy + healthy > 0 ? traffic.answers : 0)
   const meanKept = Math.exp(-seconds / MEAN_SECONDS)
   const kept = clamp(meanKept, 1, ANSWERS_REMEMBERED / answers)
@@ -85,12 +85,12 @@ function averageStart(average: number, measured: number | undefined): number {
   return Math.max(START_SECONDS_MIN, average === 0 ? measured : average + NEW_START_WEIGHT * (measured - average))
 }
 
-/** Leaders store these numbers, so their order must not change. */
+/** Serializes the estimates. Leaders store these numbers, so their order must not change. */
 export function saveEstimates({ startSeconds, busySeconds, answers, pauses }: Estimates): readonly number[] {
   return [startSeconds, busySeconds, answers, ...pauses]
 }
 
-/** Starts without knowledge if nothing was saved, or if the numbers are damaged. */
+/** Restores the saved estimates, or returns empty ones if nothing was saved or the numbers are corrupt. */
 export function restoreEstimates({ restored, snapshot, spec, traffic }: PolicyInput<unknown>): Estimates {
   const learned = restored?.learned.every(isAmount) ? restored.learned : []
   const [startSeconds = 0, busySeconds = 0, answers = 0, ...pauses] = learned
@@ -101,10 +101,10 @@ export function restoreEstimates({ restored, snapshot, spec, traffic }: PolicyIn
     coldSeconds: 0,
     busySeconds,
     answers,
-    // Requests that came before the first report count as new.
+    // Requests that arrived before the first report count as new arrivals.
     offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
     meanLoad: 0,
-    // Otherwise a new leader would take the load that it finds for a rise.
+    // Assume a steady load. Otherwise a new leader would mistake the existing load for a rise.
     demand: steadyDemand(served, serviceSecondsOf(times)),
     idleSeconds: restored !== undefined && isAmount(restored.idleSeconds) ? restored.idleSeconds : 0,
     pauses: pauses.slice(0, PAUSE_BINS),

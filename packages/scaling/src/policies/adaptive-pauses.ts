@@ -1,22 +1,22 @@
 /**
- * A pause is a time without outstanding requests. From the lengths of past pauses, this module plans at which ages of a
+ * A pause is a period without outstanding requests. From the lengths of past pauses, this module plans when during a
  * pause the last instance should run.
  */
 import type { Costs } from './adaptive-accounts.ts'
 import { clamp } from './decision.ts'
 
-/** A histogram of past pauses, in which old ones fade. Empty bins at its end are not stored. */
+/** A histogram of past pause lengths, with exponential decay. Trailing empty bins are not stored. */
 export type Pauses = readonly number[]
 
 /** Bin 0 ends at 1 s, and each further bin ends √2 times later. The last bin has all pauses of more than 26 hours. */
 export const PAUSE_BINS = 35
 const BIN_STARTS = Array.from({ length: PAUSE_BINS }, (_, bin) => (bin === 0 ? 0 : 2 ** ((bin - 1) / 2)))
-/** The histogram remembers about 32 pauses. */
+/** The decay per recorded pause, so that the histogram covers about the last 32 pauses. */
 const FADING = 31 / 32
-/** Shorter pauses make the others fade less. Otherwise the gaps within one burst would erase the pauses between bursts. */
+/** Pauses shorter than this cause less decay. Otherwise the gaps within a burst would erase those between bursts. */
 const FULL_FADING_SECONDS = 30
 const FADING_SHARE_MIN = 0.01
-/** Two imagined pauses stand in for missing data: one shorter and one longer than this share of a cold start's cost. */
+/** The prior consists of two assumed pauses: one shorter and one longer than this share of a cold start's cost. */
 const PRIOR_SHARE = 1 / 8
 
 function binOf(seconds: number): number {
@@ -35,11 +35,11 @@ export function recordPause(pauses: Pauses, seconds: number): Pauses {
   return next
 }
 
-/** The ages of a pause between which an instance should be ready. Both are `Infinity` if there are none. */
+/** The period, in seconds since a pause began, in which an instance should be ready. `Infinity` if there is none. */
 export interface WarmPeriod {
   readonly from: number
   readonly to: number
-  /** The share of the remembered pauses that ended within the period; undefined if none are remembered. */
+  /** The share of the recorded pauses that ended within the period, or undefined if none are recorded. */
   readonly share: number | undefined
 }
 
@@ -64,8 +64,8 @@ export function planWarmPeriod(pauses: Pauses, costs: Costs, age: number): WarmP
 }
 
 /**
- * For each bin: how many instance-seconds a pause that reaches it is expected to save if an instance runs during the bin.
- * An instance at the end of a bin is worth at least nothing, because it can be stopped, and at most a start.
+ * Returns, for each bin, the expected saving in instance-seconds if an instance runs during that bin. An instance at
+ * the end of a bin is worth at least zero, because it can be stopped, and at most the cost of a start.
  */
 function computeAdvantages(pauses: Pauses, costs: Costs): readonly number[] {
   const last = Math.min(PAUSE_BINS - 1, Math.max(pauses.length, binOf(costs.coldStart) + 1))
@@ -84,7 +84,7 @@ function computeAdvantages(pauses: Pauses, costs: Costs): readonly number[] {
   return advantages
 }
 
-/** How many of the imagined pauses reach an age. On their own, they keep an instance for the cost of a cold start. */
+/** Returns how many of the prior's pauses last this long. The prior alone keeps an instance for a cold start's cost. */
 function imaginedReaching(relativeAge: number): number {
   return relativeAge < 1 ? 2 - relativeAge : 1 / relativeAge
 }

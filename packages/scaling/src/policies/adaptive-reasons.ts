@@ -10,10 +10,10 @@ export interface LoadFacts {
   readonly meanLoad: number
   readonly healthy: number
   readonly slots: number
-  /** What the last started instance saves; if none was started, what one more would save. */
+  /** The waiting cost that the last started instance saves, or that one more would save if none was started. */
   readonly worth: number
   readonly startCost: number
-  /** The account of the last wanted instance. */
+  /** The account balance of the last wanted instance. */
   readonly balance: number
   /** The forecast of a rising load, if it needs the last instance. */
   readonly forecast: number | undefined
@@ -56,7 +56,7 @@ function describeSurplus(kept: number, last: number): string {
 export interface PauseFacts {
   readonly wanted: number
   readonly wantedBefore: number
-  /** Further instances stop although they had credit. */
+  /** True if instances beyond the first are stopped although their accounts still had credit. */
   readonly hadCredit: boolean
   readonly idleSeconds: number
   readonly coldStartCost: number

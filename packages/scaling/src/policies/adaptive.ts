@@ -1,6 +1,7 @@
 /**
- * Weighs waiting against running time (rules A1 to A18). The next instance starts when its account has earned the cost of a
- * start, and the last one stops when its account is empty. Past pauses decide when a single idle instance runs.
+ * The adaptive policy weighs waiting time against running time (rules A1 to A18). The next instance starts when its
+ * account has earned the cost of a start, and the last one stops when its account is empty. Past idle periods decide
+ * when a single idle instance runs.
  */
 import type { PolicyInput, PolicyOutcome, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
 import {
@@ -35,19 +36,19 @@ export const DEFAULT_PRICE = 15
 export const DEFAULT_WEAR = 10
 /** Instances beyond this multiple of the offered load only work off a backlog, and will not be needed after it. */
 const LASTING_LOAD_FACTOR = 1.5
-/** The ideal size for a backlog ignores that late instances find it gone, so only this share of it is started. */
+/** Only this share of the ideal size for a backlog is started, because the backlog may be gone when they are ready. */
 const BACKLOG_SHARE = 0.5
 /** Some starts are slower than the mean, so a forecast looks this many start times ahead. */
 const FORECAST_START_TIMES = 1.5
-/** A step looks like a rise for a while, so a forecast is at most this multiple of the offered load. */
+/** Caps a forecast at this multiple of the offered load, because a step change briefly looks like a steady rise. */
 const FORECAST_FACTOR_MAX = 2
-/** A forecast needs a service time from this many answers. */
+/** A forecast requires a service time that is based on at least this many responses. */
 const FORECAST_ANSWERS_MIN = 10
-/** Estimates change with time alone. A decision that depends on them is repeated this often. */
+/** The interval for repeating a decision that depends on estimates, which change as time passes. */
 const REVIEW_SECONDS = 1
-/** An average load that is this close to the capacity fits into it. */
+/** An average load that exceeds the capacity by at most this much counts as fitting. */
 const LOAD_TOLERANCE = 0.001
-/** A decision that is this early counts as on time. */
+/** A decision that is early by at most this many seconds counts as on time. */
 const TIME_TOLERANCE = 1e-6
 
 export interface AdaptiveMemory {
@@ -57,7 +58,7 @@ export interface AdaptiveMemory {
   readonly estimates: Estimates
 }
 
-/** What a decision starts from. The accounts are settled, and the decision may change them. */
+/** The inputs of one decision. The accounts are up to date, and the decision may change them. */
 interface Situation {
   readonly before: AdaptiveMemory
   readonly accounts: number[]
@@ -94,7 +95,7 @@ function costsFor(spec: ScaleSpec, estimates: Estimates): Costs {
   return costsOf(spec.price ?? DEFAULT_PRICE, spec.wear ?? DEFAULT_WEAR, startSecondsOf(estimates))
 }
 
-/** Before the first answer, the offered load is a guess. */
+/** Returns how many instances will be needed after the backlog. Before the first response the load is unknown: 1. */
 function countLasting(before: Estimates, estimates: Estimates, slots: number): number {
   if (before.answers < 1) return 1
   return Math.ceil((LASTING_LOAD_FACTOR * Math.max(1, before.offered, estimates.offered)) / slots) + 1
@@ -127,7 +128,8 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
   }
   const forecast = forecastLoad(situation)
   const coming = Math.min(INSTANCES_MAX, Math.ceil(forecast / slots))
-  // A fixed number of clients sends faster as instances start. That is no rise, and the outstanding requests show it.
+  // Require the outstanding requests to grow too. A fixed number of clients sends faster as instances start, which is
+  // not rising demand.
   const isAhead = hasArrivals && wanted < coming && outstanding >= before.estimates.demand.peak + 1
   while (isAhead && wanted < coming) bookStart(accounts, ++wanted, true, costs)
   // If the needed instances are full and the average load is higher still, a queue would grow without one more.
@@ -171,20 +173,21 @@ function untilNextStart(
   return Math.min(REVIEW_SECONDS, (costs.start - balanceOf(accounts, wanted + 1)) / income)
 }
 
-/** The load at the end of a slow start, if it is rising. Otherwise 0. */
+/** Forecasts the load at the end of a slow start if it is rising. Otherwise returns 0. */
 function forecastLoad({ before, estimates }: Situation): number {
   if (estimates.outstanding === 0 || before.estimates.answers < FORECAST_ANSWERS_MIN) return 0
   const { demand, offered } = estimates
   const seconds = FORECAST_START_TIMES * startSecondsOf(estimates)
-  // Long requests take long to pile up: the load grows at most by the arrivals.
+  // The load can grow by at most the number of arrivals, which limits the forecast for long requests.
   return Math.min(forecastRise(demand, seconds), FORECAST_FACTOR_MAX * offered, offered + demand.recent * seconds)
 }
 
 /**
- * The most instances that are useful. Without this limit, a slow start would order one for each queued request.
+ * Returns the highest useful number of instances. Without this limit, a slow start would request one instance for each
+ * queued request.
  *
- * With `x` spare slots, a backlog of `Q` requests of `W` seconds waits Q²·W / 2x in all. The price of that, plus the cost of
- * starting the slots, is lowest at x = Q·√(price·W·slots / 2·start).
+ * With `x` spare slots, a backlog of `Q` requests of `W` seconds waits Q²·W / 2x in total. The price of that, plus the
+ * cost of starting the slots, is lowest at x = Q·√(price·W·slots / 2·start).
  */
 function computeMost(estimates: Estimates, slots: number, costs: Costs): number {
   const { outstanding, healthy, offered } = estimates
@@ -194,7 +197,9 @@ function computeMost(estimates: Estimates, slots: number, costs: Costs): number 
   return Math.min(INSTANCES_MAX, Math.ceil(Math.min(outstanding, useful) / slots))
 }
 
-/** The seconds that the queued requests will still wait in all after a start time, if they have `capacity` slots. */
+/**
+ * Returns the total time that queued requests will still wait, with `capacity` slots, once one start time has passed.
+ */
 function foreseeWaiting(estimates: Estimates, capacity: number): number {
   const answersPerSecond = capacity / serviceSecondsOf(estimates)
   const late = Math.max(0, (estimates.outstanding - capacity) / answersPerSecond - startSecondsOf(estimates))
@@ -209,11 +214,11 @@ function decidePause(input: Input, situation: Situation): Outcome {
   const age = idleSeconds + TIME_TOLERANCE
   const warm = planWarmPeriod(estimates.pauses, costs, age)
   const startAge = warm.from - startSecondsOf(estimates)
-  // A running instance is not stopped for a gap that costs less than starting it again.
+  // Keep a running instance through an idle gap that costs less than restarting it.
   const wanted = age >= startAge - (wantedBefore > 0 ? costs.start : 0) ? 1 : 0
   const planSeconds = (wanted > 0 ? warm.to : startAge) - idleSeconds
   const hadCredit = hasCredit(accounts, wantedBefore)
-  // Credit that ends before the next request is expected would only pay for idling.
+  // Drop credit that would run out before the next expected request, because it would only pay for idle time.
   if (wanted === 0) forfeit(accounts, warm.from - idleSeconds)
   if (hasCredit(accounts, wantedBefore)) {
     const { decision, memory, nextSeconds } = decideLoad(input, situation)

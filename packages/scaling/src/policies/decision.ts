@@ -4,7 +4,7 @@ import { computeReplacements } from './replacements.ts'
 
 type Explain<Facts> = (facts: Facts, decision: ScaleDecision) => string
 
-/** A decision that keeps its numbers, and renders its reason only when somebody reads it. */
+/** A scaling decision that stores its inputs, and formats its reason only when it is read. */
 export class Decision<Facts> implements ScaleDecision {
   readonly target: number
   readonly scaleTo: number
@@ -44,7 +44,7 @@ export function decideWithinBounds<Facts extends { readonly wanted: number }>(
   return new Decision(target, target + replacements, snapshot.requested, facts, explain)
 }
 
-/** Ends the reason of `decideWithinBounds`: what has changed the wanted number, and what happens now. */
+/** Completes a decision's reason with the bounds and replacements that changed the count, and the resulting action. */
 export function conclude(why: string, wanted: number, { target, scaleTo, amount }: ScaleDecision): string {
   const bound = target === wanted ? '' : `; the ${target > wanted ? 'minimum' : 'maximum'} is ${target}`
   const replacements = scaleTo === target ? '' : `; expired instances need ${countOf(scaleTo - target, 'replacement')}`

@@ -1,14 +1,14 @@
 import type { KpaSettings } from '../scaling-policy.ts'
 
-/** A metric in buckets of one second. */
+/** A sliding window of a metric, in one-second buckets. */
 export interface MetricWindow {
   /** Seconds since the window started. */
   readonly now: number
-  /** The sum of the second that is not over yet. */
+  /** The sum for the current, incomplete second. */
   readonly current: number
-  /** So many complete seconds without load follow the buckets. They are not stored. */
+  /** The number of complete seconds without load that are newer than the buckets. They are not stored. */
   readonly zeros: number
-  /** Complete seconds, newest first. */
+  /** The values of complete seconds, newest first. */
   readonly buckets: readonly number[]
 }
 
@@ -16,11 +16,13 @@ export const EMPTY_WINDOW: MetricWindow = { now: 0, current: 0, zeros: 0, bucket
 
 /** A sum of fractions that is this close to a whole second counts as that second. */
 const CLOCK_TOLERANCE = 1e-6
-/** Knative's weighted average: the least weight of the newest bucket, and the weight left for all beyond the window. */
+/** Knative's weighted average: the minimum weight of the newest bucket, and the total weight beyond the window. */
 const NEWEST_WEIGHT_MIN = 0.2
 const WEIGHT_BEYOND = 0.0001
 
-/** Spreads `amount` evenly over `seconds`. After a long idle time, it belongs to the end of that time. */
+/**
+ * Advances the window, and spreads `amount` evenly over `seconds`. After a long idle time, it all counts at the end.
+ */
 export function advance(
   window: MetricWindow,
   seconds: number,
@@ -49,7 +51,7 @@ export function advance(
   return { now, current, zeros, buckets }
 }
 
-/** The average of the last complete seconds. A young window is averaged over its age. */
+/** Returns the average over the last complete seconds, or over the window's age if that is shorter. */
 export function averageOf(
   { now, zeros, buckets }: MetricWindow,
   seconds: number,
@@ -66,7 +68,7 @@ export function averageOf(
   return sum * (1 - newestWeight) ** zeros
 }
 
-/** How long it takes until all load has left the window, if no more comes. */
+/** Returns how long it takes until the window is empty if no more load arrives. */
 export function secondsUntilEmpty({ now, current, zeros, buckets }: MetricWindow, size: number): number {
   if (current > 0) return size + 1 - (now % 1)
   return buckets.length === 0 ? 0 : Math.max(0, size - zeros - (now % 1))

@@ -27,7 +27,7 @@ const TARGET_MIN = 0.01
 /** Keeps 2.1 / 0.7 from being rounded up to 4. */
 const ROUNDING_TOLERANCE = 1 - 1e-9
 
-/** What can override the number that the stable average calls for. */
+/** The rules that can override the instance count from the stable window, with their wording in reasons. */
 const OVERRIDES = {
   rate: 'the limit on the scaling rate allows',
   activation: 'the activation scale is',
@@ -41,16 +41,16 @@ const OVERRIDES = {
 interface Tick {
   readonly at: number
   readonly wanted: number
-  /** Undefined before the first tick. */
+  /** The averages measured at the tick. Undefined before the first tick. */
   readonly measured: Measured | undefined
   readonly override: keyof typeof OVERRIDES | undefined
   /** Panic mode ends one stable window after this time. */
   readonly overThresholdAt: number
-  /** The highest number of this panic; 0 outside of panic mode. */
+  /** The highest instance count since panic mode began, or 0 outside panic mode. */
   readonly panicPeak: number
-  /** The numbers that can still become the maximum of the scale-down delay, highest first. */
+  /** The recent instance counts that can still become the maximum within the scale-down delay, highest first. */
   readonly delayed: readonly { readonly at: number; readonly wanted: number }[]
-  /** Since when no instance is needed. */
+  /** The time since which no instance has been needed. */
   readonly inactiveAt: number | undefined
 }
 
@@ -92,7 +92,7 @@ export const kpaPolicy: ScalingPolicy<KpaMemory> = {
     } else if (window.now >= tick.at + TICK_SECONDS) {
       tick = runTick(input, settings, tick, window, hasReachedInitialScale)
     }
-    // The leader's minimum may end with the request, before a tick has seen the load.
+    // Keep one instance, because the leader's own minimum may end with the request, before a tick has seen the load.
     if (isUsed && tick.wanted === 0) tick = { ...tick, wanted: 1, override: 'retention', inactiveAt: undefined }
     const memory = { window, tick, outstanding, hasReachedInitialScale }
     return {
@@ -103,7 +103,7 @@ export const kpaPolicy: ScalingPolicy<KpaMemory> = {
   },
 }
 
-/** An autoscaler that finds several instances starts in panic mode, so a change of leader stops none of them. */
+/** Creates the initial state. With several instances it starts in panic mode, so that a leader change stops none. */
 function firstMemory({ snapshot }: PolicyInput<KpaMemory>, settings: KpaSettings): KpaMemory {
   const { healthy, requested, outstanding } = snapshot
   const isNew = healthy === 0 && requested + outstanding > 0
@@ -184,7 +184,7 @@ function runTick(
   return { at, wanted, measured, override, overThresholdAt, panicPeak, delayed, inactiveAt }
 }
 
-/** Skips the ticks of an idle service that cannot change the answer. */
+/** Returns the time until the next decision. For an idle service, it skips ticks that cannot change the result. */
 function computeNextSeconds({ window, tick, outstanding }: KpaMemory, settings: KpaSettings, min: number): number {
   const untilTick = tick.at + TICK_SECONDS - window.now
   const untilEmpty = secondsUntilEmpty(window, settings.windowSecs)

@@ -5,7 +5,7 @@ import { waiterPolicy } from './waiter.ts'
 
 export type PolicyName = 'adaptive' | 'kpa' | 'waiter'
 
-/** A policy must get only the memory that it has returned itself. */
+/** The scaling policies by name. Each policy must be passed only the `memory` that it returned itself. */
 export const POLICIES: Readonly<Record<PolicyName, ScalingPolicy>> = {
   adaptive: adaptivePolicy,
   kpa: kpaPolicy,

@@ -5,7 +5,7 @@ import { computeReplacements } from './replacements.ts'
 
 /** A target that exceeds a whole number by at most this much does not add an instance. */
 const TARGET_TOLERANCE = 0.01
-/** Products of fractions may miss a whole number by this much: 100 * 1.1 is more than 110. */
+/** The tolerance for floating-point errors. For example, 100 * 1.1 is slightly more than 110. */
 const ARITHMETIC_NOISE = 1e-9
 /** A target that changes by less than this many instances per second counts as settled. */
 const TARGET_STILLNESS_PER_SECOND = 1e-6
@@ -14,7 +14,7 @@ const TARGET_STEP = 0.05
 const NEXT_SECONDS_MIN = 1
 const NEXT_SECONDS_MAX = 5
 
-/** Waiter's own policy: an exponential average of the instances that outstanding requests call for. */
+/** The `waiter` policy: an exponential moving average of the instances that the outstanding requests need. */
 export const waiterPolicy: ScalingPolicy<number> = {
   name: 'waiter',
   decide(input: PolicyInput<number>) {
@@ -67,7 +67,7 @@ export function decideScale(
   return new Decision(target, scaleTo, snapshot.requested, facts, explain)
 }
 
-/** Instances that could serve everything outstanding at once. */
+/** Returns how many instances could serve all outstanding requests at once. */
 export function computeIdeal(spec: ScaleSpec, outstanding: number): number {
   return Math.ceil((outstanding * spec.scaleFactor) / spec.concurrencyLevel - ARITHMETIC_NOISE)
 }
@@ -102,7 +102,7 @@ function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
   }
 }
 
-/** The leader keeps the last decision of every service, so it holds only the numbers of its reason. */
+/** The inputs of a decision's reason. They are kept small, because the leader holds one decision per service. */
 interface Facts extends Pick<ScaleSpec, 'concurrencyLevel' | 'minInstances' | 'maxInstances'> {
   readonly ideal: number
   readonly outstanding: number

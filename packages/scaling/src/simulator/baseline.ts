@@ -8,8 +8,8 @@ export interface Baseline {
 }
 
 /**
- * The least running time with which no request waits. The baseline knows the future: it starts each instance just in time,
- * and keeps an idle one only if it is needed again within a start time.
+ * Computes the minimum running time with which no request waits. This baseline knows the future: it starts each
+ * instance just in time, and keeps an idle one only if it is needed again within one start time.
  */
 export function computeBaseline(workload: Workload, slots: number, startSeconds: number): Baseline {
   const demand = new Series(workload.seconds)

@@ -1,4 +1,4 @@
-/** Replays requests against the scaling policies on a virtual clock. Equal input gives equal results. */
+/** Replays requests against the scaling policies on a virtual clock. The results are deterministic. */
 export { type Baseline, computeBaseline } from './baseline.ts'
 export type { Setup } from './service-run.ts'
 export { DEFAULT_START_SPREAD, type Run, simulate } from './simulate.ts'

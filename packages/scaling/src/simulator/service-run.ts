@@ -13,17 +13,17 @@ export interface Setup {
   /** A service that is unused for this long is deleted with its instances. It may be `Infinity`. */
   readonly idleTimeoutSeconds: number
   readonly seed: number
-  /** Gets each decision that starts or stops instances. */
+  /** Called for each decision that starts or stops instances. */
   readonly onChange?: (seconds: number, decision: ScaleDecision) => void
 }
 
-/** What the services of a workload add up to. */
+/** The simulation results, summed over all services of a workload. */
 export interface Totals {
   instanceSeconds: number
   starts: number
   coldStarts: number
   changes: number
-  /** The instances that start or run. */
+  /** The number of starting or running instances over time. */
   readonly supply: Series
   /** The longest wait, by the time of arrival. */
   readonly longestWait: Series
@@ -32,24 +32,24 @@ export interface Totals {
 interface Instance {
   readonly requestedAt: number
   readonly readyAt: number
-  /** Its place in the list of instances, oldest first. */
+  /** The instance's index in the list of instances, which is ordered oldest first. */
   index: number
   state: 'starting' | 'ready' | 'stopped'
   freeSlots: number
 }
 
-/** The leader's default: it decides at most this often. */
+/** The minimum time between decisions, as in the leader's default settings. */
 const DECISION_FLOOR_SECONDS = 0.1
 const NEVER = Number.POSITIVE_INFINITY
 
-/** One service with one FIFO queue. A request takes a free slot of the oldest instance that has one. */
+/** Simulates one service with a FIFO queue. A request takes a free slot of the oldest instance that has one. */
 export class ServiceRun {
   readonly #requests: Requests
   readonly #waits: Float64Array
   readonly #setup: Setup
   readonly #totals: Totals
   readonly #prng: Prng
-  /** The end of a start or of a request, depending on the state of the instance. */
+  /** The pending events. Each is the end of a start or of a request, depending on the instance's state. */
   readonly #events = new TimeHeap<Instance>()
   #instances: Instance[] = []
   #healthy = 0
@@ -64,12 +64,12 @@ export class ServiceRun {
   #decidedAt = 0
   #decideAt = NEVER
   #deleteAt = NEVER
-  /** Since the last decision. */
+  /** The traffic since the last decision. */
   #traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
   #startCount = 0
   #startSecondsSum = 0
 
-  /** @param waits gets the wait of each request */
+  /** @param waits receives the waiting time of each request */
   constructor(requests: Requests, waits: Float64Array, setup: Setup, totals: Totals, prng: Prng) {
     this.#requests = requests
     this.#waits = waits
@@ -78,7 +78,7 @@ export class ServiceRun {
     this.#prng = prng
   }
 
-  /** Runs until `end`, and beyond it until all requests are answered. */
+  /** Runs the simulation until `end`, and then until all requests have finished. */
   run(end: number): void {
     const { starts } = this.#requests
     for (;;) {
@@ -130,7 +130,7 @@ export class ServiceRun {
     this.#assign()
   }
 
-  /** Gives free slots to queued requests, and makes a decision due. */
+  /** Gives free slots to queued requests, and schedules a scaling decision. */
   #assign(): void {
     const capacity = this.#healthy * this.#setup.spec.concurrencyLevel
     while (this.#assigned < this.#arrived && this.#assigned - this.#answered < capacity) {

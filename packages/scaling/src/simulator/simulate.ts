@@ -3,7 +3,7 @@ import { Series } from './series.ts'
 import { ServiceRun, type Setup, type Totals } from './service-run.ts'
 import type { Workload } from './workload.ts'
 
-/** Two of three starts are within a fifth of the mean. */
+/** The default spread of start times: two out of three starts are within 20 % of the mean. */
 export const DEFAULT_START_SPREAD = 0.2
 
 export interface Run extends Readonly<Totals> {
@@ -11,7 +11,7 @@ export interface Run extends Readonly<Totals> {
   readonly waits: Float64Array
 }
 
-/** Runs all services of a workload. They do not compete: the cluster has room for everything. */
+/** Simulates all services of a workload. The cluster's capacity is unlimited, so they do not compete. */
 export function simulate(workload: Workload, setup: Setup): Run {
   const run = {
     instanceSeconds: 0,

@@ -1,4 +1,4 @@
-/** Items by time. Unlike `EventQueue`, it allocates nothing per item: a simulation has millions. */
+/** A min-heap of items by time. Unlike `EventQueue`, it allocates nothing per item, as a simulation has millions. */
 export class TimeHeap<Item> {
   readonly #times: number[] = []
   readonly #items: Item[] = []
@@ -13,7 +13,7 @@ export class TimeHeap<Item> {
     this.#rise(this.#size++, time, item)
   }
 
-  /** The heap must not be empty. */
+  /** Removes and returns the earliest item. The heap must not be empty. */
   pop(): Item {
     const times = this.#times
     const first = this.#items[0]!

@@ -1,4 +1,4 @@
-/** In seconds. */
+/** Statistics of waiting times, in seconds. */
 export interface Waits {
   readonly mean: number
   readonly p50: number
@@ -7,7 +7,7 @@ export interface Waits {
   readonly max: number
 }
 
-/** Percentiles by nearest rank. Most waits are 0, so only the others are sorted. */
+/** Computes nearest-rank percentiles of the waiting times. Most are 0, so only the others are sorted. */
 export function summarizeWaits(waits: Float64Array): Waits {
   const sorted = waits.filter(wait => wait > 0).sort()
   const zeros = waits.length - sorted.length

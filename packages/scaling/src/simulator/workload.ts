@@ -6,7 +6,7 @@ export interface Requests {
   readonly durations: Float64Array
 }
 
-/** Time 0 is the first arrival. */
+/** The requests of all simulated services. Time 0 is the first arrival. */
 export interface Workload {
   readonly services: readonly Requests[]
   readonly requests: number
@@ -14,7 +14,7 @@ export interface Workload {
   readonly seconds: number
 }
 
-/** This many requests take about a gigabyte while they are collected and sorted. */
+/** The limit on requests per workload. Collecting and sorting this many takes about a gigabyte. */
 export const REQUESTS_MAX = 20_000_000
 
 /** Collects requests in any order. */
@@ -24,7 +24,7 @@ export class WorkloadBuilder {
   #first = Number.POSITIVE_INFINITY
   #last = Number.NEGATIVE_INFINITY
 
-  /** @throws {RangeError} if there are too many requests, as do the other methods that add some */
+  /** Adds one request. @throws {RangeError} if the workload has too many requests, like all methods that add some */
   add(service: string, start: number, duration: number): void {
     this.#checkRoom(1)
     let requests = this.#services.get(service)
@@ -39,7 +39,7 @@ export class WorkloadBuilder {
     this.#last = Math.max(this.#last, start + duration)
   }
 
-  /** Adds `count` requests at random times of an interval. A fraction is the chance of one more. */
+  /** Adds `count` requests at random times within an interval. A fractional part is the probability of one more. */
   addCount(service: string, from: number, seconds: number, count: number, duration: () => number, prng: Prng): void {
     if (count === 0) return
     this.#checkRoom(count)
@@ -73,7 +73,7 @@ export class WorkloadBuilder {
   }
 }
 
-/** A positive random number with the given mean. `spread` is the standard deviation of its logarithm. */
+/** Draws a log-normal random number with the given mean. `spread` is the standard deviation of its logarithm. */
 export function drawLogNormal(prng: Prng, mean: number, spread: number): number {
   const normal = Math.sqrt(-2 * Math.log(1 - prng.next())) * Math.cos(2 * Math.PI * prng.next())
   return mean * Math.exp(spread * normal - (spread * spread) / 2)

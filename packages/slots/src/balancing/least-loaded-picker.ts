@@ -57,7 +57,7 @@ export class LeastLoadedPicker implements Picker {
       this.#usualMs = blend(this.#usualMs, latencyMs)
       entry.latencyMs = blend(entry.latencyMs, latencyMs)
     } else if (this.#usualMs > 0) {
-      // Failing fast must not look like working fast, or it would draw all requests.
+      // Count a failure as a slow response. Otherwise an instance that fails fast would attract all requests.
       const worse = FAILURE_FACTOR * Math.max(1, entry.latencyMs, this.#usualMs)
       entry.latencyMs = Math.min(LATENCY_MS_MAX, worse)
     }

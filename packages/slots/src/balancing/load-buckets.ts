@@ -3,11 +3,13 @@ import type { InstanceEntry } from '../reservation/instance-entry.ts'
 
 /** The load of an instance is measured in this many steps. */
 const BUCKETS = 16
-/** An instance is cold if its load is within this quantile of the instances with a free slot. */
+/**
+ * An instance counts as lightly loaded (cold) if its load is within this quantile of the instances with a free slot.
+ */
 const COLD_QUANTILE = 0.8
-/** A cold instance's load is also at most this many times the mean load of those instances. */
+/** The load of a lightly loaded (cold) instance is also at most this multiple of the mean load. */
 const COLD_TIMES_MEAN = 1.5
-/** One in this many grants goes to any cold instance, to detect instances that have become faster. */
+/** One in this many requests goes to a random lightly loaded instance, to detect instances that have become faster. */
 const GRANTS_PER_TRIAL = 32
 
 /**
@@ -93,7 +95,7 @@ export class LoadBuckets {
     return best
   }
 
-  /** Returns the highest load bucket that still counts as cold. The bucket may be empty. */
+  /** Returns the highest load bucket that still counts as lightly loaded. The bucket may be empty. */
   #hottestCold(): number {
     const { length } = this.#heaps[lowestBit(this.#used)]!
     if (length === this.#count) return lowestBit(this.#used)

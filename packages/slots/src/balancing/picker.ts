@@ -17,7 +17,7 @@ export interface Picker {
   add(entry: InstanceEntry): void
   /** Removes an instance that has no free slot left. */
   remove(entry: InstanceEntry): void
-  /** The instance's number of used slots changed, and some are still free. */
+  /** Updates an instance whose number of used slots has changed and that still has a free slot. */
   touch(entry: InstanceEntry): void
   pick(): InstanceEntry | undefined
   /** Records a response's latency; `Infinity` means a failure. Pickers that ignore latency omit this method. */
@@ -38,7 +38,7 @@ export function createPicker(loadBalancing: LoadBalancing, prng: Prng): Picker {
 }
 
 /**
- * The order of preference: fresh instances by age, then expired ones, the youngest first. Ties by id, so
+ * Orders instances by preference: unexpired ones by age, then expired ones, youngest first. Ties are broken by id, so
  * that all routers agree.
  */
 export function compareByPreference(loadBalancing: LoadBalancing, a: InstanceEntry, b: InstanceEntry): number {

@@ -7,7 +7,7 @@ export class RoundRobinPicker implements Picker {
   #thisRound = new RankPicker()
   #nextRound = new RankPicker()
   readonly #expired = new RankPicker()
-  /** It survives a reset, so that frequent assignments do not favour the first instance. */
+  /** The rank of the last pick. It survives a reset, so that frequent assignments do not favour the first instance. */
   #lastRank = -1
 
   reset(entries: readonly InstanceEntry[]): void {

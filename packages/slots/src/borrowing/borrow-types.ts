@@ -13,7 +13,7 @@ export interface BorrowedInstance {
   readonly logDirectory: string | null
 }
 
-/** A borrower's requests that wait for a slot of one service. Replaces its previous need. */
+/** Lists a borrower's requests that wait for a slot of one service. It replaces the previous list for that service. */
 export interface SlotNeed {
   readonly serviceId: ServiceId
   /** The last grant that the borrower had seen. Grants with later ids serve the first entries of `waiting`. */
@@ -26,7 +26,7 @@ export interface SlotNeed {
 export interface NeedingRequest {
   readonly ageMs: number
   readonly priority: number
-  /** The request's flow. 0 is the default flow. */
+  /** The request's fair-queuing key (see `flowOf`). 0 is the default flow. */
   readonly flow: number
   /** The time left until the request's queue timeout, or `Infinity` if it has none. */
   readonly leftMs: number
@@ -34,7 +34,7 @@ export interface NeedingRequest {
 
 /** A slot, lent for one request. */
 export interface SlotGrant {
-  /** Increases with each grant. A lender never reuses an id. */
+  /** The grant's id, which increases with each grant. A lender never reuses an id. */
   readonly grantId: number
   readonly serviceId: ServiceId
   readonly instance: BorrowedInstance
@@ -61,18 +61,18 @@ export interface SharedService {
   lend(slot: Slot): BorrowedInstance
   /** Releases a lent or adopted slot to the reservation machine. */
   giveBack(slot: Slot, status: ReleaseStatus, latencyMs?: number): void
-  /** Counts a borrowed slot's request in the machine as well, and lets the leader know. */
+  /** Counts a borrowed slot's request in the local reservation machine as well, and notifies the leader. */
   adopt(instance: BorrowedInstance): Slot
 }
 
 /** Returns a service, or undefined if this router does not know it. */
 export type FindService = (serviceId: ServiceId) => SharedService | undefined
 
-/** The limit on waiting requests in one need. More could not be served before the next need is sent. */
+/** The limit on waiting requests in one message to a lender. More could not be served before the next message. */
 export const NEED_REQUESTS_MAX = 8
-/** How many requests one grant may serve in a row. It is limited because others may wait by then. */
+/** The limit on consecutive reuses of a borrowed slot, because requests at other routers may be waiting by then. */
 export const KEEPS_MAX = 8
-/** How many lenders a router asks for one service. More would mostly cause unused loans. */
+/** The limit on lenders that a router asks per service. More would mostly lend slots that go unused. */
 export const LENDERS_MAX = 8
 
 /** One lent or borrowed slot, for display. */

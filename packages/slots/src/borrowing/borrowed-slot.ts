@@ -2,7 +2,7 @@ import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
 import type { BorrowedInstance, SlotGrant } from './borrow-types.ts'
 import type { Slot } from '../slot.ts'
 
-/** A slot of another router's, lent for one request at a time. */
+/** A slot that is borrowed from another router, for one request at a time. */
 export class BorrowedSlot implements Slot {
   readonly lenderId: RouterId
   readonly grantId: number
@@ -18,7 +18,7 @@ export class BorrowedSlot implements Slot {
   readonly isRetired = false
   /** The slot may be reused for requests that began to wait before this time. */
   readonly keepBeforeMs: number
-  /** Set once the request that runs on it is counted by this router's own machine as well. */
+  /** The local slot that also counts this request, once the router's own reservation machine has adopted it. */
   adopted: Slot | undefined
   /** How many times the slot was reused for another request. */
   keeps = 0

@@ -21,7 +21,7 @@ export interface SlotBorrowerOptions {
   readonly onNews: () => void
 }
 
-/** The messages for one lender. It must handle needs before returns. */
+/** The pending messages for one lender, which must handle `needs` before `returns`. */
 export interface BorrowerNews {
   readonly needs: SlotNeed[]
   readonly returns: SlotReturn[]
@@ -32,10 +32,10 @@ interface Lender {
   isConnected: boolean
   /** True if the lender was declared dead. It is kept while requests run on its slots, because it may return. */
   isDead: boolean
-  /** The last grant seen on the present stream. */
+  /** The id of the last grant received on the current stream. */
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
-  /** The tickets of the requests that the lender was told about, by service. */
+  /** The queue tickets of the requests that were sent to the lender, by service. */
   readonly sent: Map<ServiceId, number[]>
   returns: SlotReturn[]
 }
@@ -45,7 +45,7 @@ const NOTHING: readonly number[] = []
 
 /** A lender that knows this many of the next requests needs no update for later ones. */
 const KNOWN_ENOUGH = 2
-/** Lenders learn within this time that an instance is unreachable. Until then they may still lend its slots. */
+/** How long slots of an unreachable instance are rejected. Lenders may still offer them until they learn of it. */
 const REFUSED_MS = 3_000
 
 /**
@@ -57,7 +57,7 @@ export class SlotBorrower {
   readonly #lenders: Map<RouterId, Lender> = new Map()
   readonly #lendersByService: Map<ServiceId, readonly RouterId[]> = new Map()
   readonly #dirty: Set<ServiceId> = new Set()
-  /** Until when slots of these instances are refused. */
+  /** For each unreachable instance, the time until which its slots are rejected. */
   readonly #refused: Map<InstanceId, number> = new Map()
   #hasNews = false
   /** Counts of borrowed slots, of the unused ones among them, and of the requests that they served. */
@@ -76,7 +76,7 @@ export class SlotBorrower {
     this.#mark(serviceId)
   }
 
-  /** The queue of this service may have changed. */
+  /** Marks a service whose queue may have changed, so that its lenders are updated. */
   noteQueue(serviceId: ServiceId): void {
     if (this.#lendersByService.has(serviceId)) this.#mark(serviceId)
   }
@@ -112,7 +112,7 @@ export class SlotBorrower {
     return [...lender.held.keys()]
   }
 
-  /** Tries a lender again that could not be reached. */
+  /** Retries a lender that was unreachable. */
   retry(lenderId: RouterId): void {
     for (const [serviceId, lenderIds] of this.#lendersByService)
       if (lenderIds.includes(lenderId)) this.noteQueue(serviceId)
@@ -137,7 +137,7 @@ export class SlotBorrower {
     if (isRefused) this.noteQueue(slot.serviceId)
   }
 
-  /** Refuses further slots of unreachable instances for a while. @returns the slots that are in use on them */
+  /** Temporarily rejects slots of unreachable instances. @returns the borrowed slots that are in use on them */
   refuseSlotsOf(instanceIds: ReadonlySet<InstanceId>): readonly BorrowedSlot[] {
     const nowMs = this.#options.nowMs()
     for (const [instanceId, untilMs] of this.#refused) if (untilMs <= nowMs) this.#refused.delete(instanceId)
@@ -166,7 +166,7 @@ export class SlotBorrower {
     for (const slot of lender.held.values()) this.#adopt(slot)
   }
 
-  /** The lender is dead, so this router counts the requests on its slots. It reports them if the lender returns. */
+  /** Handles a lender's death. Requests on its slots are counted locally, and are reported to it if it returns. */
   dead(lenderId: RouterId): void {
     this.lost(lenderId)
     const lender = this.#lenders.get(lenderId)
@@ -189,12 +189,12 @@ export class SlotBorrower {
     return true
   }
 
-  /** An idle stream was closed. */
+  /** Drops a lender whose idle stream was closed. */
   closed(lenderId: RouterId): void {
     this.#lenders.delete(lenderId)
   }
 
-  /** Routers whose slots are in use here. */
+  /** The routers from which this router has borrowed slots that are in use. */
   get lenderIds(): readonly RouterId[] {
     return [...this.#lenders.values()].filter(({ held, isDead }) => held.size > 0 && !isDead).map(({ id }) => id)
   }
@@ -270,7 +270,7 @@ export class SlotBorrower {
     newsFor(news, lender.id).needs.push({ serviceId, lastGrantId: lender.lastGrantId, waiting })
   }
 
-  /** Gives the slot to the next request. False if none waits. */
+  /** Gives the slot to the next queued request. Returns false if there is none. */
   #bind(slot: BorrowedSlot): boolean {
     const request = this.#options.find(slot.serviceId)?.machine.takeNextRequest(this.#options.nowMs())
     if (request === undefined) return false
@@ -315,7 +315,7 @@ export class SlotBorrower {
   }
 }
 
-/** True if a lender that was sent these tickets needs no update until one of them is served. */
+/** Returns true if the lender's list of waiting requests is still accurate enough that it needs no update. */
 function knowsEnough(sent: readonly number[], requests: readonly QueuedRequest[]): boolean {
   if (sent.length > requests.length || (sent.length < requests.length && sent.length < KNOWN_ENOUGH)) return false
   return sent.every((ticket, index) => requests[index]!.link.ticket === ticket)

@@ -11,7 +11,7 @@ import {
 import { QueuedRequest } from '../queue/queued-request.ts'
 import type { Slot } from '../slot.ts'
 
-/** Services for which one borrower's needs are remembered; a need beyond that is ignored. */
+/** The limit on services for which one borrower's waiting requests are tracked. Further services are ignored. */
 const NEEDS_MAX = 10_000
 
 export interface SlotLenderOptions {
@@ -43,7 +43,7 @@ export class SlotLender {
   readonly #options: SlotLenderOptions
   readonly #borrowers: Map<RouterId, Borrower> = new Map()
   #lastGrantId = 0
-  /** Slots lent so far. */
+  /** The total number of slots that have been lent. */
   lent = 0
 
   constructor(options: SlotLenderOptions) {
@@ -102,13 +102,13 @@ export class SlotLender {
     this.#borrowers.delete(borrowerId)
   }
 
-  /** Queues the needs that borrowers sent for a service before this router knew it. */
+  /** Queues the requests that borrowers sent for a service before this router knew it. */
   serviceOpened(serviceId: ServiceId): void {
     for (const borrower of this.#borrowers.values())
       if (borrower.needs.has(serviceId)) this.#register(borrower, serviceId)
   }
 
-  /** Routers that may be using slots of ours. */
+  /** The routers that may be using slots lent by this router. */
   get borrowerIds(): readonly RouterId[] {
     return [...this.#borrowers.values()].filter(({ grants }) => grants.size > 0).map(({ id }) => id)
   }
@@ -149,7 +149,7 @@ export class SlotLender {
     for (const { request, place } of requests) service.machine.enqueueForeign(request, place)
   }
 
-  /** Called by a request that got a slot. */
+  /** Lends a slot to a remote request that has reached the head of the queue. */
   grant(request: RemoteRequest, slot: Slot): void {
     const { borrower, serviceId, service } = request
     const requests = borrower.requests.get(serviceId)
@@ -210,6 +210,6 @@ class RemoteRequest extends QueuedRequest {
     this.#lender.grant(this, slot)
   }
 
-  /** The request's own router reports the failure to the client, and withdraws the need. */
+  /** Does nothing, because the request's own router reports the failure to the client and withdraws the request. */
   failed(): void {}
 }

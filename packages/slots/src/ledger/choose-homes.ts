@@ -3,7 +3,7 @@ import { preferenceOf } from '../rendezvous.ts'
 
 /** With at most this many routers, every router takes part in the distribution of every service's slots. */
 export const EVERYBODY_MAX = 8
-/** With more routers, this many follow a service without requests, so that a first request finds slots to borrow. */
+/** The number of home routers in a larger cluster. They hold slots even without requests, so that others can borrow. */
 export const HOMES = 3
 
 /** A router, with the hash of its id. */

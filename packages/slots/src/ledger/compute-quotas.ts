@@ -1,8 +1,8 @@
-/** Part of all slots that is shared out evenly among routers with demand, before demand counts. */
+/** The fraction of all slots that is split evenly among routers with demand. The rest is split by demand. */
 const EVEN_SHARE = 0.2
 /**
- * Scarce slots stay with few routers, because a waiting request registers with each and may cause unused loans. One
- * router is too few: if it dies, no slot is usable until its death is known.
+ * Scarce slots are concentrated on a few routers, because a waiting request registers with each holder and may cause
+ * unused loans. A single holder is too few: if it dies, no slot is usable until its death is detected.
  */
 const FEW_HOLDERS_MIN = 2
 const FEW_SLOTS_PER_HOLDER = 4
@@ -46,8 +46,8 @@ export function computeQuotas(slots: number, claims: readonly QuotaClaim[], turn
 }
 
 /**
- * Distributes scarce slots. A router that can borrow enough gets none, because a moving slot serves no request. Starved
- * routers are served round-robin, from a position that advances with every turn.
+ * Distributes slots when there are fewer than routers with demand. A router that can borrow enough gets none, because a
+ * slot serves no request while it moves. Starved routers are served round-robin, starting at `turn`.
  */
 function dealFew(slots: number, claims: readonly QuotaClaim[], turn: number): readonly number[] {
   const ring = claims.map((_, step) => (turn + step) % claims.length).filter(index => claims[index]!.demand > 0)

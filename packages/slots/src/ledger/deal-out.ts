@@ -13,7 +13,7 @@ export interface DealRouter {
   readonly isStarved: boolean
 }
 
-/** How much a router needs one more slot. The higher rank wins, then the larger claim. */
+/** Ranks how urgently a router needs one more slot. The higher rank wins, then the larger claim. */
 const RANK = { satisfied: 0, lacking: 1, empty: 2, starved: 3 } as const
 
 /**
@@ -47,7 +47,7 @@ export function dealOut<Router extends DealRouter>(
   return dealt
 }
 
-/** @returns the index of the router that wants one more slot most; among equals, the first by id */
+/** Returns the index of the router that most needs one more slot. Ties go to the lowest router id. */
 function chooseNext(routers: readonly DealRouter[], totals: readonly number[], evenly: number): number {
   let best = 0
   let bestRank = -1

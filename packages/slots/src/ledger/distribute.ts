@@ -17,7 +17,7 @@ export interface DistributeRouter {
 }
 
 export interface DistributeInput {
-  /** `slots` is what all routers together may use. */
+  /** The instances, each with the total number of slots that all routers together may use. */
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number }[]
   readonly routers: readonly DistributeRouter[]
   /** Any counter. It rotates which starved router comes first. */
@@ -40,7 +40,8 @@ export function distribute(input: DistributeInput): Map<RouterId, Shares> {
 }
 
 /**
- * Like `distribute`, if only demand has changed since all slots were shared out. It reads only the shares that change.
+ * A faster `distribute` for when only the demand has changed since all slots were distributed. It reads only the shares
+ * that change.
  *
  * @param routers sorted by id
  * @returns their new shares, in the same order
@@ -103,7 +104,7 @@ function clip(routers: readonly Party[], instanceId: InstanceId, slots: number):
   }
 }
 
-/** Drops shares of instances that are gone and counts the others. */
+/** Drops a router's shares of removed instances, and recomputes its total. */
 function keepOnly(router: Party, known: ReadonlyMap<InstanceId, number>): void {
   router.total = 0
   for (const [instanceId, share] of router.shares) {
@@ -208,7 +209,7 @@ function take(router: Party, amount: number, offers: readonly Offer[]): void {
   router.total += amount
 }
 
-/** Among many routers, most take a single slot. That needs no sorting. */
+/** Takes a single free slot without sorting. In a large cluster, most routers take only one. */
 function takeOne(router: Party, offers: readonly Offer[]): void {
   const hash = hashText(router.routerId)
   let best: RankedOffer | undefined

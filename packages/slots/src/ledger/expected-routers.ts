@@ -1,8 +1,8 @@
 import type { RouterId } from '@waiter/base'
 
 /**
- * Live routers that have not attached to this leader. They may hold any slot (rule L5). One for all ledgers of a
- * leader, so that nothing has to be remembered for each service and router.
+ * The live routers that have not attached to this leader yet, and may hold any slot (rule L5). All ledgers of a leader
+ * share one instance, so that no state is needed per service and router.
  */
 export class ExpectedRouters {
   readonly #ids: Set<RouterId> = new Set()

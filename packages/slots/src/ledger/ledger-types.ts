@@ -1,7 +1,7 @@
 import type { InstanceId, RouterId } from '@waiter/base'
 import type { AssignedInstance } from '../slot.ts'
 
-/** An instance whose slots are to be shared out: healthy and not draining. `slots` is its concurrency level. */
+/** A healthy, non-draining instance whose slots are distributed among routers. `slots` is its concurrency level. */
 export interface LedgerInstance extends AssignedInstance {
   /** True if the instance started under this leader, so no earlier leader can have assigned it. */
   readonly isFresh?: boolean
@@ -10,7 +10,7 @@ export interface LedgerInstance extends AssignedInstance {
 /** A router's complete assignment. Each version replaces the previous one. */
 export interface RouterAssignment {
   readonly routerId: RouterId
-  /** Grows with every change within one ledger; never reused. */
+  /** A version that increases with every change within one ledger, and is never reused. */
   readonly version: number
   readonly instances: readonly AssignedInstance[]
 }

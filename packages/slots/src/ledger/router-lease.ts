@@ -8,7 +8,7 @@ interface SentShares {
   readonly shares: Shares
 }
 
-/** Most leases are acknowledged, and there are very many. */
+/** A shared empty list that saves memory, because there are many leases and most have no unacknowledged versions. */
 const NONE_SENT: readonly SentShares[] = []
 
 /**
@@ -36,7 +36,9 @@ export class RouterLease {
   targetTotal = 0
   /** The value of `lastingDemand` at the last distribution. */
   sharedByDemand = -1
-  /** The instances on which others must release slots before it reaches its target. Undefined if not computed yet. */
+  /**
+   * The instances on which other routers must release slots before this one reaches its target; undefined if unknown.
+   */
   waitsFor: readonly InstanceId[] | undefined
   inUse: Shares = NOTHING
   ackedVersion = 0
@@ -62,19 +64,19 @@ export class RouterLease {
     this.lastingDemand = Math.max(this.lastingDemand, demand)
   }
 
-  /** A request is about to be reported. It counts until the end of the next turn. */
+  /** Counts one request whose load report has not arrived yet. It counts until the end of the next turn. */
   expectDemand(): void {
     this.#peakDemand = Math.max(this.#peakDemand, 1)
     this.lastingDemand = Math.max(this.lastingDemand, 1)
   }
 
-  /** Ends a turn. Demand from before the turn is halved. */
+  /** Ends a turn, and halves the demand from earlier turns. */
   endTurn(): void {
     this.lastingDemand = Math.max(this.#peakDemand, this.lastingDemand >> 1)
     this.#peakDemand = this.demand
   }
 
-  /** Several turns are over. A router that was starved in all of them comes first in the next. */
+  /** Ends a round of several turns. A router that was starved for the whole round comes first in the next one. */
   endRound(): void {
     this.isStarved = !this.#hasFared && this.targetTotal === 0 && this.#begun === this.#begunBefore
     this.#begunBefore = this.#begun
@@ -104,7 +106,12 @@ export class RouterLease {
     return this.waitsFor === undefined || this.waitsFor.some(instanceId => freed.has(instanceId))
   }
 
-  /** @param isTrusted no other router can hold the slots that it reports; otherwise it owns only what it was given */
+  /**
+   * Applies the slots that the router reports when it attaches.
+   *
+   * @param isTrusted true if no other router can hold those slots; otherwise the router keeps only those it was
+   * assigned
+   */
   applyReportedSlots(reported: ReportedSlots | undefined, isTrusted: boolean): void {
     this.isLeaving = false
     const reportedShares = positive(reported?.slotsByInstance ?? NOTHING)
@@ -126,7 +133,7 @@ export class RouterLease {
     for (const slots of target.values()) this.targetTotal += slots
   }
 
-  /** @param known the assignment's shares, if the caller has already computed them */
+  /** Records a sent assignment. @param known the assignment's shares, if the caller has already computed them */
   send(assignment: RouterAssignment, known?: Shares): void {
     const shares = known ?? sharesOf(assignment.instances)
     this.sentVersion = assignment.version
@@ -136,7 +143,7 @@ export class RouterLease {
     this.#held = mostOf(shares, this.#held)
   }
 
-  /** False when this version was never sent, is older than one acknowledged before, or nothing is new. */
+  /** Records an acknowledgement. Returns false if the version is unknown or outdated, or if nothing has changed. */
   acknowledge(version: number, inUse: Shares): boolean {
     const isNews = version !== this.ackedVersion
     if (isNews) {

@@ -1,6 +1,6 @@
 import type { AssignedInstance } from '../slot.ts'
 
-/** The order does not matter. */
+/** Compares two lists of assigned instances, ignoring their order. */
 export function areSameInstances(a: readonly AssignedInstance[], b: readonly AssignedInstance[]): boolean {
   if (a.length !== b.length) return false
   if (a.every((instance, at) => isSameInstance(instance, b[at]!))) return true

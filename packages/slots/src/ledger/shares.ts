@@ -1,11 +1,11 @@
 import { type InstanceId, NO_ENTRIES } from '@waiter/base'
 
-/** How many slots of each instance a router has; without zeros. Shares never change, so several owners may keep one. */
+/** A router's number of slots per instance, without zeros. Shares are immutable, so they can be shared. */
 export type Shares = ReadonlyMap<InstanceId, number>
 
 export const NOTHING: Shares = NO_ENTRIES
 
-/** Whether `a` has at least as much of each instance as `b`. */
+/** Returns true if `a` has at least as many slots of each instance as `b`. */
 export function covers(a: Shares, b: Shares): boolean {
   if (a === b || b === NOTHING) return true
   for (const [instanceId, slots] of b) if ((a.get(instanceId) ?? 0) < slots) return false
@@ -30,19 +30,19 @@ export function leastOf(a: Shares, b: Shares): Shares {
   return positive(new Map([...a].map(([instanceId, slots]) => [instanceId, Math.min(slots, b.get(instanceId) ?? 0)])))
 }
 
-/** The shares of some instances; `shares` itself if it has no others. */
+/** Filters shares by instance. Returns the same object if nothing is removed. */
 export function only(shares: Shares, isKept: (instanceId: InstanceId) => boolean): Shares {
   for (const instanceId of shares.keys())
     if (!isKept(instanceId)) return positive(new Map([...shares].filter(([id]) => isKept(id))))
   return shares
 }
 
-/** A copy without zeros. */
+/** Returns a copy without the zero entries. */
 export function positive(shares: Shares): Shares {
   return shares.size === 0 ? NOTHING : new Map([...shares].filter(([, count]) => count > 0))
 }
 
-/** For a few entries, this is faster than `new Map(shares)`. */
+/** Copies shares. For a few entries, this loop is faster than `new Map(shares)`. */
 export function copyOf(shares: Shares): Map<InstanceId, number> {
   const copy = new Map<InstanceId, number>()
   for (const [instanceId, slots] of shares) copy.set(instanceId, slots)

@@ -64,7 +64,7 @@ export class SlotLedger {
   #isAtRest = false
   /** Routers with a pending assignment. Another router may have to release slots first. */
   #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
-  /** Routers that lack slots may get them now. */
+  /** True if routers that are short of slots may be able to get them now. */
   #isSendDue = true
   /** True if another router has gained a pending assignment. */
   #isAnyNew = false
@@ -75,7 +75,7 @@ export class SlotLedger {
   #isAnybodyLeaving = false
   readonly #expected: ExpectedRouters
 
-  /** @param expected routers that have not attached; absent: none of them can know this service */
+  /** @param expected the routers that have not attached yet; omit it if none of them can know this service */
   constructor(expected: ExpectedRouters = NONE_EXPECTED) {
     this.#expected = expected
   }
@@ -108,14 +108,14 @@ export class SlotLedger {
       if (others.some(({ instanceId }) => lease.target.has(instanceId))) this.#want(lease)
   }
 
-  /** @returns the instances that were dropped */
+  /** Drops all instances except `kept`. @returns the ids of the dropped instances */
   #keepOnly(kept: ReadonlySet<LedgerInstance>): readonly InstanceId[] {
     const gone = [...this.#instances.values()].filter(one => !kept.has(one)).map(({ instanceId }) => instanceId)
     for (const instanceId of gone) this.#instances = withoutEntry(this.#instances, instanceId)
     return gone
   }
 
-  /** A few instances have come or gone, and no other slots move (rules D8 and D9). */
+  /** Applies a few added or removed instances without moving any other slots (rules D8 and D9). */
   #adjust(added: readonly LedgerInstance[], gone: readonly InstanceId[]): void {
     this.#added = this.#added.filter(({ instanceId }) => this.#instances.has(instanceId)).concat(added)
     if (gone.length === 0) return
@@ -136,7 +136,9 @@ export class SlotLedger {
     this.#leases.get(routerId)?.noteDemand(demand, begun)
   }
 
-  /** A router needs the service, and its load report may come later than the first instance. */
+  /**
+   * Counts one request for a router that has asked for the service, in case the instance is ready before its report.
+   */
   expectDemand(routerId: RouterId): void {
     this.#leases.get(routerId)?.expectDemand()
   }
@@ -188,7 +190,7 @@ export class SlotLedger {
     this.#isTargetStale = true
   }
 
-  /** Forgets routers that were to leave and have let go. @returns them */
+  /** Removes and returns the leaving routers that have released all their slots. */
   takeUnsubscribed(): readonly RouterId[] {
     if (!this.#isAnybodyLeaving) return NOBODY
     this.#isAnybodyLeaving = false
@@ -201,9 +203,7 @@ export class SlotLedger {
     return left
   }
 
-  /**
-   * A router drains. Its slots go to the others as its requests end. If all routers drain, nothing changes.
-   */
+  /** Drains a router: its slots move to others as its requests end. If all routers are draining, nothing changes. */
   routerDraining(routerId: RouterId): void {
     const lease = this.#leases.get(routerId)
     if (lease === undefined || lease.isDraining) return
@@ -242,7 +242,7 @@ export class SlotLedger {
     return this.#isSendDue || lease.isLeaving || (!covers(lease.held, held) && this.#isFreedWanted())
   }
 
-  /** Does a router wait for the released slots, or is it an instance that may be stopped now? */
+  /** Returns true if a router is waiting for slots, or if slots were released on an instance that is being removed. */
   #isFreedWanted(): boolean {
     if (this.#lacking.size > 0) return true
     for (const instanceId of this.#held.freed) if (!this.#instances.has(instanceId)) return true
@@ -264,9 +264,9 @@ export class SlotLedger {
   }
 
   /**
-   * Brings the shares in line with demand.
+   * Adjusts the routers' shares to their demand.
    *
-   * @param turn grows about once a second; demand moves slots only then
+   * @param turn a counter that advances about once a second; demand moves slots only when it advances
    * @returns the assignments that changed, to be sent in this order
    */
   rebalance(turn: number): readonly RouterAssignment[] {
@@ -338,7 +338,7 @@ export class SlotLedger {
     return this.#held.of(instanceId)
   }
 
-  /** Requests in flight on an instance, as routers reported them last. */
+  /** Returns the in-flight requests on an instance, as last reported by the routers. */
   inUse(instanceId: InstanceId): number {
     let inUse = 0
     for (const lease of this.#leases.values()) inUse += lease.inUse.get(instanceId) ?? 0
@@ -357,7 +357,7 @@ export class SlotLedger {
     }))
   }
 
-  /** @returns whether demand may move slots now */
+  /** Ends a turn. @returns true if slots may now be moved to follow demand */
   #endTurn(turn: number): boolean {
     const lastTurn = this.#turn
     this.#turn = turn
@@ -368,7 +368,7 @@ export class SlotLedger {
       const wasStarved = lease.isStarved
       lease.endTurn()
       if (isRoundOver) lease.endRound()
-      // Starved routers take turns, even if nothing else has changed.
+      // Starved routers get slots in rotation, so rebalance even if nothing else has changed.
       if (lease.isStarved || wasStarved || lease.lastingDemand !== lease.sharedByDemand) this.#isAtRest = false
     }
     return !this.#isAtRest && isMoveDue(this.#sortedLeases(), lastTurn, turn)
@@ -453,8 +453,8 @@ export class SlotLedger {
   }
 
   /**
-   * The slots of an instance that no router may consider its own. While an expected router is missing, others may use
-   * slots that it lent, so use does not become a lease. A missing router holds no slots of a fresh instance.
+   * Returns the slots of an instance that no router may consider its own. While an expected router is missing, none are
+   * spare, because others may be using slots that it lent. Instances started under this leader are exempt.
    */
   #spareOf({ instanceId, slots, isFresh = false }: LedgerInstance): number {
     if (this.#expected.isWaiting && !isFresh) return Number.NEGATIVE_INFINITY
@@ -475,7 +475,7 @@ export class SlotLedger {
       if (slots > 0) instances.push(slots === instance.slots ? instance : { ...instance, slots })
       if (slots < wanted) missing.push(instanceId)
     }
-    // A copy has no spare room, and there are very many of these lists.
+    // Copying drops the array's spare capacity, which matters because there are very many of these lists.
     lease.waitsFor = missing.length === 0 ? undefined : missing.slice()
     if (lease.sentInstances !== undefined && areSameInstances(lease.sentInstances, instances)) return undefined
     const { routerId, held, isHolder: wasHolder } = lease

@@ -1,14 +1,14 @@
 import type { QueuedRequest } from './queued-request.ts'
 
-/** Forgotten entries tolerated beyond the number of live ones before the heap is rebuilt. */
+/** The heap is rebuilt when its stale entries outnumber the live ones by more than this. */
 const STALE_ENTRIES_SLACK = 64
 
 /**
- * Finds requests whose deadline has come.
+ * Finds the requests whose deadline has passed.
  *
- * A binary heap with lazy removal: a request that leaves keeps its entry (recognised by an outdated ticket) until it
- * reaches the top or stale entries outnumber live ones. With equal time-outs a push appends without sifting, so pushing
- * and forgetting cost O(1) amortised, where an exact heap would pay O(log n) for every request served.
+ * This is a binary heap with lazy removal: the entry of a removed request (recognised by its outdated ticket) stays
+ * until it reaches the top or stale entries outnumber live ones. With equal timeouts a push needs no sifting, so adding
+ * and removing cost amortised O(1), whereas an exact heap would cost O(log n) for every request served.
  */
 export class DeadlineHeap {
   readonly #queue: object
@@ -86,7 +86,7 @@ export class DeadlineHeap {
     this.#tickets[at] = ticket
   }
 
-  /** True when entry `a` comes before entry `b`: earlier, or equally early and enqueued before. */
+  /** Orders entries by deadline, then by the order in which they were queued. */
   #isBefore(a: number, b: number): boolean {
     const difference = this.#deadlines[a]! - this.#deadlines[b]!
     return difference !== 0 ? difference < 0 : this.#tickets[a]! < this.#tickets[b]!

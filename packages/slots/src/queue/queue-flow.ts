@@ -6,7 +6,7 @@ import type { QueuedRequest } from './queued-request.ts'
  */
 export const AGE_SLACK_MS = 20
 
-/** A doubly linked list of requests; they carry the links. */
+/** An intrusive doubly linked list of requests. */
 export class RequestList {
   head: QueuedRequest | undefined
   tail: QueuedRequest | undefined
@@ -40,9 +40,9 @@ export class QueueFlow {
   readonly own: RequestList = new RequestList()
   /** Requests of other routers, ordered by when they began to wait. */
   readonly foreign: RequestList = new RequestList()
-  /** The round in which it may be served next. */
+  /** The round-robin round in which this flow may be served next. */
   round: number
-  /** Its position among the waiting flows of its lane. -1 if it is empty. */
+  /** The flow's index among the non-empty flows of its priority, or -1 if it is empty. */
   position = -1
 
   constructor(key: number, round: number) {

@@ -1,7 +1,7 @@
 import { QueueFlow } from './queue-flow.ts'
 import type { QueuedRequest } from './queued-request.ts'
 
-/** The number of separate flows in one lane. All further ones share one. */
+/** The limit on separate flows per priority. All further flows share a single one. */
 const FLOWS_MAX = 256
 const SHARED_FLOW = 0xffffffff
 
@@ -39,7 +39,7 @@ export class QueueLane {
     return this.#byKey.get(key)?.own.length ?? 0
   }
 
-  /** Lists the flow exactly while a request waits in it. */
+  /** Adds the flow to the list of non-empty flows, or removes it, after its requests have changed. */
   settle(flow: QueueFlow): void {
     if (flow.isEmpty === flow.position < 0) return
     if (!flow.isEmpty) {

@@ -1,30 +1,32 @@
 import type { QueueFlow } from './queue-flow.ts'
 import type { Slot } from '../slot.ts'
 
-/** Why no instance of the service can serve, as the leader found out; shown to users, so it must say how to fix it. */
+/**
+ * The leader's reason why no instance of the service can serve. Users see it, so it must say how to fix the problem.
+ */
 export interface ServiceFailure {
-  /** Stable key: `bad-startup-command`. */
+  /** A stable error code, such as `bad-startup-command`. */
   readonly code: string
   readonly message: string
   /** Plain data shown beside the message. */
   readonly details?: Readonly<Record<string, unknown>>
 }
 
-/** Why a request that asked to wait got no slot. */
+/** The reason why a request did not get a slot from the queue. */
 export type QueueFailure =
   | { readonly kind: 'queue-timeout' }
   | { readonly kind: 'queue-full'; readonly maxQueueLength: number }
   | { readonly kind: 'service-failure'; readonly failure: ServiceFailure }
 
 /**
- * A request that waits for a slot. Extend it; the machine calls exactly one of the two methods, once, unless the request
- * was cancelled or taken.
+ * The base class of a request that waits for a slot. The reservation machine calls exactly one of the two methods,
+ * once, unless the request was cancelled or taken.
  *
  * Both are called synchronously from within a call to the machine (release, update, expire, ...). They may call the
  * machine again in any way, and must not throw.
  */
 export abstract class QueuedRequest {
-  /** The slot is already counted as in use; release it when the request ends. */
+  /** Called with the request's slot. The slot already counts as in use, and must be released when the request ends. */
   abstract granted(slot: Slot): void
   abstract failed(failure: QueueFailure): void
 
@@ -41,13 +43,13 @@ export abstract class QueuedRequest {
     next: undefined,
   }
 
-  /** True from `enqueue` until the request was answered, cancelled or taken. */
+  /** True from `enqueue` until the request is granted, failed, cancelled or taken. */
   get isWaiting(): boolean {
     return this.link.queue !== undefined
   }
 }
 
-/** Where a request stands. `queue` is the identity of the queue that holds it; `ticket` numbers its stay there. */
+/** A request's position in a queue. `queue` identifies that queue, and `ticket` is unique for each enqueueing. */
 export interface QueueLink {
   queue: object | undefined
   ticket: number

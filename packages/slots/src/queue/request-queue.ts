@@ -14,14 +14,15 @@ export interface Place {
 }
 
 /**
- * The requests that wait for a slot of one service, here (_own_) and at other routers (_foreign_): bigger priorities
- * first, flows of one priority in turns, and in a flow first come, first served (rules Q1 to Q4, Q8, P3).
+ * The queue of requests that wait for a slot of one service, at this router (_own_) and at others (_foreign_). Higher
+ * priorities are served first, the flows of one priority round-robin, and each flow in FIFO order (rules Q1 to Q4, Q8,
+ * P3).
  *
- * One lane per priority in use (almost always one), and in it doubly linked lists per flow (most often one), so joining,
- * leaving and serving cost O(1) plus a look at each flow. Deadlines are kept beside it in a heap that forgets lazily.
+ * There is one lane per priority in use (almost always one), with doubly linked lists per flow (usually one). So
+ * adding, removing and serving cost O(1) plus a scan of the flows. Deadlines are kept in a heap with lazy removal.
  */
 export class RequestQueue {
-  /** Sorted by priority, biggest first; empty lanes are dropped. */
+  /** The lanes, highest priority first. Empty lanes are dropped. */
   readonly #lanes: QueueLane[] = []
   readonly #deadlines: DeadlineHeap = new DeadlineHeap(this)
   #lastTicket = 0
@@ -106,8 +107,8 @@ export class RequestQueue {
   }
 
   /**
-   * The request that should make room for a new one: the newest of the longest flow, if that flow has more than its
-   * share. It never has a higher priority.
+   * Returns the request to evict from a full queue for a new one: the newest of the longest flow, if that flow has more
+   * than its share. It never has a higher priority than the new one.
    */
   surplusFor({ priority, flow: key }: Place): QueuedRequest | undefined {
     const lane = this.#lanes.at(-1)
@@ -119,8 +120,8 @@ export class RequestQueue {
   }
 
   /**
-   * Since when the oldest request of the first lane has waited, among our own and those that `isOther` accepts.
-   * Undefined if none waits. Minus infinity if a request of another flow waits, because it may be that flow's turn.
+   * Returns when the oldest request of the highest priority began to wait, among local requests and remote ones that
+   * `isOther` accepts. Returns undefined if there is none, and -Infinity if another flow is waiting and may be next.
    */
   oldestSinceMs(flowKey: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     for (const { flows } of this.#lanes) {
@@ -182,7 +183,7 @@ export class RequestQueue {
     return lane
   }
 
-  /** Where the lane of this priority is, or would be. */
+  /** Returns the index of the lane with this priority, or the index at which to insert it. */
   #indexOf(priority: number): number {
     let low = 0
     let high = this.#lanes.length

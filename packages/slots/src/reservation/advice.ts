@@ -4,7 +4,7 @@ import type { InstanceEntry } from './instance-entry.ts'
 /** Another router's report that it has ejected an instance. */
 export interface Accusation {
   readonly instanceId: InstanceId
-  /** Routers that see the network from the same place are one accuser. */
+  /** Identifies the sender. Routers of one node share this id, because they have the same view of the network. */
   readonly accuser: string
   /** When this router received it. A later ejection by the same accuser is another accusation. */
   readonly receivedAtMs: Millis

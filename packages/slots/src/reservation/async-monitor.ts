@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
 
-/** The timing that an asynchronous request has asked for. */
+/** The timeout and check interval of an asynchronous request. */
 export interface AsyncTimes {
   /** The longest time that a result waits for its client, and that status checks may go unanswered. */
   readonly requestTimeoutMs: number
@@ -23,7 +23,7 @@ export type AsyncVerdict =
   | { readonly kind: 'check'; readonly atMs: Millis }
   | { readonly kind: 'end'; readonly status: 'success' | 'instance-error' }
 
-/** One call of a client about its asynchronous request, and how the instance answered. */
+/** A client's status or result call for an asynchronous request, with the instance's response. */
 export interface AsyncCall {
   readonly about: 'status' | 'result'
   readonly method: string
@@ -42,8 +42,8 @@ const ENDED: AsyncVerdict = { kind: 'end', status: 'success' }
 const LOST: AsyncVerdict = { kind: 'end', status: 'instance-error' }
 
 /**
- * Decides how long the slot of one asynchronous request stays in use (rules AS1 to AS6). Pure: time and answers come
- * in, verdicts go out; the caller asks the instance.
+ * Decides how long the slot of one asynchronous request stays in use (rules AS1 to AS6). It does no I/O: the caller
+ * polls the instance, and passes in the time and the result.
  */
 export class AsyncMonitor {
   readonly #times: AsyncTimes
@@ -93,7 +93,7 @@ function isWorking(status: number): boolean {
   return status === 200 || status === 202
 }
 
-/** The result can be fetched from the instance. */
+/** Returns true if the response says that the result can be fetched from the instance. */
 function isReady({ status, location }: { readonly status: number; readonly location: LocationKind }): boolean {
   return status === 303 && location === 'own'
 }

@@ -6,7 +6,7 @@ import type { AssignedInstance, Slot } from '../slot.ts'
  */
 const FORGIVEN_AFTER_MS = 15_000
 
-/** The machine's state of one instance. It is handed out as a `Slot`. */
+/** The reservation machine's state of one instance. Requests receive it as their `Slot`. */
 export class InstanceEntry implements Slot {
   readonly instanceId: InstanceId
   host = ''
@@ -18,7 +18,7 @@ export class InstanceEntry implements Slot {
   isRetired = false
   /** True if some requests on this instance run on borrowed slots. */
   hasAdopted = false
-  /** True if the instance is assigned, and is either not ejected or the last resort. It may still have no free slot. */
+  /** True if the instance is assigned, and is either not ejected or the last resort. Its slots may all be in use. */
   isUsable = false
 
   /** The number of failures since the last successful request. */
@@ -26,17 +26,17 @@ export class InstanceEntry implements Slot {
   /** The ejections of each kind since the last success. They determine the length of the next ejection. */
   suspicionCount = 0
   refusalCount = 0
-  /** Ends of the two kinds of ejection; 0 when there is none. */
+  /** The end times of the two kinds of ejection, or 0 if the instance is not ejected in that way. */
   suspectedUntilMs = 0
   definiteUntilMs = 0
 
-  /** Until when any router advises against the instance, and until when enough do (rules V1, V2). 0 means none. */
+  /** Until when any other router reports the instance as failing, and until when enough do (rules V1, V2), or 0. */
   doubtedUntilMs = 0
   advisedUntilMs = 0
   /** Accusations received until then are dismissed, because a request succeeded. */
   acquittedAtMs: number = Number.NEGATIVE_INFINITY
 
-  /** Position in the order of preference, and the picker's own bookkeeping (-1: not listed). */
+  /** The instance's rank in the order of preference, and its position in the picker (-1 if it is not listed). */
   rank = 0
   position = -1
   bucket = 0
@@ -46,7 +46,7 @@ export class InstanceEntry implements Slot {
 
   /** Since when the instance has had requests without responding to any (rule R7), or `Infinity`. */
   unansweredSinceMs: number = Number.POSITIVE_INFINITY
-  /** When the last request there ended. */
+  /** When the instance's last request ended. */
   #endedAtMs: number = Number.NEGATIVE_INFINITY
 
   constructor(instanceId: InstanceId) {
@@ -87,7 +87,7 @@ export class InstanceEntry implements Slot {
     return this.isAssigned && !this.isEjected
   }
 
-  /** Granted only when no other instance has a free slot (rule V1). */
+  /** True if another router reports the instance as failing. It is then used only as a last choice (rule V1). */
   get isDoubted(): boolean {
     return this.doubtedUntilMs > 0
   }
@@ -104,5 +104,5 @@ export class InstanceEntry implements Slot {
   }
 }
 
-/** `suspected` gives way when nothing else is usable (rule E3); `definite` never does (rule E4). */
+/** A `suspected` ejection is ignored if no other instance is usable (rule E3). A `definite` one never is (rule E4). */
 export type EjectionKind = 'suspected' | 'definite'

@@ -6,9 +6,9 @@ import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 import { compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
 import type { AssignedInstance, EjectionConfig } from '../slot.ts'
 
-/** The back-off of suspicions doubles at most this often. */
+/** The ejection time of a suspected instance doubles at most this many times. */
 const SUSPICION_DOUBLINGS_MAX = 4
-/** Far beyond any sensible `connectMaxMs`; keeps the power finite. */
+/** Keeps the back-off finite. The resulting time is far above any sensible `connectMaxMs`. */
 const REFUSAL_DOUBLINGS_MAX = 16
 
 export interface InstancePoolOptions {
@@ -35,7 +35,7 @@ export class InstancePool {
   /** The picker for instances that other routers advise against (rule V1). It is created on first use. */
   #lastChoice: Picker | undefined
   readonly #advice: Advice
-  /** In the order of preference. */
+  /** The assigned instances, in order of preference. */
   #assigned: readonly InstanceEntry[] = []
   /** The number of instances that are assigned and not ejected. */
   #soundCount = 0
@@ -46,7 +46,7 @@ export class InstancePool {
   slotsAssigned = 0
   slotsInUse = 0
   slotsAvailable = 0
-  /** When the next ejection or piece of advice ends; `Infinity` when there is none. */
+  /** When the next ejection or ejection report expires, or `Infinity` if there is none. */
   nextReadmitMs: number = Number.POSITIVE_INFINITY
 
   constructor(options: InstancePoolOptions) {
@@ -58,7 +58,7 @@ export class InstancePool {
     this.#advice = new Advice(options.ejection.maxMs)
   }
 
-  /** Every entry still remembered, in the order of first sight. */
+  /** All tracked instances, in the order in which they were added. */
   get entries(): ReadonlyMap<InstanceId, InstanceEntry> {
     return this.#entries
   }
@@ -125,7 +125,7 @@ export class InstancePool {
     return entry
   }
 
-  /** Takes a slot of this instance; false when it has none that a request could get. */
+  /** Takes a slot of this instance. Returns false if it has no usable free slot. */
   takeFrom(entry: InstanceEntry): boolean {
     if (entry.freeSlots === 0) return false
     this.#use(entry)
@@ -178,7 +178,7 @@ export class InstancePool {
     }
   }
 
-  /** Counts a request that runs there on another router's slot, as if the slot were ours; ended by `giveBack`. */
+  /** Counts a request on a borrowed slot as if the slot were local. `giveBack` ends it. */
   adopt(instance: BorrowedInstance): InstanceEntry {
     let entry = this.#entries.get(instance.instanceId)
     if (entry === undefined) {
@@ -214,7 +214,7 @@ export class InstancePool {
     this.#settle(entry)
   }
 
-  /** Counts a failure and ejects, unless the failure belongs to the incident that ejected the instance already. */
+  /** Counts a failure and ejects the instance, unless the failure is part of the incident that already ejected it. */
   recordFailure(entry: InstanceEntry, kind: EjectionKind, nowMs: number): void {
     entry.consecutiveFailures++
     if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures && !entry.isRetired) this.#suspects.add(entry)
@@ -242,7 +242,7 @@ export class InstancePool {
   }
 
   #reweigh(entry: InstanceEntry, nowMs: number): void {
-    // Doubt decides which picker lists it.
+    // Remove and add the instance again, because ejection reports determine which picker lists it.
     if (entry.freeSlots > 0) this.#pickerOf(entry).remove(entry)
     this.#advice.weigh(entry, nowMs)
     if (entry.freeSlots > 0) this.#pickerOf(entry).add(entry)
@@ -251,7 +251,7 @@ export class InstancePool {
     this.#settleNextReadmit()
   }
 
-  /** Follows advice only while it ejects no more instances than it leaves (rule V3). */
+  /** Applies other routers' ejections only if they exclude at most half of the usable instances (rule V3). */
   #settleAdvice(): void {
     const { doubted } = this.#advice
     if (doubted.size === 0) return
@@ -261,7 +261,7 @@ export class InstancePool {
     for (const entry of doubted) if (entry.isSound) this.#setUsable(entry, !(isHeeded && entry.advisedUntilMs > 0))
   }
 
-  /** Never shortens an ejection. */
+  /** Ejects an instance until the given time. An existing ejection is never shortened. */
   eject(entry: InstanceEntry, kind: EjectionKind, untilMs: number): void {
     if (kind === 'definite') entry.definiteUntilMs = Math.max(entry.definiteUntilMs, untilMs)
     else {
@@ -271,7 +271,7 @@ export class InstancePool {
     this.#settle(entry)
   }
 
-  /** Ends ejections whose time has come. */
+  /** Readmits the instances whose ejections have expired. */
   readmitDue(nowMs: number): void {
     if (nowMs < this.nextReadmitMs) return
     for (const entry of this.#clearDueEjections(nowMs)) this.#settle(entry)
@@ -287,11 +287,11 @@ export class InstancePool {
     entry.assign(instance)
     entry.slots = Math.min(entry.slots, this.#concurrencyLevel)
     if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures) this.#suspects.add(entry)
-    // The pickers are rebuilt after this.
+    // There is no need to update the pickers, because the caller rebuilds them.
     if (this.#advice.concerns(entry.instanceId)) this.#advice.weigh(entry, nowMs)
   }
 
-  /** A retired entry is kept while requests run there, and while an ejection is worth remembering. */
+  /** Drops a retired instance once it has no requests and is not ejected. */
   #forgetIfDone(entry: InstanceEntry): void {
     if (!entry.isRetired || entry.inUse > 0 || entry.isEjected) return
     this.#entries.delete(entry.instanceId)
@@ -330,7 +330,7 @@ export class InstancePool {
     this.nextReadmitMs = next
   }
 
-  /** Only looks at ejected entries, and only when nothing is sound: rare, so a scan is good enough. */
+  /** Keeps one ejected instance usable if all are ejected. That is rare, so a linear scan is acceptable. */
   #settleFloor(): void {
     const floor = this.#soundCount > 0 ? undefined : this.#chooseFloor()
     const previous = this.#floor

@@ -11,19 +11,19 @@ import { InstancePool } from './instance-pool.ts'
 /** The settings of a service's reservation machine. */
 export interface ReservationMachineOptions {
   readonly loadBalancing: LoadBalancing
-  /** No instance ever gets more requests than this from here, whatever an assignment says. */
+  /** The limit on concurrent requests from this router to one instance, regardless of the assignment. */
   readonly concurrencyLevel: number
   readonly ejection: EjectionConfig
-  /** Requests that may wait at the same time (`max-queue-length`); the next one is refused. */
+  /** The limit on queued requests (`max-queue-length`). Further requests are rejected. */
   readonly maxQueueLength: number
   readonly prng: Prng
 }
 
-/** Sums over all instances of one machine. */
+/** The slot counts of one service, summed over all its instances. */
 export interface ReservationCounts {
   /** Slots of assigned instances. */
   readonly slotsAssigned: number
-  /** Including those of retired instances. */
+  /** The slots in use, including those of retired instances. */
   readonly slotsInUse: number
   /** Slots that a `reserve` could take now. */
   readonly slotsAvailable: number
@@ -163,7 +163,7 @@ export class ReservationMachine {
     return this.#queue.remove(request)
   }
 
-  /** All waiting requests in the order of service, for a caller that wants to move them. */
+  /** Returns all queued requests in the order in which they would be served, so that the caller can move them. */
   queuedRequests(): readonly QueuedRequest[] {
     return this.#queue.first(Number.POSITIVE_INFINITY)
   }
@@ -196,16 +196,16 @@ export class ReservationMachine {
   }
 
   /**
-   * Since when the oldest request that `isOther` accepts has waited, here or at another router. Undefined if none
-   * waits. Minus infinity if a request of another flow waits, because it may be that flow's turn.
+   * Returns when the oldest request began to wait, among local requests and remote ones that `isOther` accepts. Returns
+   * undefined if there is none, and -Infinity if another flow is waiting and may be next.
    */
   oldestSinceMs(flow: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     return this.#queue.oldestSinceMs(flow, isOther)
   }
 
   /**
-   * Counts a request that runs on a borrowed slot here as well, because the lender may no longer be able to. Ended by
-   * `release` of the slot that this returns.
+   * Counts a request on a borrowed slot locally as well, because its lender may no longer do so. Call `release` on the
+   * returned slot when the request ends.
    */
   adopt(instance: BorrowedInstance): Slot {
     const entry = this.#pool.adopt(instance)
@@ -214,10 +214,10 @@ export class ReservationMachine {
   }
 
   /**
-   * Takes a new assignment. Instances missing from it are retired: never granted again, counted until released.
-   * An assignment with at least one slot ends a failure set by `fail`.
+   * Applies a new assignment. Instances that are missing from it are retired: they get no new requests, and are counted
+   * until their slots are released. An assignment with at least one slot clears a failure set by `fail`.
    *
-   * @returns the retired instances on which nothing runs (any more)
+   * @returns the retired instances that have no requests
    */
   update(assignment: readonly AssignedInstance[], nowMs: number): readonly InstanceId[] {
     this.#nowMs = nowMs
@@ -280,7 +280,7 @@ export class ReservationMachine {
     return Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
   }
 
-  /** No instance can serve: every request fails now, and every new one at once, until an `update` brings a slot. */
+  /** Fails all queued and new requests because no instance can serve, until an `update` assigns a slot. */
   fail(failure: ServiceFailure): void {
     this.#failure = { kind: 'service-failure', failure }
     this.#serve()
@@ -293,8 +293,8 @@ export class ReservationMachine {
   }
 
   /**
-   * Takes changed settings; running and queued requests keep what they have, and a new concurrency level holds from the
-   * next assignment on.
+   * Applies changed settings. Running and queued requests are unaffected, and a new concurrency level takes effect with
+   * the next assignment.
    */
   configure(
     settings: Partial<Pick<ReservationMachineOptions, 'loadBalancing' | 'maxQueueLength' | 'concurrencyLevel'>>,
@@ -304,17 +304,17 @@ export class ReservationMachine {
     if (settings.maxQueueLength !== undefined) this.#maxQueueLength = settings.maxQueueLength
   }
 
-  /** Sets how many requests for the service wait in other machines, because the queue limit applies to all together. */
+  /** Sets how many requests for the service are queued at other routers, because the queue limit is cluster-wide. */
   noteWaitingElsewhere(count: number): void {
     this.#waitingElsewhere = count
   }
 
-  /** Requests waiting in other machines, as last reported. */
+  /** The number of requests that are queued at other routers, as last reported. */
   get waitingElsewhere(): number {
     return this.#waitingElsewhere
   }
 
-  /** Requests of other routers that wait for a slot of ours, as last reported. */
+  /** The number of requests at other routers that are waiting to borrow a slot from this one. */
   get waitingForeign(): number {
     return this.#queue.foreignLength
   }
@@ -324,7 +324,7 @@ export class ReservationMachine {
     return this.#pool.wantsLatency
   }
 
-  /** Requests waiting. */
+  /** The number of locally queued requests. */
   get waiting(): number {
     return this.#queue.length
   }
@@ -352,14 +352,13 @@ export class ReservationMachine {
     return inUse
   }
 
-  /** Assigned instances that failed so often in a row that they should be replaced. */
+  /** Returns the assigned instances with so many consecutive failures that they should be replaced. */
   suspectInstances(): readonly InstanceId[] {
     return [...this.#pool.suspects].map(entry => entry.instanceId)
   }
 
   /**
-   * Returns the active suspicions, which are shared with other routers (rule V6). Definite ejections are too short to
-   * share.
+   * Returns the ejections to share with other routers (rule V6). Those for refused connections are too short to share.
    */
   suspicions(): readonly Suspicion[] {
     const found: Suspicion[] = []
@@ -368,7 +367,7 @@ export class ReservationMachine {
     return found
   }
 
-  /** Changes whenever `suspicions` does. */
+  /** A counter that changes whenever the result of `suspicions` changes. */
   get suspicionVersion(): number {
     return this.#pool.suspicionVersion
   }
@@ -424,8 +423,8 @@ export class ReservationMachine {
   }
 
   /**
-   * Answers requests while that is possible. Callbacks may come back into any method: the state is consistent before
-   * each one, and an inner call leaves the serving to the outermost one, so that chains of grants do not grow the stack.
+   * Grants or fails queued requests for as long as possible. Callbacks may re-enter any method: the state is consistent
+   * before each callback, and only the outermost call serves, so that chains of grants do not grow the stack.
    */
   #serve(): void {
     if (this.#isServing) return
