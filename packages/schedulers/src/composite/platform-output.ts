@@ -3,11 +3,13 @@ import type { InstanceRecord, Scheduler } from '../scheduler.ts'
 import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { findLineStart, splitLines } from '../output/split-lines.ts'
 
-/** Each instance costs up to four calls to its platform. */
+/** The limit on instances read per query, because each costs up to four calls to its platform. */
 export const PLATFORM_INSTANCES_MAX = 16
 const STREAMS = ['stdout', 'stderr'] as const
 
-/** Reads the output that a remote platform keeps. Its lines have no times, so the query's times select whole instances. */
+/**
+ * Reads output from a remote platform. Its lines have no timestamps, so the query's time range selects whole instances.
+ */
 export async function readPlatformOutput(
   driver: Pick<Scheduler, 'readLog'>,
   records: readonly InstanceRecord[],

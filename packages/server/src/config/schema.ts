@@ -18,7 +18,7 @@ const TOKEN_DEFAULT_KEYS = [
 const HEADERS_LOGGED_MAX = 32
 const headerName = z.string().regex(/^[A-Za-z0-9-]{1,64}$/, 'a header name: letters, digits and dashes, at most 64')
 
-/** Addresses and networks. */
+/** A list of IP addresses and CIDR ranges. */
 const addresses = z
   .array(z.string().max(64))
   .max(1_024)
@@ -439,5 +439,5 @@ export const settingsSchema = z.strictObject({
   ),
 })
 
-/** The effective configuration: every key present. */
+/** The effective configuration, with all defaults filled in. */
 export type Settings = z.infer<typeof settingsSchema>

@@ -45,7 +45,7 @@ import { VERSION } from '../version.ts'
 import type { Bind, ControlStart } from '../process/messages.ts'
 import { runChild } from '../process/run-child.ts'
 
-/** What runs while this node leads. */
+/** The components that run while this node is the leader. */
 interface ControlSession extends LeaderSession {
   readonly leader: Leader
   readonly fleet: ClusterFleet
@@ -144,7 +144,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       const session = await leadership.freeze()
       const instanceGraceMs = Math.max(graceMs, STOP_GRACE_MS_MIN)
       const announce = (withinMs: number): void => parent.tell({ kind: 'stops-instances', withinMs })
-      // A leader on another host learns which instances end, as long as this process serves.
+      // Stop the instances before closing the server, so that a leader on another host is told that they have ended.
       if (session === undefined && stopsInstances) await keeper.stopAll(instanceGraceMs, announce)
       keeper.close()
       server.close()
@@ -173,12 +173,12 @@ function followRaft(member: RaftMember, leadership: Leadership<ControlSession>, 
       follow()
     } else if (event.kind === 'storageStalled')
       log.warn({ sinceMs: event.sinceMs }, 'a disk write of the Raft log is stalled')
-    else if (event.kind === 'snapshotFailed') log.warn({ err: event.error, peer: event.peer }, 'a snapshot failed')
+    else if (event.kind === 'snapshotFailed') log.warn({ err: event.error, peer: event.peer }, 'a Raft snapshot failed')
   })
   follow()
   void node.ended.then(error => {
     if (error === undefined) return
-    log.error({ err: error }, 'fatal Raft error; this control process exits')
+    log.error({ err: error }, 'fatal Raft error; exiting the control process')
     const LOG_MS = 100
     setTimeout(() => process.exit(1), LOG_MS)
   })
@@ -208,7 +208,7 @@ interface SessionParts {
 async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal): Promise<ControlSession> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message
-  // If a later term has a leader already, this node must open nothing.
+  // Confirm leadership with a linearizable read. If a later term already has a leader, this node must open nothing.
   await member.store.node.read({ signal })
   await keeper.release()
   const hostScheduler = await openHostScheduler(message, log, parts.forwarder, { term })

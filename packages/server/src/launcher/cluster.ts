@@ -15,7 +15,7 @@ import type { Handover } from '../reload/supervisor-link.ts'
 import { ControlGroup } from './control-group.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { depart, moveMsOf } from './departure.ts'
-import { createHandover, seatOffsetAfter } from './handover.ts'
+import { createHandover, workerOffsetAfter } from './handover.ts'
 import { type OpenedHost, openHostOf, takeIn } from './open-host.ts'
 import type { StartOptions } from './options.ts'
 import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
@@ -23,7 +23,7 @@ import { type RouterAddresses, RouterWorkers } from './router-workers.ts'
 /** The grace period for the requests of a node that leaves the cluster. */
 const LEAVE_GRACE_MS = 120_000
 
-/** One started node, as it is announced. */
+/** A started node, as printed in the startup message. */
 export interface RunningNode {
   readonly id: string
   /**
@@ -32,11 +32,11 @@ export interface RunningNode {
    */
   readonly pid: number
   readonly roles: readonly ('control' | 'router')[]
-  /** Where clients send requests. */
+  /** The HTTP URL to which clients send requests. */
   readonly http: string
   /** The HTTPS URL, or undefined without TLS. */
   readonly https: string | undefined
-  /** Router processes that share that port. */
+  /** The number of router processes that share the node's port. */
   readonly workers: number
   /** The gRPC address of the node's control process, or of one that its routers use. */
   readonly grpc: string
@@ -57,10 +57,10 @@ export interface ClusterSpec {
   readonly settings: Settings
   readonly data: DataDirectory
   readonly logTarget: LogTarget
-  /** This release cannot read the cluster's records. It may be called during the start. */
+  /** Called, possibly during startup, if the cluster's record format is too new for this release. */
   readonly onOutdated: (why: string) => void
   readonly log: Logger
-  /** In a reload: the launcher whose routers still serve. */
+  /** During a reload, the previous launcher, whose routers are still serving. */
   readonly predecessor?: Predecessor | undefined
 }
 
@@ -69,7 +69,7 @@ interface HostSpec extends ClusterSpec {
 }
 
 /** The routers of one node. */
-interface RouterSeat {
+interface NodeRouters {
   readonly nodeId: string
   readonly workers: RouterWorkers
   readonly count: number
@@ -88,11 +88,11 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const left = Promise.withResolvers<void>()
   // The host drains when all its nodes drain.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
-  // Another router of this host reports the end, so that the leader need not wait for a time-out.
+  // When a router exits, the other routers of this host report it, so that the leader need not wait for a timeout.
   const onEnd = (routerId: string): void => {
     for (const { workers } of routers) workers.send({ kind: 'router-ended', routerId })
   }
-  const routers: RouterSeat[] = nodeIds.map((nodeId, index) =>
+  const routers: NodeRouters[] = nodeIds.map((nodeId, index) =>
     createRouters(spec, { nodeId, index, nodes: nodeIds.length, onDrain, onEnd }, () => controls),
   )
   const controls: ControlGroup = new ControlGroup({
@@ -106,7 +106,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       for (const { workers } of routers) workers.send({ kind: 'members', members })
     },
     onRemoved: async nodeId => {
-      const index = routers.findIndex(seat => seat.nodeId === nodeId)
+      const index = routers.findIndex(node => node.nodeId === nodeId)
       if (index >= 0) await routers.splice(index, 1)[0]?.workers.stop(LEAVE_GRACE_MS)
     },
     onOutdated: spec.onOutdated,
@@ -123,11 +123,11 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   for (const { workers } of routers) await workers.requireFreePorts(spec.predecessor?.ports)
   await controls.start()
   try {
-    const seats = [...routers]
-    const addresses = await settleAll(seats.map(({ workers }) => workers.start()))
+    const started = [...routers]
+    const addresses = await settleAll(started.map(({ workers }) => workers.start()))
     await settleMembers(spec, opened, controls)
-    const nodes = seats.map((seat, index) =>
-      describeNode(seat, addresses[index] as RouterAddresses, { ...opened, controls, isAlone: nodeIds.length === 1 }),
+    const nodes = started.map((node, index) =>
+      describeNode(node, addresses[index] as RouterAddresses, { ...opened, controls, isAlone: nodeIds.length === 1 }),
     )
     controls.settle()
     const departure = { routers, controls, settings: spec.settings, log }
@@ -144,7 +144,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       },
     }
   } catch (error) {
-    // The old routers still use the instances.
+    // After a failed reload, keep the instances running, because the old routers still use them.
     if (spec.predecessor !== undefined) await controls.suspend(0)
     await stop(0)
     throw error
@@ -172,7 +172,7 @@ async function settleAll<T>(promises: readonly Promise<T>[]): Promise<T[]> {
 }
 
 function describeNode(
-  { nodeId, workers, count }: RouterSeat,
+  { nodeId, workers, count }: NodeRouters,
   { http, https }: RouterAddresses,
   cluster: { readonly controls: ControlGroup; readonly controlIds: readonly string[]; readonly isAlone: boolean },
 ): RunningNode {
@@ -189,7 +189,7 @@ function describeNode(
   }
 }
 
-interface SeatSpec {
+interface NodeRoutersSpec {
   readonly nodeId: string
   readonly index: number
   /** The number of nodes on this host. */
@@ -202,9 +202,9 @@ interface SeatSpec {
 
 function createRouters(
   spec: HostSpec,
-  { nodeId, index, nodes, onDrain, onEnd }: SeatSpec,
+  { nodeId, index, nodes, onDrain, onEnd }: NodeRoutersSpec,
   controls: () => ControlGroup,
-): RouterSeat {
+): NodeRouters {
   const { options, settings } = spec
   const port = options.port ?? settings.port
   const securePort = settings['server-options']['ssl-port']
@@ -220,7 +220,7 @@ function createRouters(
       return {
         ...contextOf(spec, nodeId, role),
         shownSettings: showSettings(settings),
-        seat: seatOffsetAfter(spec.predecessor) + worker,
+        seat: workerOffsetAfter(spec.predecessor) + worker,
         requestLogFile: requestLogFileOf(spec, nodeId, role),
         spoolDirectory: spec.data.paths.logs,
         controls: controls().members,

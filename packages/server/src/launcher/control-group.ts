@@ -21,7 +21,7 @@ export interface ControlGroupOptions {
   readonly host: HostContext
   readonly ports: NodePorts
   readonly schedulerDirectory: string
-  /** What a control process of this node needs. */
+  /** Returns the startup context for a node's control process. */
   readonly context: (nodeId: string) => ChildContext
   /** Called when control processes are added or removed, or change their addresses. */
   readonly onChange: (members: readonly MemberAddress[]) => void
@@ -34,11 +34,11 @@ export interface ControlGroupOptions {
 }
 
 /** One control process. */
-interface Seat extends SeatPlace {
+interface ControlProcess extends ControlIdentity {
   readonly child: SupervisedChild
 }
 
-interface SeatPlace {
+interface ControlIdentity {
   readonly id: number
   readonly nodeId: string
   /** The index among this host's control processes, from 0. */
@@ -48,30 +48,30 @@ interface SeatPlace {
 /** Supervises the control processes of this host, and tells them the addresses of all control nodes. */
 export class ControlGroup {
   readonly #options: ControlGroupOptions
-  readonly #seats = new Map<number, Seat>()
+  readonly #processes = new Map<number, ControlProcess>()
   readonly #retiring = new Set<number>()
   readonly #led = Promise.withResolvers<void>()
   readonly #settled = Promise.withResolvers<void>()
-  /** Read early, while the shell that started Waiter still exists. */
+  /** The limit on open files. It is read early, while the shell that started Waiter still exists. */
   readonly #openFiles: number | null = findOpenFilesLimit()
   /** Whether this host is draining. */
   #drains = false
   #isDeparting = false
   #departed = Promise.withResolvers<string>()
-  /** The member that serves as the leader. */
+  /** The id of the local member that is the leader, if any. */
   #leader: number | undefined
   #isStarted = false
   #isStopping = false
 
   constructor(options: ControlGroupOptions) {
     this.#options = options
-    for (const { id, node } of options.members.file.members) this.#createSeat(id, node)
+    for (const { id, node } of options.members.file.members) this.#createProcess(id, node)
   }
 
   /** The addresses of this host's members, and the known addresses of those on other hosts. */
   get members(): readonly MemberAddress[] {
     const { hostId } = this.#options.host
-    const own = [...this.#seats.values()].flatMap(({ id, nodeId, child }) => {
+    const own = [...this.#processes.values()].flatMap(({ id, nodeId, child }) => {
       const { address, raftAddress, sinceMs = 0 } = child.addresses ?? {}
       return address === undefined || raftAddress === undefined
         ? []
@@ -86,11 +86,11 @@ export class ControlGroup {
   }
 
   get isEmpty(): boolean {
-    return this.#seats.size === 0
+    return this.#processes.size === 0
   }
 
   pidOf(nodeId: string): number | undefined {
-    return [...this.#seats.values()].find(seat => seat.nodeId === nodeId)?.child.pid
+    return [...this.#processes.values()].find(control => control.nodeId === nodeId)?.child.pid
   }
 
   /**
@@ -101,7 +101,7 @@ export class ControlGroup {
   async start(): Promise<void> {
     this.#isStopping = false
     try {
-      await Promise.all([...this.#seats.values()].map(({ child }) => child.start()))
+      await Promise.all([...this.#processes.values()].map(({ child }) => child.start()))
     } catch (error) {
       await this.suspend(0)
       throw error
@@ -115,7 +115,7 @@ export class ControlGroup {
   async add(id: number, nodeId: string): Promise<void> {
     const { members } = this.#options
     members.add(id, nodeId)
-    await this.#createSeat(id, nodeId).child.start()
+    await this.#createProcess(id, nodeId).child.start()
     members.haveStarted()
     this.#announce()
   }
@@ -156,9 +156,9 @@ export class ControlGroup {
   /** Stops all control processes. The last one, which is the leader if it runs here, also stops the instances. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
-    const seats = [...this.#seats.values()]
-    const last = seats.find(({ id }) => id === this.#leader) ?? seats[0]
-    await Promise.all(seats.filter(seat => seat !== last).map(({ child }) => child.stop(graceMs)))
+    const processes = [...this.#processes.values()]
+    const last = processes.find(({ id }) => id === this.#leader) ?? processes[0]
+    await Promise.all(processes.filter(control => control !== last).map(({ child }) => child.stop(graceMs)))
     await last?.child.stop(graceMs, true)
   }
 
@@ -168,7 +168,7 @@ export class ControlGroup {
     if (drains === this.#drains || (this.#isDeparting && !drains)) return
     this.#drains = drains
     this.#departed = Promise.withResolvers()
-    for (const { child } of this.#seats.values()) child.send({ kind: 'drain', drains })
+    for (const { child } of this.#processes.values()) child.send({ kind: 'drain', drains })
   }
 
   /** Waits for this host's instances to move. @returns why the wait ended; `too-late` after `msMax` */
@@ -192,20 +192,20 @@ export class ControlGroup {
     if (known.take(members, version)) this.#announce()
   }
 
-  /** Stops all, and leaves the instances running. `start` may follow. */
+  /** Stops all control processes, but leaves the instances running. `start` can be called again afterwards. */
   async suspend(graceMs: number): Promise<void> {
     this.#isStopping = true
-    await Promise.all([...this.#seats.values()].map(({ child }) => child.stop(graceMs)))
+    await Promise.all([...this.#processes.values()].map(({ child }) => child.stop(graceMs)))
   }
 
-  #createSeat(id: number, nodeId: string): Seat {
+  #createProcess(id: number, nodeId: string): ControlProcess {
     const { log } = this.#options
-    const taken = new Set([...this.#seats.values()].map(({ index }) => index))
+    const taken = new Set([...this.#processes.values()].map(({ index }) => index))
     let index = 0
     while (taken.has(index)) index += 1
-    const place: SeatPlace = { id, nodeId, index }
+    const identity: ControlIdentity = { id, nodeId, index }
     const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? '']
-    const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(place, child), log, {
+    const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(identity, child), log, {
       engineFlags: controlEngineFlags(given),
       onReady: () => {
         if (this.#isStarted) this.#announce()
@@ -216,12 +216,12 @@ export class ControlGroup {
         if (this.#leader === id) this.#leader = undefined
       },
     })
-    const seat = { ...place, child }
-    this.#seats.set(id, seat)
-    return seat
+    const control = { ...identity, child }
+    this.#processes.set(id, control)
+    return control
   }
 
-  #startOf({ id, nodeId, index }: SeatPlace, child: SupervisedChild): ControlStart {
+  #startOf({ id, nodeId, index }: ControlIdentity, child: SupervisedChild): ControlStart {
     const { members, known, schedulerDirectory, context, host, ports } = this.#options
     const { group, 'first-members': firstMembers, 'first-term': firstTerm, 'next-id': nextId } = members.file
     const { address, raftAddress } = child.addresses ?? known.all.map(toAddresses).find(one => one.id === id) ?? {}
@@ -239,7 +239,7 @@ export class ControlGroup {
       known: known.all,
       schedulerDirectory,
       openFiles: this.#openFiles,
-      // Keep the same ports, because other members know this one by them.
+      // Reuse the previous ports, because the other members know this address.
       bind: { host: host.listen, port: ports.grpc(index) || portOf(address), isFixed: ports.isFixed },
       raftBind: { host: host.listen, port: ports.raft(index) || portOf(raftAddress), isFixed: ports.isFixed },
     }
@@ -247,7 +247,7 @@ export class ControlGroup {
 
   #announce(): void {
     const { members } = this
-    for (const { child } of this.#seats.values()) child.send({ kind: 'members', members })
+    for (const { child } of this.#processes.values()) child.send({ kind: 'members', members })
     this.#options.onChange(members)
   }
 
@@ -274,27 +274,27 @@ export class ControlGroup {
         return
       case 'removed': {
         this.#led.resolve()
-        const seat = this.#seats.get(id)
-        if (seat !== undefined) void this.#retire(seat)
+        const control = this.#processes.get(id)
+        if (control !== undefined) void this.#retire(control)
       }
     }
   }
 
   /** Stops the process of a member that the group has removed. */
-  async #retire(seat: Seat): Promise<void> {
+  async #retire(control: ControlProcess): Promise<void> {
     const { members, log, onRemoved } = this.#options
-    if (this.#isStopping || this.#retiring.has(seat.id)) return
-    this.#retiring.add(seat.id)
+    if (this.#isStopping || this.#retiring.has(control.id)) return
+    this.#retiring.add(control.id)
     log.info(
-      { node: seat.nodeId, member: seat.id },
+      { node: control.nodeId, member: control.id },
       'a control node was removed from the cluster; stopping its process',
     )
     await this.#settled.promise
-    await onRemoved(seat.nodeId)
-    const isLast = this.#seats.size === 1
-    await seat.child.stop(RETIRE_GRACE_MS, isLast)
-    this.#seats.delete(seat.id)
-    members.forget(seat.id)
+    await onRemoved(control.nodeId)
+    const isLast = this.#processes.size === 1
+    await control.child.stop(RETIRE_GRACE_MS, isLast)
+    this.#processes.delete(control.id)
+    members.forget(control.id)
     this.#announce()
     this.#options.onRetired()
   }

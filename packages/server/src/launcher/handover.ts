@@ -14,7 +14,7 @@ interface HandoverParts extends DepartureParts, Pick<Handover, 'noteRouterEnded'
 }
 
 /** Returns the offset for worker numbers. At most two launchers run at a time, so they alternate between two ranges. */
-export function seatOffsetAfter(predecessor: Predecessor | undefined): number {
+export function workerOffsetAfter(predecessor: Predecessor | undefined): number {
   return predecessor?.seatOffset === 0 ? WORKERS_MAX : 0
 }
 
@@ -25,7 +25,7 @@ export function createHandover(parts: HandoverParts): Handover {
   return {
     self: {
       startId: parts.host.startId,
-      seatOffset: seatOffsetAfter(parts.predecessor),
+      seatOffset: workerOffsetAfter(parts.predecessor),
       ports: parts.addresses.flatMap(({ http, https }) => [portOf(http), portOf(https)]),
     },
     noteRouterEnded,

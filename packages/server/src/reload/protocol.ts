@@ -1,7 +1,7 @@
-/** A supervisor outlives upgrades and talks to launchers of other releases. Only add to these messages. */
+/** Keep these messages backward compatible: a supervisor outlives upgrades and talks to launchers of other releases. */
 import { fileURLToPath } from 'node:url'
 
-/** The programs that start a launcher. */
+/** The Node executable and entry module with which a launcher is started. */
 export interface Release {
   readonly node: string
   readonly entry: string
@@ -12,19 +12,24 @@ export const THIS_RELEASE: Release = {
   entry: fileURLToPath(new URL('../launcher-main.ts', import.meta.url)),
 }
 
-/** What a launcher must know about the one that it replaces. The supervisor only passes it on. */
+/** The data that a new launcher needs about the one it replaces. The supervisor only relays it. */
 export interface Predecessor {
-  /** The successor keeps it. Otherwise the leader would take the old routers for dead and give their slots away. */
+  /**
+   * The successor reuses this id. Otherwise the leader would consider the old routers dead and reassign their slots.
+   */
   readonly startId: string
-  /** Added to the numbers of its workers to get their seats. The successor takes other seats, for the same reason. */
+  /**
+   * The offset added to this launcher's worker numbers. The successor uses a different one, so that the leader does not
+   * consider the old routers replaced.
+   */
   readonly seatOffset: number
-  /** The ports that both share for a moment. */
+  /** The ports that the old and new routers share during the reload. */
   readonly ports: readonly number[]
 }
 
-/** The launcher answers each order with `done` or `failed`. */
+/** A command from the supervisor. The launcher replies with `done` or `failed`. */
 export type Order =
-  /** Check the configuration, and change nothing. */
+  /** Validate the configuration without changing anything. */
   | { readonly kind: 'prepare'; readonly predecessor: Predecessor | undefined }
   | { readonly kind: 'start' }
   /** Stop the control processes and unlock the data directory. Routers and instances keep running. */
@@ -37,7 +42,7 @@ export interface Started {
   readonly self: Predecessor
 }
 
-/** From the old launcher to the new one: the slots of this router are free. */
+/** Tells the new launcher that an old router has exited, so that its slots can be freed. */
 export interface RouterEnded {
   readonly kind: 'router-ended'
   readonly routerId: string

@@ -3,9 +3,9 @@ import { GossipNode } from '@waiter/gossip/node'
 import type { RouterGossip } from '@waiter/router'
 import type { RouterStart } from '../process/messages.ts'
 
-/** The cause of a failed start may be temporary, such as a lack of ports or memory. */
+/** The retry delay after gossip fails to start. The cause may be temporary, such as a lack of ports or memory. */
 const RETRY_MS = 30_000
-/** A goodbye reaches the others within half a second, so a longer wait is useless. */
+/** The timeout for leaving the gossip group. The leave message reaches the other members within half a second. */
 const LEAVE_MS_MAX = 2_000
 
 /** This process's membership in the gossip group. */
@@ -63,7 +63,7 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
 }
 
 /** Returns the gossip id of a router. It survives restarts, so a new process replaces the old one immediately. */
-function seatOf({ nodeId, seat }: RouterStart): string {
+function gossipIdOf({ nodeId, seat }: RouterStart): string {
   return `${nodeId}-worker-${seat}`
 }
 
@@ -71,7 +71,7 @@ function nodeOptionsOf(message: RouterStart) {
   const { settings, clusterSecrets, gossipBind, host } = message
   const config = settings['gossip-config']
   return {
-    id: seatOf(message),
+    id: gossipIdOf(message),
     bind: gossipBind,
     advertisedHost: host.advertise,
     secrets: clusterSecrets,

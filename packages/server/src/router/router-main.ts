@@ -1,4 +1,4 @@
-/** A router process of a node. */
+/** The entry point of a router process. */
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
@@ -172,7 +172,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
     if (message.settings['kv-config'].kind !== 'redis') return undefined
-    // A leader of release 0.2.0 does not describe Redis, but the control process of this node does.
+    // A leader on 0.2.0 does not report the Redis status, so fall back to this node's control process.
     return (await remote.describeShared?.()) ?? (await measureControl()?.catch(() => undefined))?.redis
   }
   return {
@@ -196,11 +196,11 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
 /** Creates an id that is never reused, so that a restarted router does not inherit its predecessor's slots. */
 function createRouterId({ settings, nodeId, worker }: RouterStart): string {
   const prefix = settings['router-id-prefix'].replaceAll(/[@.]/g, '-')
-  const seat = worker === 1 ? nodeId : `${nodeId}-worker-${worker}`
-  return `${prefix === '' ? seat : `${prefix}-${seat}`}-${randomBytes(6).toString('hex')}`
+  const name = worker === 1 ? nodeId : `${nodeId}-worker-${worker}`
+  return `${prefix === '' ? name : `${prefix}-${name}`}-${randomBytes(6).toString('hex')}`
 }
 
-/** The other workers of this node, if it is to have any. */
+/** Opens the connections to the node's other workers. Returns undefined if the node has only one worker. */
 function openSiblings({ workers }: RouterStart, auth: NodeAuth, parent: ParentLink, log: Logger): Siblings | undefined {
   if (workers === 1) return undefined
   const siblings = new Siblings(auth, log)

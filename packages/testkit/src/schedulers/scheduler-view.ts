@@ -3,7 +3,7 @@ import type { InstanceRecord, Scheduler, SchedulerEvent, ServiceRecord } from '@
 
 /** How long {@link SchedulerView.until} waits: far more than a loaded test machine needs. */
 const UNTIL_MS_MAX = 30_000
-/** Events remembered for the message of a failed wait. */
+/** The number of events kept for the error message of a failed wait. */
 const HISTORY_EVENTS_MAX = 200
 
 /**
@@ -14,7 +14,7 @@ const HISTORY_EVENTS_MAX = 200
  */
 export class SchedulerView implements AsyncDisposable {
   readonly services: Map<ServiceId, ServiceRecord> = new Map()
-  /** Every version of every instance record that was reported, in order; bounded. */
+  /** The most recent scheduler events, in order. */
   readonly history: SchedulerEvent[] = []
   listings = 0
   isEnded = false
@@ -37,9 +37,9 @@ export class SchedulerView implements AsyncDisposable {
   }
 
   /**
-   * Resolves with the first value that is neither undefined nor false, asked again after every event.
+   * Calls `ask` after every event, and resolves with its first result that is neither undefined nor false.
    *
-   * @throws Error naming `claim` and the last events when it does not become true in time
+   * @throws Error with `claim` and the latest events, on timeout
    */
   async until<T>(claim: string, ask: () => T | undefined | false): Promise<T> {
     const deadlineMs = performance.now() + UNTIL_MS_MAX
