@@ -54,14 +54,7 @@ t.test('a reset behind an end that still waits for the client closes the socket 
   const [accepted] = (await once(server, 'connection')) as [Socket]
   const gone = Promise.withResolvers<void>()
   const listener = { onBytes: () => undefined, onEndOfInput: () => undefined, onDrain: () => undefined }
-  const socket = new ClientSocket(
-    accepted,
-    { ...listener, onGone: gone.resolve },
-    {
-      readBuffer: Buffer.alloc(1024),
-      directWrites: null,
-    },
-  )
+  const socket = new ClientSocket(accepted, { ...listener, onGone: gone.resolve }, Buffer.alloc(1024))
   socket.writeText('short')
   socket.endWriting()
   socket.reset()

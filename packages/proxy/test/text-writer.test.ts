@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
-import { findDirectWrites, handleOf, type WriteRequestConstructor, writeError } from '../src/sockets/direct-writes.ts'
 import { TextWriter } from '../src/sockets/text-writer.ts'
 
 /** Both ends of a connection. The test decides when the peer reads. */
@@ -32,21 +31,13 @@ async function readAll(peer: Socket): Promise<string> {
   return text
 }
 
-const ways: readonly (readonly [string, WriteRequestConstructor | null])[] = [
-  ['straight', (await findDirectWrites()) ?? null],
-  ['through the stream', null],
-]
+for (const isBatched of [true, false]) {
+  const way = isBatched ? 'batched' : 'unbatched'
 
-t.test('this Node can be written to past its streams', async t => {
-  t.ok(await findDirectWrites())
-  t.equal(await findDirectWrites(), await findDirectWrites(), 'asked once')
-})
-
-for (const [way, WriteRequest] of ways) {
   t.test(`${way}: everything arrives in order, whichever side is slower`, async t => {
     const { socket, peer } = await pair(t)
     let onDrain = (): void => undefined
-    const writer = new TextWriter(socket, WriteRequest, () => onDrain())
+    const writer = new TextWriter(socket, isBatched, () => onDrain())
     let expected = ''
     const write = (text: string): void => {
       expected += text
@@ -73,7 +64,7 @@ for (const [way, WriteRequest] of ways) {
 
   t.test(`${way}: deferred text keeps its place before every other write`, async t => {
     const { socket, peer } = await pair(t)
-    const writer = new TextWriter(socket, WriteRequest, () => undefined)
+    const writer = new TextWriter(socket, isBatched, () => undefined)
     for (const write of [
       () => writer.deferText('a'),
       () => writer.writeText('b'),
@@ -89,13 +80,13 @@ for (const [way, WriteRequest] of ways) {
 
   t.test(`${way}: deferred text is sent without a further call`, async t => {
     const { socket, peer } = await pair(t)
-    new TextWriter(socket, WriteRequest, () => undefined).deferText('alone')
+    new TextWriter(socket, isBatched, () => undefined).deferText('alone')
     t.equal(String(await once(peer.resume(), 'data')), 'alone')
   })
 
   t.test(`${way}: a peer that reset the connection is an error of the socket, not a throw`, async t => {
     const { socket, peer } = await pair(t)
-    const writer = new TextWriter(socket, WriteRequest, () => undefined)
+    const writer = new TextWriter(socket, isBatched, () => undefined)
     const closed = closeOf(socket)
     peer.resetAndDestroy()
     await once(peer, 'close')
@@ -103,12 +94,11 @@ for (const [way, WriteRequest] of ways) {
     await closed
     t.ok(socket.destroyed)
     writer.writeText('ignored')
-    t.equal(handleOf(socket), null)
   })
 
   t.test(`${way}: pending data is released when the socket is destroyed`, async t => {
     const { socket, peer } = await pair(t)
-    const writer = new TextWriter(socket, WriteRequest, () => t.fail('nothing was sent'))
+    const writer = new TextWriter(socket, isBatched, () => t.fail('nothing was sent'))
     while (writer.length === 0) writer.writeText('y'.repeat(15_000))
     const closed = closeOf(socket)
     socket.destroy()
@@ -118,7 +108,7 @@ for (const [way, WriteRequest] of ways) {
 
   t.test(`${way}: destroySoon sends what waits first`, async t => {
     const { socket, peer } = await pair(t)
-    const writer = new TextWriter(socket, WriteRequest, () => undefined)
+    const writer = new TextWriter(socket, isBatched, () => undefined)
     let bytes = 0
     while (writer.length === 0) {
       writer.writeText('z'.repeat(15_000))
@@ -130,6 +120,13 @@ for (const [way, WriteRequest] of ways) {
   })
 }
 
-t.test('errors look as if a stream had made them', async t => {
-  t.match(writeError(-32), { code: 'EPIPE', syscall: 'write', message: 'write EPIPE' })
+t.test('a drain is reported even if less than the high-water mark of Node was pending', async t => {
+  const { socket, peer } = await pair(t)
+  const drained = Promise.withResolvers<void>()
+  const writer = new TextWriter(socket, true, drained.resolve)
+  while (writer.length === 0) writer.writeText('x'.repeat(15_000))
+  t.notOk(socket.writableNeedDrain)
+  peer.resume()
+  await drained.promise
+  t.equal(writer.length, 0)
 })

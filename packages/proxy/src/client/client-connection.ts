@@ -54,14 +54,11 @@ export class ClientConnection implements SocketListener {
   constructor(owner: ConnectionOwner, socket: Socket, readsStatically: boolean) {
     this.#owner = owner
     this.context = owner.context
-    const { limits, wheel, readBuffer, directWrites } = this.context
+    const { limits, wheel, readBuffer } = this.context
     this.#timer = new WheelTimer(wheel, () => this.#onTimer())
     this.#timer.arm(limits.clientIdleTimeoutMs)
     this.body = new RequestBody(limits, wheel, this.#timer)
-    this.#socket = new ClientSocket(socket, this, {
-      readBuffer: readsStatically ? readBuffer : null,
-      directWrites: readsStatically ? directWrites : null,
-    })
+    this.#socket = new ClientSocket(socket, this, readsStatically ? readBuffer : null)
   }
 
   get remoteAddress(): string {

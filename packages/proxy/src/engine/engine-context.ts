@@ -6,7 +6,6 @@ import { type HeadLimits, HeadScanner } from '../h1/head-scanner.ts'
 import { DEFAULT_HTTP2_LIMITS, type Http2Clock, type Http2Limits, TurnScheduler } from '../h2/index.ts'
 import type { Refusal, RenderError } from '../proxy-server.ts'
 import { BulkBuffers } from '../sockets/bulk-buffers.ts'
-import type { WriteRequestConstructor } from '../sockets/direct-writes.ts'
 import type { UpstreamTls } from '../sockets/upstream-socket.ts'
 import type { Clock } from '../time/clock.ts'
 import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
@@ -52,8 +51,6 @@ export class EngineContext {
   readonly bulkBuffers: BulkBuffers = new BulkBuffers()
   /** Whether client sockets can read into `readBuffer` too. See `supportsStaticReads`. */
   hasStaticReads = false
-  /** Set if writes to plain sockets can bypass Node's streams. See `findDirectWrites`. */
-  directWrites: WriteRequestConstructor | null = null
   isDraining = false
   /** If set, every HTTP/1 connection is closed after its current response. */
   refusesKeepAlive = false

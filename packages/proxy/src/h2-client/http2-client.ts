@@ -36,9 +36,7 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     const { context } = owner
     this.#owner = owner
     this.#clientSocket =
-      clientSocket instanceof ClientSocket
-        ? clientSocket
-        : new ClientSocket(clientSocket, this, { readBuffer: null, directWrites: null })
+      clientSocket instanceof ClientSocket ? clientSocket : new ClientSocket(clientSocket, this, null)
     this.#socket = this.#clientSocket.handOver(this)
     this.#connection = new Http2Connection({
       role: 'server',

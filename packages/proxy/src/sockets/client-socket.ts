@@ -1,7 +1,6 @@
 import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import type { WriteRequestConstructor } from './direct-writes.ts'
 import { TextWriter } from './text-writer.ts'
 
 /** The errors with which the kernel gives up on a peer that does not answer. */
@@ -15,14 +14,6 @@ export interface SocketListener {
   onDrain(): void
   /** Called when the socket has closed or failed. */
   onGone(): void
-}
-
-/** The fast paths that bypass Node's streams. Null selects Node's normal behavior. */
-export interface SocketWays {
-  /** The shared read buffer. See `supportsStaticReads`. */
-  readonly readBuffer: Buffer | null
-  /** See `findDirectWrites`. */
-  readonly directWrites: WriteRequestConstructor | null
 }
 
 /**
@@ -43,16 +34,16 @@ export class ClientSocket {
 
   /**
    * @param accepted must be paused (`pauseOnConnect`) and allow half-open connections
-   * @param ways the fast paths that this Node supports, for plain TCP only
+   * @param readBuffer shared memory to read into, for plain TCP only: see `supportsStaticReads`
    */
-  constructor(accepted: Socket, listener: SocketListener, { readBuffer, directWrites }: SocketWays) {
+  constructor(accepted: Socket, listener: SocketListener, readBuffer: Buffer | null) {
     this.#listener = listener
     const socket =
       readBuffer === null
         ? accepted
         : withStaticReads(accepted, readBuffer, { onBytes: (bytes, length) => this.#listener.onBytes(bytes, length) })
     this.#socket = socket
-    this.#writer = new TextWriter(socket, directWrites, () => this.#listener.onDrain())
+    this.#writer = new TextWriter(socket, readBuffer !== null, () => this.#listener.onDrain())
     this.remoteAddress = socket.remoteAddress ?? ''
     this.localPort = socket.localPort ?? 0
     this.isSecure = socket instanceof TLSSocket

@@ -1,50 +1,38 @@
 import type { Socket } from 'node:net'
-import { handleOf, type WriteRequest, type WriteRequestConstructor, writeError } from './direct-writes.ts'
 import { flushSoon } from './write-batch.ts'
 
 /** Longer text is written immediately, because deferred text is not counted for back-pressure. */
 const DEFERRED_CHARS_MAX = 16 * 1024
 
-/** A request object that all sockets reuse, because a write that completes synchronously leaves it unused. */
-let spare: WriteRequest | null = null
-
-/**
- * Writes to one socket. Text goes straight to the kernel if direct writes are supported and nothing is queued. Data
- * that the kernel does not accept is queued in order, as is all later data.
- */
+/** Writes to one socket, in order. Short text may wait for a batch: see `flushSoon`. */
 export class TextWriter {
   readonly #socket: Socket
-  readonly #WriteRequest: WriteRequestConstructor | null
+  readonly #isBatched: boolean
   readonly #onDrain: () => void
-  readonly #onFailed: ((error: NodeJS.ErrnoException) => boolean) | undefined
-  /** The size of the pending direct write. There is at most one. */
-  #waitingBytes = 0
-  #isEnded = false
+  #isWatching = false
   #deferred = ''
 
   /**
+   * @param isBatched whether `deferText` may wait
    * @param onFailed called if a write fails. If it returns true, the socket stays readable. Otherwise it is destroyed,
    * as in Node.
    */
   constructor(
     socket: Socket,
-    WriteRequest: WriteRequestConstructor | null,
+    isBatched: boolean,
     onDrain: () => void,
     onFailed?: (error: NodeJS.ErrnoException) => boolean,
   ) {
     this.#socket = socket
-    this.#WriteRequest = WriteRequest
+    this.#isBatched = isBatched
     this.#onDrain = onDrain
-    this.#onFailed = onFailed
     if (onFailed !== undefined) surviveFailedWrites(socket, onFailed)
-    socket.on('drain', () => {
-      if (this.#waitingBytes === 0) onDrain()
-    })
+    socket.on('drain', onDrain)
   }
 
   /** Bytes that the kernel has not taken yet, without deferred text. */
   get length(): number {
-    return this.#socket.writableLength + this.#waitingBytes
+    return this.#socket.writableLength
   }
 
   get hasDeferred(): boolean {
@@ -55,7 +43,7 @@ export class TextWriter {
    * Like `writeText`, but may defer the write to the end of the event loop turn. Call `flush` before using the socket.
    */
   deferText(text: string): void {
-    if (this.#deferred !== '' || text.length > DEFERRED_CHARS_MAX || this.#WriteRequest === null || this.length > 0) {
+    if (this.#deferred !== '' || text.length > DEFERRED_CHARS_MAX || !this.#isBatched || this.length > 0) {
       this.writeText(text)
       return
     }
@@ -75,24 +63,8 @@ export class TextWriter {
   writeText(more: string): void {
     const text = this.#deferred + more
     this.#deferred = ''
-    const socket = this.#socket
-    const handle = handleOf(socket)
-    if (
-      this.#WriteRequest === null ||
-      handle === null ||
-      this.#waitingBytes > 0 ||
-      this.#isEnded ||
-      socket.writableLength > 0
-    ) {
-      socket.write(text, 'latin1')
-      return
-    }
-    const request = spare ?? new this.#WriteRequest()
-    spare = null
-    const status = handle.writeLatin1String(request, text)
-    if (status !== 0) this.#fail(status)
-    else if (handle.writeQueueSize === 0) spare = request
-    else this.#await(request, handle, text.length)
+    this.#socket.write(text, 'latin1')
+    if (this.#isBatched && this.length > 0) this.#watchDrain()
   }
 
   /** @param onSent called asynchronously once `bytes` may be reused; with an error if they were not sent */
@@ -117,30 +89,25 @@ export class TextWriter {
   /** Sends FIN after the queued data. */
   end(): void {
     this.flush()
-    this.#isEnded = true
     this.#socket.end()
   }
 
   /** Closes the socket after the queued data has been sent. */
   destroySoon(): void {
     this.flush()
-    this.#isEnded = true
     this.#socket.destroySoon()
   }
 
-  #fail(status: number): void {
-    const error = writeError(status)
-    if (this.#onFailed?.(error) !== true) this.#socket.destroy(error)
-  }
-
-  #await(request: WriteRequest, handle: object, bytes: number): void {
-    this.#waitingBytes = bytes
-    request.handle = handle
-    request.oncomplete = status => {
-      this.#waitingBytes = 0
-      if (status < 0) this.#fail(status)
-      else if (!this.#socket.writableNeedDrain) this.#onDrain()
-    }
+  /** Node emits `drain` only after its own high-water mark was reached, and `writeBufferBytesMax` may be lower. */
+  #watchDrain(): void {
+    if (this.#isWatching || !this.#socket.writable) return
+    this.#isWatching = true
+    this.#socket.write('', 'latin1', error => {
+      this.#isWatching = false
+      if (error || this.#socket.destroyed) return
+      if (this.length > 0) this.#watchDrain()
+      else this.#onDrain()
+    })
   }
 }
 

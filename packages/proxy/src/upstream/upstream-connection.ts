@@ -111,7 +111,7 @@ export class UpstreamConnection {
     })
     this.#writer = new TextWriter(
       this.#socket,
-      owner.tls === undefined ? context.directWrites : null,
+      owner.tls === undefined,
       () => this.handler?.onDrain(),
       error => this.#onWriteFailed(error),
     )
