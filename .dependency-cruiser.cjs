@@ -92,10 +92,10 @@ module.exports = {
     ...everyFolderHasAFloor,
     {
       name: 'pure-knows-no-platform',
-      comment: 'Pure packages take time, chance and input as parameters: no Node API, no npm package.',
+      comment: 'Pure packages take time, chance and input as parameters: no Node API, and no npm package but re2js.',
       severity: 'error',
       from: { path: src(PURE), pathNot: '^packages/(base|raft-ts|gossip)/src/node/' },
-      to: { dependencyTypes: ['core', 'npm', 'npm-dev', 'npm-optional', 'npm-peer'] },
+      to: { dependencyTypes: ['core', 'npm', 'npm-dev', 'npm-optional', 'npm-peer'], pathNot: 'node_modules/re2js/' },
     },
     {
       name: 'pure-writes-no-files',
