@@ -81,8 +81,8 @@ t.test('an instance that fails at two routers is the last choice of the third, y
   for (const port of [first, second]) await failOnceAt(t, port, headers)
   await eventually(async () => {
     const { members } = await gossipAt(third)
-    const accusers = memberIds.slice(0, 2).filter(memberId => Object.keys(members[memberId].ejected).length === 1)
-    return accusers.length === 2 || undefined
+    const reporters = memberIds.slice(0, 2).filter(memberId => Object.keys(members[memberId].ejected).length === 1)
+    return reporters.length === 2 || undefined
   }, 'the third to hear of it from both')
   const [tags = []] = await tagsAt(third, serviceId)
   t.ok(tags.includes('doubted') && !tags.includes('ejected'), tags.join())

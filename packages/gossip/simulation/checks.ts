@@ -48,7 +48,7 @@ export class Checks implements GroupWatcher {
     if (effect.kind !== 'member') return
     const subject = this.group.nodes.find(({ id }) => id === effect.id)
     if (subject === undefined || subject.hasLeft) return
-    if (effect.state === 'suspect') this.#checkAccusation(node, subject)
+    if (effect.state === 'suspect') this.#checkSuspicion(node, subject)
     if (effect.state !== 'dead' || !subject.isUp) return
     if (this.group.input === 'stream' && effect.previous === 'alive') {
       throw new Violation('hearsay', `${node.id} took the word of a full exchange for the death of ${subject.id}`)
@@ -67,12 +67,12 @@ export class Checks implements GroupWatcher {
   }
 
   /** One cut link or one paused neighbour must not make a healthy member suspect. */
-  #checkAccusation(node: SimNode, subject: SimNode): void {
+  #checkSuspicion(node: SimNode, subject: SimNode): void {
     const { enabled } = this.#profile
     const isMild = [...enabled].every(kind => kind === 'oneWay' || kind === 'pause')
     const isDisturbed = enabled.has('pause') && enabled.has('oneWay')
     if (!isMild || isDisturbed || !this.#isHealthy(subject)) return
-    throw new Violation('accusation', `${node.id} suspects ${subject.id}, which is well`)
+    throw new Violation('false-suspicion', `${node.id} suspects ${subject.id}, which is well`)
   }
 
   #checkDeath(node: SimNode, subject: SimNode): void {

@@ -99,7 +99,7 @@ export class Membership {
   }
 
   /** F1: suspects a member after a failed probe. */
-  accuse(member: Member, nowMs: number): void {
+  suspect(member: Member, nowMs: number): void {
     this.apply({ ...this.claimOf(member), state: 'suspect' }, nowMs)
   }
 
@@ -164,14 +164,14 @@ export class Membership {
     if (this.#suspicions.get(claim.id)?.confirm(claim.from)) this.#context.queue.push(claim)
   }
 
-  #startSuspicion(member: Member, accuser: MemberId, nowMs: number): void {
+  #startSuspicion(member: Member, reporter: MemberId, nowMs: number): void {
     const { settings } = this.#context
     const members = this.presentCount
     const bounds = suspicionBounds(settings, members)
     const wanted = settings.suspicionMultiplier - 2
     // F2: if too few members could confirm, the minimum timeout applies from the start.
     const confirmationsWanted = members - 2 < wanted ? 0 : wanted
-    this.#suspicions.set(member.id, new Suspicion(nowMs, accuser, { ...bounds, confirmationsWanted }))
+    this.#suspicions.set(member.id, new Suspicion(nowMs, reporter, { ...bounds, confirmationsWanted }))
   }
 
   #tell({ id, state }: Member, known: Member | undefined): void {

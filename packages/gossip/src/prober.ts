@@ -181,7 +181,7 @@ export class Prober {
     this.#context.health.worsen(probe.relays === 0 ? 1 : probe.nacksWanted)
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return
-    this.#membership.accuse(member, nowMs)
+    this.#membership.suspect(member, nowMs)
     // P6: packets do not seem to reach the member, so try a stream.
     this.#sync(member.address)
   }

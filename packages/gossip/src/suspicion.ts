@@ -13,20 +13,20 @@ export interface SuspicionTerms {
  * confirmation: `max − log(c + 1) / log(k + 1) × (max − min)`.
  */
 export class Suspicion {
-  readonly #accusers: Set<MemberId>
+  readonly #reporters: Set<MemberId>
   readonly #terms: SuspicionTerms
   #startedAtMs: number
 
-  constructor(nowMs: number, accuser: MemberId, terms: SuspicionTerms) {
+  constructor(nowMs: number, reporter: MemberId, terms: SuspicionTerms) {
     this.#startedAtMs = nowMs
-    this.#accusers = new Set([accuser])
+    this.#reporters = new Set([reporter])
     this.#terms = terms
   }
 
   /** Records a confirmation. Returns true if it is new and should be gossiped. */
-  confirm(accuser: MemberId): boolean {
-    if (this.#accusers.size > this.#terms.confirmationsWanted || this.#accusers.has(accuser)) return false
-    this.#accusers.add(accuser)
+  confirm(reporter: MemberId): boolean {
+    if (this.#reporters.size > this.#terms.confirmationsWanted || this.#reporters.has(reporter)) return false
+    this.#reporters.add(reporter)
     return true
   }
 
@@ -36,7 +36,7 @@ export class Suspicion {
   }
 
   get deadlineMs(): number {
-    return this.#startedAtMs + suspicionTimeoutMs(this.#accusers.size - 1, this.#terms)
+    return this.#startedAtMs + suspicionTimeoutMs(this.#reporters.size - 1, this.#terms)
   }
 }
 

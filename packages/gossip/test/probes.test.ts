@@ -102,10 +102,10 @@ t.test('P6 the next ping informs a suspect of the suspicion', async t => {
   driven.hear(claim('b', 'alive', { incarnation: 11 }))
   driven.pass(3_000)
   const told = driven.streams().flatMap(({ message }) => (message.kind === 'sync' ? [...message.claims] : []))
-  t.match(told.at(-1), { id: 'b', state: 'suspect', incarnation: 11 }, 'by its accuser, by stream')
+  t.match(told.at(-1), { id: 'b', state: 'suspect', incarnation: 11 }, 'by its reporter, by stream')
 })
 
-t.test('F1 F2 a suspicion is long at first and shrinks with accusers', async t => {
+t.test('F1 F2 a suspicion is long at first and shrinks with reporters', async t => {
   t.strictSame(suspicionBounds(DEFAULT_SETTINGS, 3), { minMs: 1_500, maxMs: 9_000 })
   t.strictSame(suspicionBounds(DEFAULT_SETTINGS, 100), { minMs: 3_000, maxMs: 18_000 })
   const terms = { minMs: 100, maxMs: 700, confirmationsWanted: 3 }
@@ -117,16 +117,16 @@ t.test('F1 F2 a suspicion is long at first and shrinks with accusers', async t =
 })
 
 t.test('F2 F3 a suspect that does not refute in time is dead', async t => {
-  const diesAfter = (...accusers: string[]): number => {
+  const diesAfter = (...reporters: string[]): number => {
     const driven = group()
     driven.pass(3_000, driven.answerAll)
-    for (const from of accusers) driven.hear(claim('c', 'suspect', { from }))
+    for (const from of reporters) driven.hear(claim('c', 'suspect', { from }))
     const startedAtMs = driven.nowMs
     while (driven.stateOf('c') !== 'dead') driven.pass(50, driven.answerAll)
     return driven.nowMs - startedAtMs
   }
   t.equal(diesAfter('d'), 9_000)
-  t.equal(diesAfter('d', 'd'), 9_000, 'the same accuser again is no confirmation')
+  t.equal(diesAfter('d', 'd'), 9_000, 'the same reporter again is no confirmation')
   t.equal(diesAfter('d', 'e'), 1_500)
 })
 

@@ -46,7 +46,7 @@ export type { Shares } from './ledger/shares.ts'
 export { SlotLedger } from './ledger/slot-ledger.ts'
 export { QueuedRequest, type QueueFailure, type QueueLink, type ServiceFailure } from './queue/queued-request.ts'
 export { flowOf, hashText, preferenceOf } from './rendezvous.ts'
-export type { Accusation } from './reservation/advice.ts'
+export type { EjectionReport } from './reservation/advice.ts'
 export {
   ASYNC_CHECK_INTERVAL_MS_MIN,
   ASYNC_SLOT_MS_MAX,

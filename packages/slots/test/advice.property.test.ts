@@ -1,7 +1,7 @@
 import { createPrng, type Prng } from '@waiter/base'
 import { LOAD_BALANCING, type LoadBalancing } from '@waiter/services'
 import {
-  type Accusation,
+  type EjectionReport,
   DEFAULT_EJECTION,
   type InstanceSlotState,
   type ReleaseStatus,
@@ -20,7 +20,7 @@ class World {
   readonly machine: ReservationMachine
   readonly running: Slot[] = []
   readonly acquittedAtMs = new Map<string, number>()
-  said: Accusation[] = []
+  said: EjectionReport[] = []
   nowMs = 1000
   advisedAway = 0
   overruled = 0
@@ -56,29 +56,29 @@ class World {
     for (let count = prng.below(4); count > 0; count--)
       this.said.push({
         instanceId: `i${prng.below(INSTANCES)}`,
-        accuser: `n${prng.below(4)}`,
+        reporter: `n${prng.below(4)}`,
         receivedAtMs: this.nowMs,
         untilMs: this.nowMs + prng.below(2 * DEFAULT_EJECTION.maxMs),
       })
     this.machine.advise(this.said, this.nowMs)
   }
 
-  /** Rules V1, V2, V4 and V5: how many accusers stand against it. */
-  accusers(instanceId: string): number {
+  /** Rules V1, V2, V4 and V5: how many reporters stand against it. */
+  reporters(instanceId: string): number {
     const standing = this.said.filter(
-      accusation =>
-        accusation.instanceId === instanceId &&
-        accusation.receivedAtMs > (this.acquittedAtMs.get(instanceId) ?? 0) &&
-        Math.min(accusation.untilMs, accusation.receivedAtMs + DEFAULT_EJECTION.maxMs) > this.nowMs,
+      report =>
+        report.instanceId === instanceId &&
+        report.receivedAtMs > (this.acquittedAtMs.get(instanceId) ?? 0) &&
+        Math.min(report.untilMs, report.receivedAtMs + DEFAULT_EJECTION.maxMs) > this.nowMs,
     )
-    return new Set(standing.map(({ accuser }) => accuser)).size
+    return new Set(standing.map(({ reporter }) => reporter)).size
   }
 
   release(): void {
     const [slot] = this.running.splice(this.prng.below(this.running.length || 1), 1)
     if (slot === undefined) return
     const status = STATUSES[this.prng.below(STATUSES.length)]!
-    const isDoubted = this.accusers(slot.instanceId) > 0
+    const isDoubted = this.reporters(slot.instanceId) > 0
     if (status === 'success' && isDoubted) this.acquittedAtMs.set(slot.instanceId, this.nowMs)
     this.machine.release(slot, status, this.nowMs)
   }
@@ -92,8 +92,9 @@ class World {
     }
     this.running.push(slot)
     const isFree = (state: InstanceSlotState): boolean => state.isUsable && state.inUse < state.slots
-    const isBetterFree = before.some(state => isFree(state) && this.accusers(state.instanceId) === 0)
-    if (isBetterFree && this.accusers(slot.instanceId) > 0) throw new Error('granted a doubted one beside an undoubted')
+    const isBetterFree = before.some(state => isFree(state) && this.reporters(state.instanceId) === 0)
+    if (isBetterFree && this.reporters(slot.instanceId) > 0)
+      throw new Error('granted a doubted one beside an undoubted')
   }
 
   act(): void {
@@ -114,10 +115,10 @@ class World {
     for (const id of this.acquittedAtMs.keys()) if (!ids.has(id)) this.acquittedAtMs.delete(id)
     const sound = states.filter(state => !state.isRetired && state.slots > 0 && state.ejectedUntilMs === null)
     const advised = sound.filter(
-      ({ instanceId, consecutiveFailures }) => this.accusers(instanceId) + (consecutiveFailures > 0 ? 1 : 0) >= 2,
+      ({ instanceId, consecutiveFailures }) => this.reporters(instanceId) + (consecutiveFailures > 0 ? 1 : 0) >= 2,
     )
     // A failure of our own alone is no advice.
-    const away = advised.filter(({ instanceId }) => this.accusers(instanceId) > 0)
+    const away = advised.filter(({ instanceId }) => this.reporters(instanceId) > 0)
     const isHeeded = away.length * 2 <= sound.length
     if (away.length > 0) this[isHeeded ? 'advisedAway' : 'overruled']++
     const usable = isHeeded ? sound.filter(state => !away.includes(state)) : sound

@@ -1,5 +1,11 @@
 import { createPrng } from '@waiter/base'
-import { type Accusation, type AssignedInstance, DEFAULT_EJECTION, ReservationMachine, type Slot } from '@waiter/slots'
+import {
+  type EjectionReport,
+  type AssignedInstance,
+  DEFAULT_EJECTION,
+  ReservationMachine,
+  type Slot,
+} from '@waiter/slots'
 import t from 'tap'
 
 const SLOTS = 2
@@ -37,8 +43,8 @@ class Router {
     this.machine.release(slot, status, this.nowMs)
   }
 
-  advise(...accusations: Accusation[]): void {
-    this.machine.advise(accusations, this.nowMs)
+  advise(...reports: EjectionReport[]): void {
+    this.machine.advise(reports, this.nowMs)
   }
 
   pass(ms: number): void {
@@ -47,8 +53,8 @@ class Router {
   }
 }
 
-const says = (accuser: string, instanceId: string, untilMs = 20_000, receivedAtMs = 1000): Accusation => {
-  return { accuser, instanceId, untilMs, receivedAtMs }
+const says = (reporter: string, instanceId: string, untilMs = 20_000, receivedAtMs = 1000): EjectionReport => {
+  return { reporter, instanceId, untilMs, receivedAtMs }
 }
 
 t.test('V1 one that another router leaves alone is the last choice, and takes no capacity away', async t => {
@@ -57,7 +63,7 @@ t.test('V1 one that another router leaves alone is the last choice, and takes no
   t.equal(router.order(), 'i1 i2 i0')
   t.equal(router.machine.slotsAvailable, 3 * SLOTS)
   router.pass(19_000)
-  t.equal(router.order(), 'i0 i1 i2', 'doubt ends with the accusation')
+  t.equal(router.order(), 'i0 i1 i2', 'doubt ends with the report')
 })
 
 t.test('V1 an expired one that nobody doubts comes before a doubted one', async t => {
@@ -74,7 +80,7 @@ t.test('V1 an expired one that nobody doubts comes before a doubted one', async 
   t.equal(router.order(), 'old fresh')
 })
 
-t.test('V2 two accusers, or one and a failure of our own, have it left alone until one of them ends', async t => {
+t.test('V2 two reporters, or one and a failure of our own, have it left alone until one of them ends', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 20_000), says('c', 'i0', 10_000), says('c', 'i0', 8000))
   t.equal(router.order(), 'i1 i2')
@@ -87,7 +93,7 @@ t.test('V2 two accusers, or one and a failure of our own, have it left alone unt
   t.equal(router.order(), 'i0 i1 i2', 'both the own ejection and the advice have ended')
 })
 
-t.test('V2 advice goes on when our own ejection is over, if the accusation lasts longer', async t => {
+t.test('V2 advice goes on when our own ejection is over, if the report lasts longer', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 60_000))
   router.end('i0', 'instance-error')
@@ -105,9 +111,9 @@ t.test('V2 one router that says it twice, or of every instance, takes nothing aw
 })
 
 t.test('V3 advice never takes the last instance, nor more than half of them', async t => {
-  const all = (count: number): Accusation[] =>
-    ['b', 'c'].flatMap(accuser => Array.from({ length: count }, (_, index) => says(accuser, `i${index}`)))
-  for (const [instances, accused, left] of [
+  const all = (count: number): EjectionReport[] =>
+    ['b', 'c'].flatMap(reporter => Array.from({ length: count }, (_, index) => says(reporter, `i${index}`)))
+  for (const [instances, reported, left] of [
     [1, 1, 1],
     [2, 1, 1],
     [2, 2, 2],
@@ -115,12 +121,12 @@ t.test('V3 advice never takes the last instance, nor more than half of them', as
     [5, 3, 5],
   ] as const) {
     const router = new Router(instances)
-    router.advise(...all(accused))
-    t.equal(router.machine.slotsAvailable, left * SLOTS, `${accused} of ${instances} accused`)
+    router.advise(...all(reported))
+    t.equal(router.machine.slotsAvailable, left * SLOTS, `${reported} of ${instances} reported`)
   }
 })
 
-t.test('V3 when ejections of our own leave too few, the accused are used again, before E3', async t => {
+t.test('V3 when ejections of our own leave too few, the reported instances are used again, before E3', async t => {
   const router = new Router(2)
   router.advise(says('b', 'i0'), says('c', 'i0'))
   t.equal(router.order(), 'i1')
@@ -143,7 +149,7 @@ t.test('V4 a request that goes well dismisses what was said; a later ejection is
   t.equal(router.order(), 'i1 i2 i0')
 })
 
-t.test('V5 no accusation stands longer than our own longest ejection', async t => {
+t.test('V5 no report stands longer than our own longest ejection', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 1e12), says('c', 'i0', 1e12))
   router.pass(DEFAULT_EJECTION.maxMs - 1)

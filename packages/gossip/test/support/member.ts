@@ -12,7 +12,7 @@ export const addressOf = (id: string): string => `${id}.test:7000`
 
 /** A claim about a member. By default the member itself makes it. */
 export function claim(id: string, state: Claim['state'] = 'alive', more: Partial<Claim> = {}): Claim {
-  return { id, address: addressOf(id), incarnation: 10, state, from: state === 'alive' ? id : 'accuser', ...more }
+  return { id, address: addressOf(id), incarnation: 10, state, from: state === 'alive' ? id : 'reporter', ...more }
 }
 
 /** A member `a` that can be driven by hand, and remembers what it wanted. */

@@ -1,6 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import type { MemberId, RowEntry } from '@waiter/gossip'
-import type { Accusation } from '@waiter/slots'
+import type { EjectionReport } from '@waiter/slots'
 import { EJECTED_PREFIX, parseObservation } from './row.ts'
 
 /** The limit on ejection reports from one router. Further ones are ignored. */
@@ -9,7 +9,7 @@ const OBSERVATIONS_MAX = 256
 interface Received {
   readonly serviceId: ServiceId
   readonly value: string
-  readonly accusation: Accusation
+  readonly report: EjectionReport
 }
 
 /** Stores the instance ejections that other routers report through gossip. */
@@ -19,12 +19,12 @@ export class AdviceBoard {
   /**
    * Replaces the ejections that one router has reported.
    *
-   * @param accuser shared by the routers of one node, because they have the same view of the network
+   * @param reporter shared by the routers of one node, because they have the same view of the network
    * @returns the services whose ejections have changed
    */
   receive(
     from: MemberId,
-    accuser: string,
+    reporter: string,
     said: { readonly entries: readonly RowEntry[]; readonly nowMs: number },
   ): ReadonlySet<ServiceId> {
     const before = this.#bySender.get(from)
@@ -41,8 +41,8 @@ export class AdviceBoard {
       const { serviceId } = observation
       const { nowMs: receivedAtMs } = said
       const instanceId = key.slice(EJECTED_PREFIX.length)
-      const accusation = { instanceId, accuser, receivedAtMs, untilMs: receivedAtMs + ttlMs }
-      now.set(key, { serviceId, value, accusation })
+      const report = { instanceId, reporter, receivedAtMs, untilMs: receivedAtMs + ttlMs }
+      now.set(key, { serviceId, value, report })
       changed.add(serviceId)
       if (known !== undefined) changed.add(known.serviceId)
     }
@@ -53,14 +53,14 @@ export class AdviceBoard {
   }
 
   /** Returns all reported ejections of a service's instances. */
-  against(serviceId: ServiceId): readonly Accusation[] {
-    const found: Accusation[] = []
+  against(serviceId: ServiceId): readonly EjectionReport[] {
+    const found: EjectionReport[] = []
     for (const received of this.#bySender.values())
-      for (const { serviceId: about, accusation } of received.values()) if (about === serviceId) found.push(accusation)
+      for (const { serviceId: about, report } of received.values()) if (about === serviceId) found.push(report)
     return found
   }
 
-  /** The number of accusations by all routers. */
+  /** The number of reports by all routers. */
   get size(): number {
     let size = 0
     for (const received of this.#bySender.values()) size += received.size

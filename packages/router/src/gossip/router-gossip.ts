@@ -1,7 +1,7 @@
 import type { InstanceId, Logger, RouterId, ServiceId } from '@waiter/base'
 import type { MemberId } from '@waiter/gossip'
 import type { PeerChange } from '@waiter/protocol'
-import type { Accusation } from '@waiter/slots'
+import type { EjectionReport } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import { AdviceBoard } from './advice-board.ts'
 import type { GossipMember, MemberChange } from './gossip-member.ts'
@@ -143,7 +143,7 @@ export class RouterGossip {
   }
 
   /** Returns the ejections that other routers report for a service's instances. */
-  adviceOn(serviceId: ServiceId): readonly Accusation[] {
+  adviceOn(serviceId: ServiceId): readonly EjectionReport[] {
     return this.advice.against(serviceId)
   }
 
@@ -189,8 +189,8 @@ export class RouterGossip {
     const { settings, nowMs, table } = this.#options
     if (!settings.sharesEjections) return
     const entries = this.#member?.entries(from, EJECTED_PREFIX) ?? []
-    const accuser = entries.length === 0 ? from : (aboutOf(this.#member, from)?.nodeId ?? from)
-    const changed = this.advice.receive(from, accuser, { entries, nowMs: nowMs() })
+    const reporter = entries.length === 0 ? from : (aboutOf(this.#member, from)?.nodeId ?? from)
+    const changed = this.advice.receive(from, reporter, { entries, nowMs: nowMs() })
     for (const serviceId of changed) table.get(serviceId)?.advise(this.advice.against(serviceId))
   }
 

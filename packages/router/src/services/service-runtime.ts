@@ -2,7 +2,7 @@ import type { Clock, InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import { LATENCY_BUCKETS, latencyBucket, type ServiceDefinition, type SuspensionRecord } from '@waiter/services'
 import {
-  type Accusation,
+  type EjectionReport,
   type BorrowedInstance,
   BorrowedSlot,
   type EjectionConfig,
@@ -292,9 +292,9 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** Replaces the full list of ejections that other routers report for this service. */
-  advise(accusations: readonly Accusation[]): void {
+  advise(reports: readonly EjectionReport[]): void {
     const { waiting } = this.machine
-    this.machine.advise(accusations, this.#clock.nowMs())
+    this.machine.advise(reports, this.#clock.nowMs())
     this.#tellOfGrants(waiting)
     this.armTimer()
   }

@@ -13,7 +13,7 @@ import type {
   SuccessionRequest,
 } from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
-import type { Accusation, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
+import type { EjectionReport, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
@@ -47,7 +47,7 @@ export interface ServiceTableOptions {
 
 /** The part of gossip that services use. */
 interface TableGossip {
-  adviceOn(serviceId: ServiceId): readonly Accusation[]
+  adviceOn(serviceId: ServiceId): readonly EjectionReport[]
   noteSuspicions(runtime: ServiceRuntime): void
   applyPeers(change: PeerChange): void
 }

@@ -62,7 +62,7 @@ class World {
   }
 
   /** Another router of another node leaves these alone. */
-  accuse(from: string, node: string, ...instanceIds: string[]): void {
+  reportEjections(from: string, node: string, ...instanceIds: string[]): void {
     const about = renderAbout({ routerId: from, nodeId: node, version: '1', httpUrl: '', peerAddress: '' })
     const ejected = instanceIds.map(id => {
       const value = renderObservation({ serviceId: id.slice(0, id.indexOf('.')), failures: 1, ejection: 1 })
@@ -122,7 +122,7 @@ t.test(
     const other = silent.open('s')
     silent.fail(other, 's.a')
     t.strictSame(silent.member.said, ['loop-p99-ms'])
-    silent.accuse('x', 'x', 's.b')
+    silent.reportEjections('x', 'x', 's.b')
     t.equal(doubted(other), '')
   },
 )
@@ -131,23 +131,23 @@ t.test('advice reaches services that are here, and those that come later', async
   const world = new World(t)
   world.gossip.join(world.member)
   const early = world.open('early')
-  world.accuse('x', 'x', 'early.a', 'late.b')
+  world.reportEjections('x', 'x', 'early.a', 'late.b')
   const late = world.open('late')
   t.strictSame([doubted(early), doubted(late)], ['a', 'b'])
-  t.strictSame([usable(early), usable(late)], ['abc', 'abc'], 'one accuser takes nothing away')
-  world.accuse('y', 'y', 'late.b')
+  t.strictSame([usable(early), usable(late)], ['abc', 'abc'], 'one reporter takes nothing away')
+  world.reportEjections('y', 'y', 'late.b')
   t.equal(usable(late), 'ac')
-  world.accuse('y', 'y')
+  world.reportEjections('y', 'y')
   t.equal(usable(late), 'abc', 'it has taken it back')
   t.strictSame(world.member.said, ['loop-p99-ms'], 'advice is not passed on')
 })
 
-t.test('routers of one node are one accuser', async t => {
+t.test('routers of one node are one reporter', async t => {
   const world = new World(t)
   world.gossip.join(world.member)
   const runtime = world.open('s')
-  world.accuse('x-worker-1', 'x', 's.a')
-  world.accuse('x-worker-2', 'x', 's.a')
+  world.reportEjections('x-worker-1', 'x', 's.a')
+  world.reportEjections('x-worker-2', 'x', 's.a')
   t.strictSame([doubted(runtime), usable(runtime)], ['a', 'abc'])
 })
 
@@ -155,8 +155,8 @@ t.test('who is dead, and everybody once this router is out of the group, advises
   const world = new World(t)
   world.gossip.join(world.member)
   const runtime = world.open('s')
-  world.accuse('x', 'x', 's.a')
-  world.accuse('y', 'y', 's.b')
+  world.reportEjections('x', 'x', 's.a')
+  world.reportEjections('y', 'y', 's.b')
   t.equal(doubted(runtime), 'ab')
   world.gossip.onMember({ id: 'x', state: 'suspect', previous: 'alive' })
   t.equal(doubted(runtime), 'ab')
@@ -173,7 +173,7 @@ t.test('a router is heard under its own id only, also while it is doubted', asyn
   const world = new World(t)
   t.notOk(world.gossip.reaches('x'), 'without gossip nobody is')
   world.gossip.join(world.member)
-  world.accuse('x', 'x')
+  world.reportEjections('x', 'x')
   for (const state of ['alive', 'suspect', 'dead', 'left'] as const) {
     world.member.others = [{ id: 'x', address: 'x:1', incarnation: 1, state, sinceMs: 0 }]
     t.equal(world.gossip.reaches('x'), state === 'alive' || state === 'suspect', state)
@@ -188,7 +188,7 @@ t.test('nonsense of others is not heard, nor more of one router than a row shoul
   world.member.says('x', { 'ejected/s.a': ['what?', 5_000], 'ejected/s.b': [renderObservation(ENDLESS)] })
   world.gossip.onRow('x')
   t.equal(doubted(runtime), '')
-  world.accuse('x', 'x', ...Array.from({ length: 1_000 }, (_, index) => `other.${index}`))
+  world.reportEjections('x', 'x', ...Array.from({ length: 1_000 }, (_, index) => `other.${index}`))
   t.equal(world.gossip.advice.size, 256)
 })
 const ENDLESS = { serviceId: 's', failures: 1, ejection: 1 }
@@ -262,7 +262,7 @@ t.test('/state/gossip shows who is there and what each says', async t => {
   world.gossip.join(world.member)
   const other: Member = { id: 'x', address: 'x:1', incarnation: 7, state: 'suspect', sinceMs: 0 }
   world.member.others = [other]
-  world.accuse('x', 'x', 's.a')
+  world.reportEjections('x', 'x', 's.a')
   const shown = renderGossip(world.gossip, SHOW) as { self: { loads: unknown } }
   t.strictSame(shown.self.loads, {})
   t.match(shown, {

@@ -2,62 +2,62 @@ import type { InstanceId, Millis } from '@waiter/base'
 import type { InstanceEntry } from './instance-entry.ts'
 
 /** Another router's report that it has ejected an instance. */
-export interface Accusation {
+export interface EjectionReport {
   readonly instanceId: InstanceId
   /** Identifies the sender. Routers of one node share this id, because they have the same view of the network. */
-  readonly accuser: string
-  /** When this router received it. A later ejection by the same accuser is another accusation. */
+  readonly reporter: string
+  /** When this router received it. A later ejection by the same reporter is another report. */
   readonly receivedAtMs: Millis
   readonly untilMs: Millis
 }
 
-/** This many accusers must agree before an instance is ejected on their advice (rule V2). */
-const ACCUSERS_MIN = 2
+/** This many reporters must agree before an instance is ejected on their advice (rule V2). */
+const REPORTERS_MIN = 2
 
 /** Tracks other routers' ejections of one service's instances, and their effect on this router (rules V1–V5). */
 export class Advice {
   readonly #maxMs: number
-  #accusations: ReadonlyMap<InstanceId, readonly Accusation[]> = new Map()
-  /** The instances with an active accusation. */
+  #reports: ReadonlyMap<InstanceId, readonly EjectionReport[]> = new Map()
+  /** The instances with an active report. */
   readonly doubted: Set<InstanceEntry> = new Set()
 
-  /** @param maxMs the maximum lifetime of an accusation, whatever it asks for */
+  /** @param maxMs the maximum lifetime of an report, whatever it asks for */
   constructor(maxMs: number) {
     this.#maxMs = maxMs
   }
 
-  /** Replaces all accusations. Those that are not repeated end. */
-  replace(accusations: readonly Accusation[]): void {
-    const byInstance = new Map<InstanceId, Accusation[]>()
-    for (const accusation of accusations) {
-      const list = byInstance.get(accusation.instanceId)
-      if (list === undefined) byInstance.set(accusation.instanceId, [accusation])
-      else list.push(accusation)
+  /** Replaces all reports. Those that are not repeated end. */
+  replace(reports: readonly EjectionReport[]): void {
+    const byInstance = new Map<InstanceId, EjectionReport[]>()
+    for (const report of reports) {
+      const list = byInstance.get(report.instanceId)
+      if (list === undefined) byInstance.set(report.instanceId, [report])
+      else list.push(report)
     }
-    this.#accusations = byInstance
+    this.#reports = byInstance
   }
 
   concerns(instanceId: InstanceId): boolean {
-    return this.#accusations.has(instanceId)
+    return this.#reports.has(instanceId)
   }
 
-  /** Recomputes the effect of the active accusations on an instance. */
+  /** Recomputes the effect of the active reports on an instance. */
   weigh(entry: InstanceEntry, nowMs: number): void {
-    const endByAccuser = new Map<string, number>()
-    for (const { accuser, receivedAtMs, untilMs } of this.#accusations.get(entry.instanceId) ?? []) {
+    const endByReporter = new Map<string, number>()
+    for (const { reporter, receivedAtMs, untilMs } of this.#reports.get(entry.instanceId) ?? []) {
       if (receivedAtMs <= entry.acquittedAtMs) continue
       const endMs = Math.min(untilMs, receivedAtMs + this.#maxMs)
-      if (endMs > nowMs && endMs > (endByAccuser.get(accuser) ?? 0)) endByAccuser.set(accuser, endMs)
+      if (endMs > nowMs && endMs > (endByReporter.get(reporter) ?? 0)) endByReporter.set(reporter, endMs)
     }
-    const ends = [...endByAccuser.values()].sort((a, b) => b - a)
-    const others = entry.consecutiveFailures > 0 ? ACCUSERS_MIN - 1 : ACCUSERS_MIN
+    const ends = [...endByReporter.values()].sort((a, b) => b - a)
+    const others = entry.consecutiveFailures > 0 ? REPORTERS_MIN - 1 : REPORTERS_MIN
     entry.doubtedUntilMs = ends[0] ?? 0
     entry.advisedUntilMs = ends[others - 1] ?? 0
     if (entry.isDoubted) this.doubted.add(entry)
     else this.doubted.delete(entry)
   }
 
-  /** When the next active accusation ends. */
+  /** When the next active report ends. */
   get nextEndMs(): number {
     let next = Number.POSITIVE_INFINITY
     for (const { doubtedUntilMs, advisedUntilMs } of this.doubted)

@@ -1,6 +1,6 @@
 import type { InstanceId, Prng } from '@waiter/base'
 import type { LoadBalancing } from '@waiter/services'
-import { type Accusation, Advice } from './advice.ts'
+import { type EjectionReport, Advice } from './advice.ts'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 import { compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
@@ -234,9 +234,9 @@ export class InstancePool {
     }
   }
 
-  /** Replaces the accusations of other routers against these instances (rules V1–V5). */
-  advise(accusations: readonly Accusation[], nowMs: number): void {
-    this.#advice.replace(accusations)
+  /** Replaces the ejection reports of other routers about these instances (rules V1–V5). */
+  advise(reports: readonly EjectionReport[], nowMs: number): void {
+    this.#advice.replace(reports)
     for (const entry of this.#entries.values())
       if (entry.isDoubted || this.#advice.concerns(entry.instanceId)) this.#reweigh(entry, nowMs)
   }

@@ -4,7 +4,7 @@ import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
 import { type Place, RequestQueue } from '../queue/request-queue.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
-import type { Accusation } from './advice.ts'
+import type { EjectionReport } from './advice.ts'
 import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 import { InstancePool } from './instance-pool.ts'
 
@@ -247,12 +247,12 @@ export class ReservationMachine {
   }
 
   /**
-   * Replaces all accusations of other routers against this service's instances. An accused instance becomes the last
+   * Replaces all ejection reports of other routers about this service's instances. A reported instance becomes the last
    * choice, and is ejected if enough routers agree. Advice never ejects most of the instances (rules V1–V5).
    */
-  advise(accusations: readonly Accusation[], nowMs: number): void {
+  advise(reports: readonly EjectionReport[], nowMs: number): void {
     this.#nowMs = nowMs
-    this.#pool.advise(accusations, nowMs)
+    this.#pool.advise(reports, nowMs)
     this.#serve()
   }
 
