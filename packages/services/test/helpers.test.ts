@@ -9,7 +9,7 @@ const matches = (source: string, text: string): boolean => {
   return pattern.value.matches(text)
 }
 
-t.test('X1 patterns that people write', async t => {
+t.test('X1 matches common patterns', async t => {
   const rows: [string, string, boolean][] = [
     ['', '', true],
     ['', 'a', false],
@@ -51,7 +51,7 @@ const sources = fc.letrec<{ node: string }>(tie => ({
   ),
 })).node
 
-t.test('X1 patterns agree with the runtime', async t => {
+t.test('X1 patterns match like RegExp', async t => {
   const texts = fc.string({ unit: fc.constantFrom('a', 'b', '1', '.', '\n'), maxLength: 7 })
   let agreed = 0
   fc.assert(
@@ -66,7 +66,7 @@ t.test('X1 patterns agree with the runtime', async t => {
   t.ok(agreed > 2500, `${agreed} patterns compared`)
 })
 
-t.test('X2 patterns that choke other engines', async t => {
+t.test('X2 handles patterns that make other engines backtrack', async t => {
   const text = `${'a'.repeat(2000)}!`
   for (const source of ['(a+)+', '(a|a)*b', '(.*.*.*.*.*.*)x', '(a*)*b', '([a-z]+)*\\d']) {
     const used = process.cpuUsage()
@@ -77,7 +77,7 @@ t.test('X2 patterns that choke other engines', async t => {
   t.notOk(matches('.*', 'a'.repeat(10_000)), 'a text that is too long does not match')
 })
 
-t.test('X3 what is not supported is refused', async t => {
+t.test('X3 rejects unsupported pattern syntax', async t => {
   const nested = `${'('.repeat(17)}a${')'.repeat(17)}`
   const rows = [
     '(',
@@ -106,7 +106,7 @@ t.test('X3 what is not supported is refused', async t => {
   t.ok(compilePattern('(((((){100}){100}){100}){100}){100}').ok, 'nothing, many times, is nothing, at once')
 })
 
-t.test('X4 times agree with the runtime', async t => {
+t.test('X4 times are formatted and parsed like Date', async t => {
   const times = fc.integer({ min: Date.parse('0000-01-01T00:00:00Z'), max: Date.parse('9999-12-31T23:59:59.999Z') })
   fc.assert(
     fc.property(
