@@ -4,7 +4,7 @@ import { PATTERN_CHARS_MAX, translatePattern, translateText } from './pattern-pa
 
 /** A compiled pattern. */
 export interface Pattern {
-  /** Does the pattern match the whole text? Time is linear in the text's length, whatever the pattern. */
+  /** Returns true if the pattern matches the whole text. It takes linear time in the text's length for any pattern. */
   matches(text: string): boolean
 }
 
