@@ -56,7 +56,7 @@ t.test('an old token keeps its instance', async t => {
   t.match(w.view(app.id), { scaling: { policy: 'waiter' }, summary: { healthy: 1 } })
 })
 
-t.test('the parameters of a policy reach it', async t => {
+t.test('passes the service parameters to the scaling policy', async t => {
   const w = await begin(t)
   const services = [
     app,
@@ -82,7 +82,7 @@ t.test('a new version keeps an instance while requests could fall back to the ol
   t.equal(w.count(), 0)
 })
 
-t.test('an announced request starts an instance, and a slow start is not given up', async t => {
+t.test('an announced request starts an instance, and a slow start is not cancelled', async t => {
   const w = await begin(t)
   await w.serve()
   await w.pass(MINUTE)
@@ -96,7 +96,7 @@ t.test('an announced request starts an instance, and a slow start is not given u
   t.equal(w.leader.readDemand('app', 60).startSeconds, 180)
 })
 
-t.test('the next leader knows the pauses, and starts an instance before an hourly request', async t => {
+t.test('the next leader restores the idle history, and starts an instance before an hourly request', async t => {
   const w = await begin(t)
   const hourly = service('hourly', { price: 1_000 })
   w.scheduler.isHealthyAtOnce = false

@@ -50,7 +50,7 @@ function setUp() {
   return { check, report, review }
 }
 
-t.test('the scheduler hears for how long an instance that leaves a check unanswered is busy', async t => {
+t.test('tells the scheduler how long an instance with a timed-out health check is busy', async t => {
   const { check, report, review } = setUp()
   report(0, 0)
   t.strictSame(review(10_000), [], 'nothing is said of one that answers')
@@ -70,7 +70,7 @@ t.test('the scheduler hears for how long an instance that leaves a check unanswe
   t.strictSame(review(100_000), [])
 })
 
-t.test('the router that has waited longest counts, and what is slow for this service', async t => {
+t.test('uses the longest wait at any router, and the slowest recent request of the service', async t => {
   const { check, report, review } = setUp()
   check('s.1', 'timeout')
   report(0, undefined)
@@ -80,7 +80,7 @@ t.test('the router that has waited longest counts, and what is slow for this ser
   t.strictSame(review(0), [['s.1', 4 * MINUTE - 50_000]])
 })
 
-t.test('a router that uses the slot of another one sees whether the instance still sends', async t => {
+t.test('a router that borrows a slot reports whether the instance is still sending', async t => {
   const { check, report, review } = setUp()
   check('s.1', 'timeout')
   report(0, 2 * MINUTE)
@@ -89,7 +89,7 @@ t.test('a router that uses the slot of another one sees whether the instance sti
   t.strictSame(review(0), [['s.1', MINUTE - 7_000]])
 })
 
-t.test('a long busy time is cut when its request ends', async t => {
+t.test('caps the remaining busy time when the request ends', async t => {
   const { check, report, review } = setUp()
   check('s.1', 'timeout')
   report(0, 0, 'a', 30 * MINUTE)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { decisionGapMs, nextDecisionAtMs } from '../src/scaling/decision-gap.ts'
 
-t.test('a service with many routers is decided less often, except in a surge', async t => {
+t.test('a service with many routers is scaled less often, except in a surge', async t => {
   for (const [routers, outstanding, gapMs] of [
     [3, 100, 100],
     [10, 100, 100],
@@ -15,7 +15,7 @@ t.test('a service with many routers is decided less often, except in a surge', a
   }
 })
 
-t.test('services with many routers are decided at their own moments', async t => {
+t.test('services with many routers get different decision times', async t => {
   for (const [routers, hash, lastMs, nextMs] of [
     [3, 300, 5_000, 5_100],
     [100, 300, 5_000, 5_700],

@@ -15,7 +15,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('take' as const), now: fc.nat({ max: 50 }) }) },
 )
 
-t.test('a due queue does what a plain map does', async t => {
+t.test('a due queue behaves like a plain map', async t => {
   t.doesNotThrow(
     () =>
       fc.assert(
@@ -47,7 +47,7 @@ t.test('a due queue does what a plain map does', async t => {
   )
 })
 
-t.test('moving far-off times over and over does not pile up', async t => {
+t.test('repeatedly rescheduling distant keys does not grow the heap', async t => {
   const queue = new DueQueue<string>()
   queue.set('first', 1)
   for (let at = 2; at < 100_000; at++) queue.set('moved', at)

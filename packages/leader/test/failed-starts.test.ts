@@ -11,7 +11,7 @@ async function world(t: Test): Promise<LeaderWorld> {
 const hello = service('hello', { 'scale-up-factor': 0.9 })
 const EXIT = { exitCode: 1, message: 'Exited with code 1' }
 
-t.test('a service whose first start fails for certain has its deployment error at once', async t => {
+t.test('reports a deployment error immediately if the first start fails with a definite cause', async t => {
   const w = await world(t)
   w.scheduler.startFailure = { exitCode: 127, message: 'Exited with code 127', stderrTail: 'not found' }
   w.router('a').request(hello)
@@ -26,7 +26,7 @@ t.test('a service whose first start fails for certain has its deployment error a
   })
 })
 
-t.test('one failure that may be chance is told as such, and becomes an error with the second', async t => {
+t.test('reports a possibly transient failure as progress, and a second one as an error', async t => {
   const w = await world(t)
   w.scheduler.startFailure = EXIT
   const router = w.router('a')
@@ -38,7 +38,7 @@ t.test('one failure that may be chance is told as such, and becomes an error wit
   t.match(w.view(hello.id)?.summary, { problem: { key: 'bad-startup-command' }, startProgress: null })
 })
 
-t.test('what is known of a slow start is told after a second', async t => {
+t.test('reports the progress of a slow start after one second', async t => {
   const w = await world(t)
   w.scheduler.isHealthyAtOnce = false
   w.router('a').request(hello)
@@ -51,7 +51,7 @@ t.test('what is known of a slow start is told after a second', async t => {
   t.match(w.view(hello.id)?.summary, { status: 'Running', startProgress: null })
 })
 
-t.test('one instance runs and all others fail: routers hear why, and no more than one more is asked for', async t => {
+t.test('if one instance runs and all others fail, reports why and requests only one more', async t => {
   const w = await world(t)
   const router = w.router('a')
   router.request(hello)
@@ -69,14 +69,14 @@ t.test('one instance runs and all others fail: routers hear why, and no more tha
   w.scheduler.retry(hello.id)
   await w.pass(5_000)
   t.equal(w.scheduler.services.get(hello.id)?.requested, 2)
-  await t.test('nobody asks any more: one is enough', async t => {
+  await t.test('requests no extra instance without demand', async t => {
     for (let count = 0; count < 21; count++) router.finish(hello.id, `${hello.id}.1`)
     await w.pass(5_000)
     t.equal(w.scheduler.services.get(hello.id)?.requested, 1)
     t.equal(w.scheduler.running(hello.id).length, 1)
     t.equal(w.scheduler.count('kill'), 0)
   })
-  await t.test('once the next one comes up, all come', async t => {
+  await t.test('starts all instances once the next one is healthy', async t => {
     for (let count = 0; count < 20; count++) router.request(hello)
     await w.pass(2_000)
     t.equal(w.scheduler.services.get(hello.id)?.requested, 2)

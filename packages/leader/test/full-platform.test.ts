@@ -44,7 +44,7 @@ for (const policy of ['adaptive', 'kpa', 'waiter'] as const)
     t.strictSame([w.count(flood), w.count(other)], [6, 0])
   })
 
-t.test('requests wait while room is made, and get the error of the platform if that does not help', async t => {
+t.test('requests wait while capacity is freed, and get the platform error if that does not help', async t => {
   const w = await beginWithCpus(t, 2)
   const [flood, other] = [service('flood', { cpus: 1 }), service('other', { cpus: 1 })]
   const { machine } = w.scheduler
@@ -64,7 +64,7 @@ t.test('requests wait while room is made, and get the error of the platform if t
   t.match(w.view(other.id)?.summary.problem, { key: 'unschedulable' })
 })
 
-t.test('instances that have room but do not run yet are part of the share', async t => {
+t.test('placed instances that are not running yet count towards the share', async t => {
   const w = await beginWithCpus(t, 4)
   const [flood, slow] = [service('flood', { cpus: 1 }), service('slow', { cpus: 1 })]
   const { machine } = w.scheduler

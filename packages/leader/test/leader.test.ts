@@ -14,7 +14,7 @@ async function world(t: Test, settings: Parameters<LeaderWorld['start']>[0] = {}
   return made
 }
 
-t.test('many needs start a service once, with min-instances', async t => {
+t.test('many start requests start a service once, with min-instances', async t => {
   const w = await world(t)
   const threeAtLeast = service('three', { 'min-instances': 3 })
   const [a, b] = [w.router('a'), w.router('b')]
@@ -30,7 +30,7 @@ t.test('many needs start a service once, with min-instances', async t => {
   t.match(await w.store.get(`services/${threeAtLeast.id}`), { value: /source-tokens/ }, 'the definition is archived')
 })
 
-t.test('needs that come before the scheduler has said what runs wait for it', async t => {
+t.test('start requests wait for the first listing from the scheduler', async t => {
   const w = new LeaderWorld()
   const starting = w.start()
   w.leader.need(hello, [])
@@ -41,7 +41,7 @@ t.test('needs that come before the scheduler has said what runs wait for it', as
   await w.stop()
 })
 
-t.test('a scale-up is decided at once after a report, and then not more often than the floor', async t => {
+t.test('scales up immediately after a report, then at most once per minimum interval', async t => {
   const w = await world(t)
   const eager = service('eager', { 'scale-up-factor': 0.9 })
   const router = w.router('a')
@@ -63,7 +63,7 @@ t.test('a scale-up is decided at once after a report, and then not more often th
   for (const [index, atMs] of times.entries()) t.ok(index === 0 || atMs - (times[index - 1] ?? 0) >= 100)
 })
 
-t.test('the scheduler hears of use that lasts, and of none when it is over', async t => {
+t.test('notifies the scheduler of ongoing use, and stops when the use ends', async t => {
   const w = await world(t)
   const router = w.router('a')
   const sinceUseMs = (): number => w.clock.nowMs() - (w.scheduler.usedAtMs.get(hello.id) ?? 0)
@@ -101,7 +101,7 @@ async function twoIdleInstances(t: Test): Promise<{ w: LeaderWorld; id: string }
   return { w, id: pair.id }
 }
 
-t.test('an instance is stopped only when every router has acknowledged that it is gone', async t => {
+t.test('stops an instance only after every router has acknowledged its removal', async t => {
   const { w, id } = await twoIdleInstances(t)
   const [a, b] = w.routers
   if (a === undefined || b === undefined) throw new Error('two routers')
@@ -126,7 +126,7 @@ t.test('an instance is stopped only when every router has acknowledged that it i
   t.equal(w.scheduler.count('kill'), 1)
 })
 
-t.test('an instance that is about to go is taken back when load returns', async t => {
+t.test('cancels the removal of an instance when load returns', async t => {
   const { w, id } = await twoIdleInstances(t)
   await w.clock.advance(5_000)
   t.equal(Object.keys(w.view(id)?.scaling.removals as object).length, 1)
@@ -143,7 +143,7 @@ t.test('an instance that is about to go is taken back when load returns', async 
   t.ok(w.routers.reduce((sum, router) => sum + router.waiting, 0) < 4, 'fewer than four requests wait')
 })
 
-t.test('a service without requests is collected at the exact time', async t => {
+t.test('deletes an idle service exactly at its timeout', async t => {
   const w = await world(t)
   const shortLived = service('short', { 'idle-timeout-mins': 2 })
   const router = w.router('a')
@@ -223,26 +223,23 @@ t.test('deletion on request', async t => {
     t.equal(w.scheduler.count('delete'), 1)
     t.equal(isGone(), true)
   })
-  await t.test(
-    'a request that comes meanwhile starts the service anew, once it is gone, with its load known',
-    async t => {
-      const { w, isGone } = await start(t)
-      const router = w.routers[0]
-      for (let count = 0; count < 7; count++) router?.request(hello)
-      w.scheduler.isHolding = true
-      router?.finish(hello.id, `${hello.id}.1`)
-      await w.quiesce()
-      t.equal(w.scheduler.count('create'), 1, 'the old one is still being stopped')
-      w.scheduler.isHolding = false
-      w.scheduler.letGo()
-      await w.quiesce()
-      t.equal(isGone(), true)
-      t.equal(w.scheduler.count('create'), 2)
-      t.equal(w.view(hello.id)?.summary.outstanding, 7, 'nobody reported again')
-      t.equal(router?.waiting, 6, 'one is served by the new instance')
-    },
-  )
-  await t.test('replaces a collection under way, which a request would revoke', async t => {
+  await t.test('a request during the deletion recreates the service with its load', async t => {
+    const { w, isGone } = await start(t)
+    const router = w.routers[0]
+    for (let count = 0; count < 7; count++) router?.request(hello)
+    w.scheduler.isHolding = true
+    router?.finish(hello.id, `${hello.id}.1`)
+    await w.quiesce()
+    t.equal(w.scheduler.count('create'), 1, 'the old one is still being stopped')
+    w.scheduler.isHolding = false
+    w.scheduler.letGo()
+    await w.quiesce()
+    t.equal(isGone(), true)
+    t.equal(w.scheduler.count('create'), 2)
+    t.equal(w.view(hello.id)?.summary.outstanding, 7, 'nobody reported again')
+    t.equal(router?.waiting, 6, 'one is served by the new instance')
+  })
+  await t.test('overrides a pending idle deletion, which a request could cancel', async t => {
     const w = await world(t)
     const shortLived = service('short', { 'idle-timeout-mins': 1 })
     const router = w.router('a')
@@ -265,7 +262,7 @@ t.test('deletion on request', async t => {
 
 const unavailable = () => new WaiterError('not now', { code: 'WTR_UNAVAILABLE', retryable: true })
 
-t.test('routers hear why no further instance can be started, and that it is over', async t => {
+t.test('notifies routers when further instances cannot start, and when they can again', async t => {
   const w = await world(t)
   const router = w.router('a')
   w.scheduler.isHealthyAtOnce = false
@@ -371,7 +368,7 @@ t.test('scheduler failures are retried', async t => {
   })
 })
 
-t.test('a refusal becomes the problem of the service, and is tried again when somebody asks again', async t => {
+t.test('a scheduler refusal becomes the service problem, and is retried on the next request', async t => {
   const w = await world(t)
   const refusal = () => new WaiterError('images need Kubernetes', { code: 'WTR_NO_IMAGES', details: { image: 'x' } })
   w.scheduler.failNext('create', refusal())
@@ -441,7 +438,7 @@ t.test('a lost router keeps its slots until it counts as dead; then others get t
   t.equal(w.view(wide.id)?.summary.outstanding, 6, 'the load of the dead router is gone')
 })
 
-t.test('a lost router that another one hears keeps its slots longer, but not for ever', async t => {
+t.test('a lost router that others still reach keeps its slots longer, up to a limit', async t => {
   const w = await world(t)
   const wide = service('wide', { 'concurrency-level': 4, 'max-instances': 1 })
   const [a, b, c] = [w.router('a'), w.router('b'), w.router('c')]
@@ -458,7 +455,7 @@ t.test('a lost router that another one hears keeps its slots longer, but not for
   t.equal(b.slots(wide.id, instance), 4)
 })
 
-t.test('a lost router that nobody hears any more goes at the time at which it would have without gossip', async t => {
+t.test('a lost router that no other router reaches is declared dead at the usual time', async t => {
   const w = await world(t)
   const wide = service('wide', { 'concurrency-level': 4, 'max-instances': 1 })
   const [a, b, c] = [w.router('a'), w.router('b'), w.router('c')]
@@ -486,7 +483,7 @@ t.test('a lost router does not hold up a service that starts meanwhile', async t
   t.equal(b.waiting, 0)
 })
 
-t.test('a router that comes back is not given an assignment from before', async t => {
+t.test('a reconnecting router does not get a stale assignment', async t => {
   const w = await world(t)
   const wide = service('wide', { 'concurrency-level': 8, 'max-instances': 1 })
   const [a, b] = [w.router('a'), w.router('b')]
@@ -572,29 +569,26 @@ t.test('a new leader does not assign slots that other routers may still hold', a
   t.equal(w.scheduler.count('kill') + w.scheduler.count('delete'), 0)
 })
 
-t.test(
-  'a new leader gives no slot away before it has heard every router of its predecessor, or given it up',
-  async t => {
-    const w = new LeaderWorld()
-    await w.start()
-    const only = service('only', { 'concurrency-level': 4, 'max-instances': 1 })
-    const [here, silent] = [w.router('here'), w.router('silent')]
-    here.request(only)
-    await w.pass(1_000)
-    const instance = `${only.id}.1`
-    const keptBySilent = silent.slots(only.id, instance)
-    w.routers.length = 0
+t.test('a new leader assigns no slot until all previous routers have attached or are declared dead', async t => {
+  const w = new LeaderWorld()
+  await w.start()
+  const only = service('only', { 'concurrency-level': 4, 'max-instances': 1 })
+  const [here, silent] = [w.router('here'), w.router('silent')]
+  here.request(only)
+  await w.pass(1_000)
+  const instance = `${only.id}.1`
+  const keptBySilent = silent.slots(only.id, instance)
+  w.routers.length = 0
 
-    await w.start()
-    t.teardown(() => w.stop())
-    const again = w.router('here-again')
-    for (let count = 0; count < 5; count++) again.request(only)
-    await w.pass(5_000)
-    t.equal(again.slots(only.id, instance), 0, `the other router may still use its ${keptBySilent}`)
-    await w.pass(6_000)
-    t.equal(again.slots(only.id, instance), 4, 'but not for ever')
-  },
-)
+  await w.start()
+  t.teardown(() => w.stop())
+  const again = w.router('here-again')
+  for (let count = 0; count < 5; count++) again.request(only)
+  await w.pass(5_000)
+  t.equal(again.slots(only.id, instance), 0, `the other router may still use its ${keptBySilent}`)
+  await w.pass(6_000)
+  t.equal(again.slots(only.id, instance), 4, 'but not for ever')
+})
 
 t.test('nothing is stopped during the settle time', async t => {
   const w = new LeaderWorld()
@@ -609,7 +603,7 @@ t.test('nothing is stopped during the settle time', async t => {
   t.ok(w.scheduler.count('kill') > 0, 'but afterwards')
 })
 
-t.test('when traffic stops, the service shrinks without any further news', async t => {
+t.test('a service scales down after its traffic stops, without further events', async t => {
   const w = await world(t)
   const busy = service('busy', { 'scale-up-factor': 0.9, 'scale-down-factor': 0.005, 'idle-timeout-mins': 600 })
   const router = w.router('a')
@@ -655,7 +649,7 @@ t.test('a scheduler call that hangs costs no wake-ups either', async t => {
   t.equal(w.scheduler.count('delete'), 1)
 })
 
-t.test('a service whose only instance crashed after a long quiet time is not given up', async t => {
+t.test('a service is not deleted when its only instance crashes after a long idle time', async t => {
   const w = await world(t)
   const kept = service('kept', { 'idle-timeout-mins': 0 })
   const router = w.router('a')
@@ -674,7 +668,7 @@ t.test('a service whose only instance crashed after a long quiet time is not giv
   t.equal(w.scheduler.count('delete'), 1, 'half an hour without success is enough')
 })
 
-t.test('routers hear whether a service starts, fails or runs', async t => {
+t.test('notifies routers whether a service is starting, failing or running', async t => {
   const w = await world(t)
   w.scheduler.isHealthyAtOnce = false
   const router = w.router('a')
@@ -701,7 +695,7 @@ t.test('routers hear whether a service starts, fails or runs', async t => {
   t.equal(heard.at(-1), 'Running 1+0/1')
 })
 
-t.test('logs of an instance that the service does not have', async t => {
+t.test('rejects a log request for an unknown instance', async t => {
   const w = await world(t)
   await t.rejects(w.leader.logs(hello.id, 'nobody', ''), { code: 'WTR_NO_SUCH_INSTANCE', status: 404 })
   w.router('a').request(hello)
@@ -709,7 +703,7 @@ t.test('logs of an instance that the service does not have', async t => {
   t.match(await w.leader.logs(hello.id, `${hello.id}.1`, ''), [{ name: 'stdout' }])
 })
 
-t.test('overrides apply to a service that runs, and end with it being as described', async t => {
+t.test('overrides apply to a running service, and removing them restores its description', async t => {
   const w = await world(t)
   const router = w.router('a')
   router.request(hello)
@@ -728,7 +722,7 @@ t.test('overrides apply to a service that runs, and end with it being as describ
   t.equal(w.view(hello.id)?.definition.effective['min-instances'], 1)
 })
 
-t.test('workers of one node are routers of their own; a new one replaces only the one with its number', async t => {
+t.test('each worker is a separate router, and a new one replaces only the worker with its number', async t => {
   const w = await world(t)
   const one = w.router('one')
   const two = w.router('two')
@@ -742,7 +736,7 @@ t.test('workers of one node are routers of their own; a new one replaces only th
   t.equal(w.leader.view().routers.length, 2, 'the dead stream of the one replaced changes nothing')
 })
 
-t.test('routers hear how much waits elsewhere while the queues together are half full', async t => {
+t.test('sends routers the other queue lengths while the combined queue is half full', async t => {
   const w = await world(t)
   w.scheduler.isHealthyAtOnce = false
   const short = service('short', { 'max-queue-length': 4 })
@@ -769,7 +763,7 @@ t.test('routers hear how much waits elsewhere while the queues together are half
   t.equal(c.waitingElsewhere.get(long.id) ?? 0, 0, 'far from its limit')
 })
 
-t.test('a router that leaves after a drain is no reason for a warning; one that crashes is', async t => {
+t.test('warns about a crashed router, but not about one that drained', async t => {
   const w = new LeaderWorld()
   const log = createTestLogger()
   w.log = log

@@ -17,7 +17,7 @@ function world(routers: number, slots: number): { ledger: SlotLedger; subscriber
   return { ledger, subscribers, lists: new LenderLists(ledger, subscribers) }
 }
 
-t.test('L10 few holders: everybody hears of each at once', async t => {
+t.test('L10 with few slot holders, all routers are notified of each one immediately', async t => {
   const { ledger, lists } = world(3, 2)
   t.equal(lists.dueMs, 0)
   t.strictSame(lists.observe(1_000), ['r00', 'r01', 'r02'])
@@ -29,20 +29,23 @@ t.test('L10 few holders: everybody hears of each at once', async t => {
   t.strictSame(lists.of('stranger'), [])
 })
 
-t.test('P12 very many holders are looked at once a second; who comes is told at once', async t => {
-  const { ledger, subscribers, lists } = world(20, 20)
-  t.equal(lists.observe(1_000).length, 20)
-  const [first] = lists.of('r00')
-  ledger.routerDead(first!)
-  ledger.routerJoined('r99')
-  subscribers.note('r99', 0)
-  t.equal(lists.dueMs, 2_000)
-  t.strictSame(lists.observe(1_500), ['r99'])
-  t.equal(lists.of('r99').length, 8)
-  for (const routerId of lists.of('r00').slice(1, 6)) ledger.routerDead(routerId)
-  t.strictSame(lists.observe(1_999), [], 'not yet')
-  t.ok(lists.observe(2_000).includes('r00'))
-  t.equal(lists.of('r00').includes(first!), false)
-  subscribers.remove('r00')
-  t.strictSame(lists.of('r00'), [])
-})
+t.test(
+  'P12 with many slot holders, lists are updated once a second, and new subscribers get theirs immediately',
+  async t => {
+    const { ledger, subscribers, lists } = world(20, 20)
+    t.equal(lists.observe(1_000).length, 20)
+    const [first] = lists.of('r00')
+    ledger.routerDead(first!)
+    ledger.routerJoined('r99')
+    subscribers.note('r99', 0)
+    t.equal(lists.dueMs, 2_000)
+    t.strictSame(lists.observe(1_500), ['r99'])
+    t.equal(lists.of('r99').length, 8)
+    for (const routerId of lists.of('r00').slice(1, 6)) ledger.routerDead(routerId)
+    t.strictSame(lists.observe(1_999), [], 'not yet')
+    t.ok(lists.observe(2_000).includes('r00'))
+    t.equal(lists.of('r00').includes(first!), false)
+    subscribers.remove('r00')
+    t.strictSame(lists.of('r00'), [])
+  },
+)

@@ -26,22 +26,19 @@ function lostRouters(isReachable: (routerId: string) => Promise<boolean>) {
 
 const WORKER = { nodeId: 'n', worker: 1 }
 
-t.test(
-  'who is not heard, or of whom nothing is said in time, is given up when its time is over, not earlier',
-  async t => {
-    for (const isReachable of [async () => false, () => new Promise<boolean>(() => undefined)]) {
-      const { clock, lost, asked, dead } = lostRouters(isReachable)
-      lost.add('a', WORKER, true)
-      await clock.advance(DEAD_AFTER_MS - 1)
-      t.strictSame([asked, dead], [['a'], []])
-      await clock.advance(1)
-      t.strictSame(dead, ['a'])
-      t.equal(clock.pendingTimers, 0)
-    }
-  },
-)
+t.test('an unreachable router is declared dead exactly at its timeout, also if the check is late', async t => {
+  for (const isReachable of [async () => false, () => new Promise<boolean>(() => undefined)]) {
+    const { clock, lost, asked, dead } = lostRouters(isReachable)
+    lost.add('a', WORKER, true)
+    await clock.advance(DEAD_AFTER_MS - 1)
+    t.strictSame([asked, dead], [['a'], []])
+    await clock.advance(1)
+    t.strictSame(dead, ['a'])
+    t.equal(clock.pendingTimers, 0)
+  }
+})
 
-t.test('who is heard stays six times as long, at most', async t => {
+t.test('a router that others reach is kept for at most six timeouts', async t => {
   const { clock, lost, asked, dead } = lostRouters(async () => true)
   lost.add('a', WORKER, true)
   await clock.advance(6 * DEAD_AFTER_MS - 1)
@@ -50,14 +47,17 @@ t.test('who is heard stays six times as long, at most', async t => {
   t.strictSame(dead, ['a'])
 })
 
-t.test('nobody is asked about a router that a new leader expects: it would hold back everybody', async t => {
-  const { clock, lost, asked, dead } = lostRouters(async () => true)
-  lost.add('a', WORKER)
-  await clock.advance(DEAD_AFTER_MS)
-  t.strictSame([asked, dead], [[], ['a']])
-})
+t.test(
+  'does not extend the timeout of a router that a new leader expects, because it blocks all assignments',
+  async t => {
+    const { clock, lost, asked, dead } = lostRouters(async () => true)
+    lost.add('a', WORKER)
+    await clock.advance(DEAD_AFTER_MS)
+    t.strictSame([asked, dead], [[], ['a']])
+  },
+)
 
-t.test('who is back meanwhile is not given up, and nothing goes on after the end', async t => {
+t.test('does not declare a reconnected router dead, and does nothing after stop', async t => {
   const { clock, lost, dead } = lostRouters(async () => false)
   lost.add('a', WORKER, true)
   lost.add('b', WORKER, true)

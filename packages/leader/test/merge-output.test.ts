@@ -20,7 +20,7 @@ function page(source: string, times: readonly number[]): OutputPage {
 
 const PAGES = [page('a', [10, 30, 50]), page('b', [20, 40]), page('empty', [])]
 
-t.test('the newest lines of all hosts come in the order of time', async t => {
+t.test('merges the newest lines of all hosts in time order', async t => {
   const { chunks, positions } = mergeOutput(PAGES, QUERY)
   t.strictSame(
     chunks.map(({ timeMs }) => timeMs),
@@ -29,7 +29,7 @@ t.test('the newest lines of all hosts come in the order of time', async t => {
   t.strictSame(Object.fromEntries(positions), { a: 3, b: 2 })
 })
 
-t.test('a reader continues after what it got, also on a host that did not answer', async t => {
+t.test('a reader resumes at its last position, also for a host that did not respond', async t => {
   const merged = mergeOutput([...PAGES, { warning: 'c is unreachable' }], { ...QUERY, after: { c: 7 } })
   t.strictSame(
     merged.chunks.map(({ timeMs }) => timeMs),

@@ -56,25 +56,22 @@ t.test('a soft kill with a time-out does not wait longer than that', async t => 
   t.equal(w.scheduler.count('kill'), 1)
 })
 
-t.test(
-  'shortly before an instance is stopped under a request, routers hear of it: WebSockets are to be closed',
-  async t => {
-    const { w, router, instanceId } = await serving(t)
-    w.leader.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 10_000 })
-    await w.pass(6_900)
-    t.strictSame(router.closing.get(hello.id), [], 'not before its time')
-    await w.pass(200)
-    t.strictSame(router.closing.get(hello.id), [instanceId])
-    t.equal(w.scheduler.count('kill'), 0, 'there is time for it')
-    router.finish(hello.id, instanceId)
-    await w.pass(1_000)
-    t.equal(w.scheduler.count('kill'), 1, 'no longer than it takes')
-    await w.pass(5_000)
-    router.request(hello)
-    await w.pass(1_000)
-    t.strictSame(router.closing.get(hello.id), [], 'nothing to close any more')
-  },
-)
+t.test('notifies routers to close WebSockets shortly before a busy instance is stopped', async t => {
+  const { w, router, instanceId } = await serving(t)
+  w.leader.signal({ serviceId: hello.id, instanceId, kind: 'soft-kill', drainTimeoutMs: 10_000 })
+  await w.pass(6_900)
+  t.strictSame(router.closing.get(hello.id), [], 'not before its time')
+  await w.pass(200)
+  t.strictSame(router.closing.get(hello.id), [instanceId])
+  t.equal(w.scheduler.count('kill'), 0, 'there is time for it')
+  router.finish(hello.id, instanceId)
+  await w.pass(1_000)
+  t.equal(w.scheduler.count('kill'), 1, 'no longer than it takes')
+  await w.pass(5_000)
+  router.request(hello)
+  await w.pass(1_000)
+  t.strictSame(router.closing.get(hello.id), [], 'nothing to close any more')
+})
 
 t.test('a forced kill happens at once', async t => {
   const { w, instanceId } = await serving(t)
@@ -101,7 +98,7 @@ t.test('an expired instance is shown as such and replaced before it goes', async
   t.notOk(seen.has(0), 'and there was one all the time')
 })
 
-t.test('unknown services and instances have nothing to signal', async t => {
+t.test('a signal for an unknown service or instance finds nothing', async t => {
   const { w, instanceId } = await serving(t)
   for (const [serviceId, instance] of [
     ['absent', instanceId],
@@ -131,7 +128,7 @@ t.test('the tokens of an earlier run are shown, but do not make a service stale'
   t.strictSame(w.view(hello.id)?.otherReferences, [raw, ...earlier, deleted], 'the next leader knows them')
 })
 
-t.test('a report from a clock that is ahead is the newest for a minute', async t => {
+t.test('a report dated in the future blocks newer reports for one minute', async t => {
   const { w, instanceId } = await serving(t, hello)
   const report = (aheadMs: number, reportJson: string): boolean =>
     w.leader.reportExternalMetrics([
@@ -205,7 +202,7 @@ async function connected(t: Test, routerIds: readonly string[], answer: RouterAg
 
 type RouterAgentAnswer = (routerId: string, topic: string, argument: unknown) => Promise<unknown>
 
-t.test('a question reaches every router; who is late, fails or leaves is silent', async t => {
+t.test('a query reaches every router; late, failing and disconnected routers count as silent', async t => {
   const asked: string[] = []
   const { agents } = await connected(t, ['a', 'b', 'c'], async (routerId, topic, argument) => {
     asked.push(`${routerId} ${topic} ${JSON.stringify(argument)}`)
@@ -257,7 +254,7 @@ t.test('signals, files and reports over the wire', async t => {
   t.equal(leader.view(hello.id).services.length, 1)
 })
 
-t.test('a watch of instances tells what is there, then what changes', async t => {
+t.test('an instance watch sends a full list, then changes', async t => {
   const { agents, scheduler } = await connected(t, ['a'], async () => null)
   const agent = agents[0]!
   const changes = createRecorder<InstancesChange>()

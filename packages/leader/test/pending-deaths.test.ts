@@ -5,7 +5,7 @@ import { PendingDeaths } from '../src/routers/pending-deaths.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import type { ModelRouter } from './support/model-router.ts'
 
-t.test('a dead router is buried when every survivor has heard of it', async t => {
+t.test('a death is confirmed when every survivor has acknowledged it', async t => {
   const burials = new PendingDeaths()
   t.strictSame(burials.begin('d', ['a', 'b']), [])
   t.strictSame(burials.unacknowledgedBy('a'), ['d'])
@@ -16,13 +16,13 @@ t.test('a dead router is buried when every survivor has heard of it', async t =>
   t.strictSame(burials.begin('e', []), ['e'], 'nobody is left to hear of it')
 })
 
-t.test('a survivor that dies itself need not hear of it', async t => {
+t.test('a survivor that dies need not acknowledge other deaths', async t => {
   const burials = new PendingDeaths()
   burials.begin('d', ['a'])
   t.strictSame(burials.begin('a', []), ['d', 'a'])
 })
 
-t.test('a burial is pending until it is over', async t => {
+t.test('a death is pending until its last acknowledgement', async t => {
   const burials = new PendingDeaths()
   burials.begin('d', ['a', 'b'])
   t.equal(burials.isPending('d'), true)
@@ -69,7 +69,7 @@ t.test('slots of a dead router are leased anew only when the others have acknowl
 })
 
 t.test(
-  'a router that was given up comes back when everybody knows of its death, and gets nothing that others have',
+  'a router declared dead can reattach once all have acknowledged that, and gets no slots that others hold',
   async t => {
     const world = new LeaderWorld()
     await world.start({ settleMs: 0 })
@@ -95,7 +95,7 @@ t.test(
   },
 )
 
-t.test('a router that is being given up is not given up again because another had slots of it', async t => {
+t.test('a router with a pending death is not declared dead again when a borrower reports it', async t => {
   const { world, lost, heir } = await worldWithHeir(t)
   await world.clock.advance(20_000)
   t.strictSame(deadIn(heir.inbox), ['r1'])
@@ -109,7 +109,7 @@ t.test('a router that is being given up is not given up again because another ha
   t.equal(lost.tryAttach(), true)
 })
 
-t.test('a new leader gives nothing away before it knows whom to wait for', async t => {
+t.test('a new leader assigns no slots before it has read the router registry', async t => {
   const world = new LeaderWorld()
   await world.start({ settleMs: 0 })
   t.teardown(() => world.stop())
@@ -150,7 +150,7 @@ async function worldWithHeir(t: Test) {
   return { world, definition, lost, heir, instanceId }
 }
 
-t.test('a later leader does not believe a router that was given up, even before it has heard the heir', async t => {
+t.test('a later leader distrusts a router declared dead, even before the new holder of its slots attaches', async t => {
   const { world, definition, lost, heir, instanceId } = await worldWithHeir(t)
   await world.pass(30_000)
   t.equal(heir.slots(definition.id, instanceId), 1)
@@ -167,23 +167,20 @@ t.test('a later leader does not believe a router that was given up, even before 
   t.equal(lost.slots(definition.id, instanceId), 0)
 })
 
-t.test(
-  'slots of a router that was given up stay where they are until the store says so, and it may come back',
-  async t => {
-    const { world, definition, lost, heir, instanceId } = await worldWithHeir(t)
-    const { compareAndSet } = world.store
-    world.store.compareAndSet = () => Promise.reject(storeUnavailable('nobody leads'))
-    await world.pass(30_000)
-    t.equal(heir.slots(definition.id, instanceId), 0)
-    lost.attach()
-    world.store.compareAndSet = compareAndSet
-    await world.pass(2_000)
-    t.equal(lost.slots(definition.id, instanceId) + heir.slots(definition.id, instanceId), 1)
-    t.ok(lost.session, 'it takes part again')
-  },
-)
+t.test('a router keeps its slots, and may reconnect, until its death is stored', async t => {
+  const { world, definition, lost, heir, instanceId } = await worldWithHeir(t)
+  const { compareAndSet } = world.store
+  world.store.compareAndSet = () => Promise.reject(storeUnavailable('nobody leads'))
+  await world.pass(30_000)
+  t.equal(heir.slots(definition.id, instanceId), 0)
+  lost.attach()
+  world.store.compareAndSet = compareAndSet
+  await world.pass(2_000)
+  t.equal(lost.slots(definition.id, instanceId) + heir.slots(definition.id, instanceId), 1)
+  t.ok(lost.session, 'it takes part again')
+})
 
-t.test('a router is told of nothing before the store knows it', async t => {
+t.test('a router gets no assignment before it is registered in the store', async t => {
   const world = new LeaderWorld()
   await world.start({ settleMs: 0 })
   t.teardown(() => world.stop())
@@ -204,7 +201,7 @@ t.test('a router is told of nothing before the store knows it', async t => {
   )
 })
 
-t.test('a router that comes back is told who lives, attached or not: who is missing is dead', async t => {
+t.test('a reconnecting router gets all live routers, attached or not, and treats the others as dead', async t => {
   const world = new LeaderWorld()
   await world.start({ settleMs: 0 })
   t.teardown(() => world.stop())
@@ -221,7 +218,7 @@ t.test('a router that comes back is told who lives, attached or not: who is miss
   t.match(assignment, { value: { full: true, namesAllRouters: true, awaitedRouterIds: ['r2'] } }, 'r3 was given up')
 })
 
-t.test('a leader that was deposed a moment ago takes nobody', async t => {
+t.test('a deposed leader rejects routers', async t => {
   const world = new LeaderWorld()
   await world.start()
   t.teardown(() => world.stop())
@@ -229,7 +226,7 @@ t.test('a leader that was deposed a moment ago takes nobody', async t => {
   t.throws(() => world.router('r1'), { code: 'WTR_NOT_LEADER' })
 })
 
-t.test('a router whose host saw it end is dead at once', async t => {
+t.test('a router is declared dead immediately when its host reports its exit', async t => {
   const { world, definition, lost, heir, instanceId } = await worldWithHeir(t)
   lost.attach()
   await world.quiesce()
@@ -246,7 +243,7 @@ t.test('a router whose host saw it end is dead at once', async t => {
   t.equal(heir.slots(definition.id, instanceId), 1)
 })
 
-t.test('a router that may have been given up meets the others when it works from what this leader gave it', async t => {
+t.test('an unregistered router is announced to its peers only after it has acknowledged an assignment', async t => {
   const { world, definition, lost, heir, instanceId } = await worldWithHeir(t)
   const peersIn = ({ inbox }: ModelRouter): readonly string[] =>
     inbox

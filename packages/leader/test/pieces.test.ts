@@ -26,7 +26,7 @@ const services: readonly ServiceDefinition[] = Array.from({ length: COUNT }, (_,
 const idsOf = (list: readonly { readonly id: string }[]): string[] => list.map(({ id }) => id).sort()
 const ALL = idsOf(services)
 
-t.test('a piece ends when it is large enough, and has one thing at least', async t => {
+t.test('a message part ends at the size limit, and has at least one item', async t => {
   const fill = (sizeMax: number): string[] => [
     ...fillPiece(
       ['one', 'two', 'three'],
@@ -42,7 +42,7 @@ t.test('a piece ends when it is large enough, and has one thing at least', async
   t.strictSame(fill(4), ['ONE', 'TWO'])
 })
 
-t.test('of what two pieces say of a service, the later counts', async t => {
+t.test('the later part wins if two parts list the same service', async t => {
   const leases = (id: string, waitingElsewhere: number): ServiceLeases =>
     ({ definition: { id }, waitingElsewhere }) as unknown as ServiceLeases
   const earlier = { isFull: false, upserts: [leases('a', 1), leases('b', 1), leases('c', 1)], removals: ['d', 'e'] }
@@ -93,7 +93,7 @@ function assign(joinsPieces: boolean): Assignment[] {
   return sent
 }
 
-t.test('a large assignment goes in pieces, the last of which says what they are', async t => {
+t.test('a large assignment is split into parts, and the last one carries its metadata', async t => {
   const sent = assign(true)
   t.strictSame(
     sent.map(({ moreFollows, full, peers }) => [moreFollows, full, peers.length]),
@@ -102,13 +102,13 @@ t.test('a large assignment goes in pieces, the last of which says what they are'
   t.strictSame(sent.flatMap(({ upserts }) => upserts.map(({ serviceId }) => serviceId)).sort(), ALL)
 })
 
-t.test('a router of an earlier release gets it whole, as it always did', async t => {
+t.test('a router of an earlier release gets an unsplit assignment', async t => {
   const sent = assign(false)
   t.match(sent, [{ full: true, moreFollows: false, peers: [{ routerId: 'r2' }] }])
   t.equal(sent[0]?.upserts.length, COUNT)
 })
 
-t.test('a router that joins hears of everything at once, however large that is', async t => {
+t.test('a joining router applies its whole assignment atomically, whatever its size', async t => {
   const { leader, scheduler, server, stop } = await startLeader({ term: 1 })
   t.teardown(stop)
   for (const definition of services) leader.need(definition, [])
@@ -137,7 +137,7 @@ t.test('a router that joins hears of everything at once, however large that is',
   await following
 })
 
-t.test('a leader hears of everything that runs on another host, however large that is', async t => {
+t.test('a leader receives all instances of another host, whatever their number', async t => {
   const control = await openControl('a')
   t.teardown(() => control.close())
   const fence: Fence = { term: 1 }

@@ -21,7 +21,7 @@ async function strained(t, routers) {
   return { w, definition, asking, borrowers }
 }
 
-t.test('a strained leader serves routers with requests first, and the others later', async t => {
+t.test('an overloaded leader updates routers with requests first, and the others later', async t => {
   const { w, asking, borrowers } = await strained(t, 20)
   t.equal(asking.waiting, 0)
   t.equal(borrowers().length, 0)
@@ -70,7 +70,7 @@ t.test('with few routers, nothing is postponed', async t => {
   t.equal((await strained(t, 8)).borrowers().length, 7)
 })
 
-t.test('how urgent a new summary is', async t => {
+t.test('classifies the urgency of a new summary', async t => {
   const before = { status: 'Running', healthy: 100, unhealthy: 0, requested: 100, problem: null }
   for (const [change, subscribers, expected] of [
     [{}, 100, { urgency: 'none' }],

@@ -17,14 +17,14 @@ function world(nextInMs = Number.POSITIVE_INFINITY): {
   return { clock, queue, reviewed }
 }
 
-t.test('who is touched several times in a turn is reviewed once', async t => {
+t.test('a service that changes several times in a turn is reviewed once', async t => {
   const { clock, queue, reviewed } = world()
   for (const service of ['a', 'b', 'a']) queue.touch(service)
   await clock.settle()
   t.strictSame(reviewed, ['a@0', 'b@0'])
 })
 
-t.test('news that can wait is seen to by then, once, and with whatever comes sooner', async t => {
+t.test('a deferred review runs once by its deadline, or with an earlier review', async t => {
   const { clock, queue, reviewed } = world()
   const now = clock.nowMs()
   queue.touchBy('a', now + 80)
@@ -40,7 +40,7 @@ t.test('news that can wait is seen to by then, once, and with whatever comes soo
   t.equal(clock.pendingTimers, 0)
 })
 
-t.test('news brings a later review forward, never puts one off', async t => {
+t.test('an event can bring a review forward, but never delays it', async t => {
   const { clock, queue, reviewed } = world(300)
   queue.touch('a')
   await clock.settle()
@@ -52,7 +52,7 @@ t.test('news brings a later review forward, never puts one off', async t => {
   queue.stop()
 })
 
-t.test('of very many, some are left for the next turn; nobody is forgotten', async t => {
+t.test('reviews beyond the limit wait for the next turn, and none is lost', async t => {
   const { clock, queue, reviewed } = world()
   const SERVICES = 1_000
   for (let index = 0; index < SERVICES; index++) queue.touch(`s${index}`)
@@ -69,7 +69,7 @@ t.test('of very many, some are left for the next turn; nobody is forgotten', asy
   t.ok(turns >= 5, `${turns} further turns`)
 })
 
-t.test('nothing is reviewed after the end, and no timer is left', async t => {
+t.test('no review runs and no timer remains after stop', async t => {
   const clock = new VirtualClock()
   const reviewed: string[] = []
   const queue = new ReviewQueue<string>(clock, (service, nowMs) => {
@@ -85,7 +85,7 @@ t.test('nothing is reviewed after the end, and no timer is left', async t => {
   t.strictSame([reviewed, clock.pendingTimers], [['early'], 0])
 })
 
-t.test('news is reviewed before a backlog of timers, which still moves on', async t => {
+t.test('changed services are reviewed before a backlog of timers, which still makes progress', async t => {
   const { clock, queue, reviewed } = world()
   for (let at = 0; at < 500; at++) queue.touchBy(`timer${at}`, clock.nowMs())
   for (let at = 0; at < 500; at++) queue.touch(`news${at}`)
@@ -95,7 +95,7 @@ t.test('news is reviewed before a backlog of timers, which still moves on', asyn
   t.strictSame([reviewed.length, new Set(reviewed).size], [1_000, 1_000])
 })
 
-t.test('a healthy instance comes before a backlog of other news', async t => {
+t.test('a newly healthy instance is reviewed before a backlog of other changes', async t => {
   const { clock, queue, reviewed } = world()
   for (let at = 0; at < 500; at++) queue.touch(`news${at}`)
   queue.touchFirst('news499')
@@ -138,7 +138,7 @@ t.test('a stream of slow, urgent reviews starves no other queue', async t => {
   t.ok(reviewed.includes('timer') && reviewed.includes('news'))
 })
 
-t.test('a lasting backlog strains the leader, until a second after its end', async t => {
+t.test('a lasting backlog marks the leader as overloaded until one second after it ends', async t => {
   for (const [services, isStrained] of [
     [50, false],
     [200, true],

@@ -25,26 +25,22 @@ class World {
 const router = (routerId: string, nodeId = 'east-1') => ({ routerId, nodeId, worker: 1 })
 const idsOf = (routers: readonly { readonly routerId: string }[]) => routers.map(({ routerId }) => routerId).sort()
 
-t.test(
-  'a leader expects routers of other hosts, and those of its own host that belong to the same start of it',
-  async t => {
-    const world = new World()
-    const first = world.leader()
-    const happened: string[] = []
-    const note = (what: string) => () => void happened.push(what)
-    first.register({ ...router('r1'), hostId: 'east', startId: 'start-1' }, note('r1'))
-    first.register({ ...router('r2', 'west-1'), hostId: 'west', startId: 'start-7' }, note('r2'))
-    t.strictSame(await world.settled(happened), ['r1', 'r2'])
-    const on = async (hostId: string, startId: string) =>
-      idsOf(await world.leader({ hostId, startId }).takeOver(signal))
-    t.strictSame(await on('east', 'start-1'), ['r1', 'r2'])
-    t.strictSame(await on('east', 'start-2'), ['r2'], 'its own ended with the former start')
-    t.strictSame(await on('west', 'start-8'), ['r1'])
-    t.strictSame(await on('north', 'start-1'), ['r1', 'r2'])
-  },
-)
+t.test('a leader expects the routers of other hosts, and those from the current run of its own host', async t => {
+  const world = new World()
+  const first = world.leader()
+  const happened: string[] = []
+  const note = (what: string) => () => void happened.push(what)
+  first.register({ ...router('r1'), hostId: 'east', startId: 'start-1' }, note('r1'))
+  first.register({ ...router('r2', 'west-1'), hostId: 'west', startId: 'start-7' }, note('r2'))
+  t.strictSame(await world.settled(happened), ['r1', 'r2'])
+  const on = async (hostId: string, startId: string) => idsOf(await world.leader({ hostId, startId }).takeOver(signal))
+  t.strictSame(await on('east', 'start-1'), ['r1', 'r2'])
+  t.strictSame(await on('east', 'start-2'), ['r2'], 'its own ended with the former start')
+  t.strictSame(await on('west', 'start-8'), ['r1'])
+  t.strictSame(await on('north', 'start-1'), ['r1', 'r2'])
+})
 
-t.test('a router that is given up is struck off last; until then, a later leader waits for it', async t => {
+t.test('a later leader waits for a dead router until its record is removed', async t => {
   const world = new World()
   const registry = world.leader()
   const happened: string[] = []
@@ -85,7 +81,7 @@ t.test('a router that returns before its removal stays; a new one with its worke
   t.strictSame(idsOf(await world.leader().takeOver(signal)), ['r2'])
 })
 
-t.test('a later leader takes it over: what a former one still writes comes too late', async t => {
+t.test('a later leader takes over the registry, and late writes of the former one fail', async t => {
   const world = new World()
   const former = world.leader()
   const happened: string[] = []
@@ -101,7 +97,7 @@ t.test('a later leader takes it over: what a former one still writes comes too l
   t.ok(idsOf(await world.leader().takeOver(signal)).includes('r1'))
 })
 
-t.test('a store that does not answer is asked until it does, and nothing counts before', async t => {
+t.test('retries an unavailable store, and confirms nothing until it responds', async t => {
   const world = new World()
   const { compareAndSet } = world.store
   let isAway = true

@@ -30,7 +30,7 @@ async function start(w: LeaderWorld, name: string, status: number): Promise<Stat
 const pageOf = (w: LeaderWorld, name: string): StatusPage | undefined =>
   w.scheduler.services.get(service(name).id)?.definition.statusPage
 
-t.test('an application without a status page is known by its token from then on', async t => {
+t.test('stores for a token that its application has no status page', async t => {
   const w = await world(t)
   w.router('a')
   t.equal(await start(w, 'v1', 404), 'untried')
@@ -56,7 +56,7 @@ t.test('once a version has the page, the next ones must have it; older ones may 
   t.strictSame(JSON.parse(value), { exists: true, without: [service('v1').id] })
 })
 
-t.test('nothing is learnt where the page was chosen, and nothing is kept of deleted tokens', async t => {
+t.test('detects nothing if the page is configured, and keeps no records of deleted tokens', async t => {
   const w = await world(t)
   const chosen = service('chosen', { 'health-check-url': '/up' })
   const router = w.router('a')
@@ -75,7 +75,7 @@ t.test('nothing is learnt where the page was chosen, and nothing is kept of dele
   t.equal(await w.store.get(KEY), undefined, 'also when something of it still runs')
 })
 
-t.test('a service without a token is known while this leader leads', async t => {
+t.test('keeps the result for a service without a token in the memory of the leader', async t => {
   const w = await world(t)
   const router = w.router('a')
   router.sourceTokens = []

@@ -142,7 +142,7 @@ t.test('errors and latency are those of the last minute', async t => {
   t.match(read().changed, [{ state: 'running', needsAttention: false, recent: { requests: 0 } }])
 })
 
-t.test('routers get pages, then changes only; figures take turns, and failures do not wait', async t => {
+t.test('routers get pages, then only changes; statistics are rate-limited, and failures are not', async t => {
   const { w, read, report, become } = await world(t)
   const ids = Array.from({ length: 1_100 }, (_, index) => `${APP.id}-${index}`)
   for (const id of ids) w.leader.need({ ...APP, id }, [])
@@ -167,7 +167,7 @@ t.test('routers get pages, then changes only; figures take turns, and failures d
   t.not(read().epoch, epoch, 'without readers, the leader drops the feed')
 })
 
-t.test('calm services take turns slowly, and one with an error does not wait for them', async t => {
+t.test('steady services are updated slowly, and one with an error does not wait for them', async t => {
   const { w, read, report } = await world(t)
   const ids = Array.from({ length: 3 * CALM_ROWS_PER_SECOND }, (_, index) => `${APP.id}-${index}`)
   for (const id of ids) w.leader.need({ ...APP, id }, [])

@@ -29,7 +29,7 @@ async function crowd(t: Test): Promise<{
   return { w, definition, asking, knowing }
 }
 
-t.test('with many routers, a service is told to its homes and to those that ask for it', async t => {
+t.test('with many routers, a service is sent only to its home routers and to routers that ask for it', async t => {
   const { w, definition, asking, knowing } = await crowd(t)
   asking.request(definition)
   await w.quiesce()
@@ -39,7 +39,7 @@ t.test('with many routers, a service is told to its homes and to those that ask 
   t.equal(asking.waiting, 0, 'and has slots of its own soon')
 })
 
-t.test('a router that lost interest is told so, and has let go before', async t => {
+t.test('a router is unsubscribed after its subscription expires and it has released its slots', async t => {
   const { w, definition, asking, knowing } = await crowd(t)
   asking.request(definition)
   await w.pass(2_000)
@@ -58,7 +58,7 @@ t.test('a router that lost interest is told so, and has let go before', async t 
   t.equal(w.view(definition.id)?.summary.total, 2)
 })
 
-t.test('a request that comes while a router is about to be let go keeps it', async t => {
+t.test('a request cancels the pending unsubscription of a router', async t => {
   const { w, definition, asking, knowing } = await crowd(t)
   asking.request(definition)
   await w.pass(2_000)
@@ -85,7 +85,7 @@ t.test('homes move when routers come and go; each service has some', async t => 
   t.equal(w.view(definition.id)?.summary.healthy, 2)
 })
 
-t.test('a new leader tells every router what it used of late', async t => {
+t.test('a new leader sends every router the services that it recently used', async t => {
   const { w, definition, asking, knowing } = await crowd(t)
   asking.request(definition)
   await w.pass(2_000)
@@ -104,7 +104,7 @@ t.test('a new leader tells every router what it used of late', async t => {
   t.equal(w.scheduler.count('kill'), 0)
 })
 
-t.test('a router may follow what nobody asks it for, and hears when there is no such service', async t => {
+t.test('a router can subscribe to a service without requests, and is notified if it does not exist', async t => {
   const { w, definition, asking, knowing } = await crowd(t)
   if (asking.session === undefined) throw new Error('it is attached')
   w.leader.follow(asking.session, [definition.id, 'no-such-service'])

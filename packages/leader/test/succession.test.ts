@@ -74,7 +74,7 @@ function fail(): never {
   throw new Error('there must be a session')
 }
 
-t.test('a new version is started at the size of the load of the old one, and takes over when it is there', async t => {
+t.test('a new version starts at the size that the old load needs, and takes over when it is ready', async t => {
   const { w, router, newService, request, state } = await world(t, { load: 7, isHealthy: false })
   w.leader.succeed(request)
   w.leader.succeed(request)
@@ -130,32 +130,35 @@ t.test('a version that runs already, but is too small, grows first', async t => 
   t.equal(w.view(newService.id)?.summary.requested, 5)
 })
 
-t.test('a version that fails more often is withdrawn, its users go back, and the store remembers', async t => {
-  const { w, oldService, newService, request, state, report, withdrawals } = await world(t, { load: 2 })
-  report(oldService.id, 1_000)
-  w.leader.succeed(request)
-  await w.pass(SECOND)
-  t.match(state(), { kind: 'ready' })
-  report(newService.id, 49, 49)
-  await w.pass(SECOND)
-  t.match(state(), { kind: 'ready' }, 'not before there are samples')
-  report(newService.id, 60, 50)
-  await w.quiesce()
-  t.match(state(), { kind: 'withdrawn', reason: /83.3 % of 60 requests failed/ })
-  await w.pass(SECOND)
-  t.match(await withdrawals(), [
-    {
-      token: 'app',
-      version: request.version,
-      serviceId: newService.id,
-      predecessorId: oldService.id,
-      code: 'error-rate',
-    },
-  ])
-  await w.pass(5 * SECOND)
-  t.equal(w.view(newService.id)?.summary.isStale, true)
-  t.equal(w.view(oldService.id)?.summary.isStale, false)
-})
+t.test(
+  'a version that fails more often is withdrawn, its traffic moves back, and the withdrawal is stored',
+  async t => {
+    const { w, oldService, newService, request, state, report, withdrawals } = await world(t, { load: 2 })
+    report(oldService.id, 1_000)
+    w.leader.succeed(request)
+    await w.pass(SECOND)
+    t.match(state(), { kind: 'ready' })
+    report(newService.id, 49, 49)
+    await w.pass(SECOND)
+    t.match(state(), { kind: 'ready' }, 'not before there are samples')
+    report(newService.id, 60, 50)
+    await w.quiesce()
+    t.match(state(), { kind: 'withdrawn', reason: /83.3 % of 60 requests failed/ })
+    await w.pass(SECOND)
+    t.match(await withdrawals(), [
+      {
+        token: 'app',
+        version: request.version,
+        serviceId: newService.id,
+        predecessorId: oldService.id,
+        code: 'error-rate',
+      },
+    ])
+    await w.pass(5 * SECOND)
+    t.equal(w.view(newService.id)?.summary.isStale, true)
+    t.equal(w.view(oldService.id)?.summary.isStale, false)
+  },
+)
 
 t.test('a version that is much slower is withdrawn; one whose token opted out is not', async t => {
   for (const withdrawIfBad of [true, false]) {
@@ -190,7 +193,7 @@ t.test('a version whose requests do not end is withdrawn', async t => {
   t.match(state(), { kind: 'withdrawn', reason: /of 59 requests have not ended after/ })
 })
 
-t.test('a version that crashes is withdrawn before it serves, and kept at one instance for whoever looks', async t => {
+t.test('a crashing version is withdrawn before it serves, and keeps one instance for debugging', async t => {
   const { w, newService, request, latest, state, withdrawals } = await world(t, { load: 4, isHealthy: false })
   w.leader.succeed(request)
   await w.quiesce()
@@ -218,26 +221,23 @@ t.test('a version that crashes is withdrawn before it serves, and kept at one in
   t.equal(await withdrawals(), undefined, 'and goes with the token')
 })
 
-t.test(
-  'the old version keeps its size for a minute, then is scaled as one instance at least, then collected',
-  async t => {
-    const { w, router, oldService, request } = await world(t, { load: 4 })
-    const eager = { ...request }
-    w.leader.succeed(eager)
-    await w.pass(SECOND)
-    finishAll(router, oldService.id)
-    await w.pass(50 * SECOND)
-    t.equal(w.view(oldService.id)?.summary.requested, 4)
-    t.equal(w.view(oldService.id)?.summary.isStale, true)
-    // Fallback period 300 s and stale time-out 15 min after the new version was written.
-    await w.pass(18 * MINUTE, 10 * SECOND)
-    t.ok(w.view(oldService.id))
-    await w.pass(3 * MINUTE, 10 * SECOND)
-    t.equal(w.view(oldService.id), undefined)
-  },
-)
+t.test('the old version keeps its size for a minute, then at least one instance, and is then deleted', async t => {
+  const { w, router, oldService, request } = await world(t, { load: 4 })
+  const eager = { ...request }
+  w.leader.succeed(eager)
+  await w.pass(SECOND)
+  finishAll(router, oldService.id)
+  await w.pass(50 * SECOND)
+  t.equal(w.view(oldService.id)?.summary.requested, 4)
+  t.equal(w.view(oldService.id)?.summary.isStale, true)
+  // Fallback period 300 s and stale time-out 15 min after the new version was written.
+  await w.pass(18 * MINUTE, 10 * SECOND)
+  t.ok(w.view(oldService.id))
+  await w.pass(3 * MINUTE, 10 * SECOND)
+  t.equal(w.view(oldService.id), undefined)
+})
 
-t.test('the old version keeps its time when somebody sets the wall clock', async t => {
+t.test('a wall clock change does not affect how long the old version is kept', async t => {
   const { w, router, oldService, request } = await world(t, { load: 1 })
   w.leader.succeed(request)
   await w.pass(SECOND)
@@ -267,7 +267,7 @@ t.test('a WebSocket holds a superseded version for a while, and is then closed',
   t.equal(w.view(oldService.id), undefined)
 })
 
-t.test('a service that is asked for although it was superseded has its successor started', async t => {
+t.test('a request to a superseded service starts its successor', async t => {
   const { w, oldService, latest } = await world(t, { load: 0 })
   const complete = { ...latest, cpus: 1, mem: 64, 'run-as-user': 'alice' }
   const stored = await w.store.get('tokens/app')

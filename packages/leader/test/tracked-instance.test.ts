@@ -6,7 +6,7 @@ import { recordOf, trackInstance } from '../src/services/tracked-instance.ts'
 
 const HOUR = 3_600_000
 
-t.test('an instance has its times by the clock of who follows it, and tells people those of its host', async t => {
+t.test('converts instance times to the clock of the leader, and displays those of the host', async t => {
   const clock = new VirtualClock()
   const beganMs = clock.nowMs()
   const told = createInstanceRecord('s.1', 's', 'starting', clock.wallMs() - 500)

@@ -28,7 +28,7 @@ for (const [sentence, byMs] of [
       t.ok(w.scheduler.running(hello.id).length >= 9, `${w.scheduler.running(hello.id).length}`)
     })
 
-    await t.test('a service that cannot start any more says why', async t => {
+    await t.test('a service that can no longer start reports why', async t => {
       const { w, instanceId } = await serving(t)
       w.clock.setWallClock(byMs)
       w.scheduler.startFailure = { exitCode: 3, message: 'Exited with code 3' }
@@ -40,7 +40,7 @@ for (const [sentence, byMs] of [
       t.match(w.view(hello.id)?.summary.problem, { key: 'bad-startup-command' })
     })
 
-    await t.test('a service is idle for as long as ever', async t => {
+    await t.test('the idle timeout is unaffected', async t => {
       const { w, router, instanceId } = await serving(t)
       router.finish(hello.id, instanceId)
       await w.pass(20 * MINUTE, MINUTE)
@@ -51,7 +51,7 @@ for (const [sentence, byMs] of [
       t.equal(w.scheduler.count('delete'), 1)
     })
 
-    await t.test('requests that are over at once count as use', async t => {
+    await t.test('requests that end immediately count as use', async t => {
       const { w, router, instanceId } = await serving(t)
       router.finish(hello.id, instanceId)
       await w.quiesce()
@@ -65,7 +65,7 @@ for (const [sentence, byMs] of [
       t.equal(w.scheduler.count('delete'), 0)
     })
 
-    await t.test('people see times of the wall clock', async t => {
+    await t.test('displayed times use the wall clock', async t => {
       const { w } = await serving(t)
       const startedAtMs = w.scheduler.running(hello.id)[0]?.startedAtMs
       w.clock.setWallClock(byMs)

@@ -97,7 +97,7 @@ t.test('a host that is known by name is found when it has moved', async t => {
   await eventually(isFound, 'the host at its new address', { timeoutMs: 20_000 })
 })
 
-t.test('a stream on which nothing comes is ended', async t => {
+t.test('cancels a stream that gets no first message', async t => {
   const server = await serve(t, { isSilent: true })
   const options = { ...channelOptions(auth), interceptors: [auth.clientInterceptor, limitGreeting(SHORT_MS)] }
   const client = new ClusterServiceClient(server.address, auth.channelCredentials, options)
@@ -114,7 +114,7 @@ async function knock(server: RpcServer): Promise<{ readonly closed: Promise<unkn
   return { closed }
 }
 
-t.test('of those who connect and prove nothing, the oldest go; members stay', async t => {
+t.test('closes the oldest unauthenticated connections, and keeps those of members', async t => {
   const server = await serve(t, { pendingMax: 2 })
   const client = createRpcClients(auth).cluster(server.address)
   t.teardown(() => client.close())
@@ -130,7 +130,7 @@ t.test('of those who connect and prove nothing, the oldest go; members stay', as
   stream.cancel()
 })
 
-t.test('who proves nothing for long is cut off', async t => {
+t.test('closes a connection that does not authenticate in time', async t => {
   const server = await serve(t, { ageMsMax: SHORT_MS })
   const { closed } = await knock(server)
   await closed

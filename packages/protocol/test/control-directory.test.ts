@@ -87,7 +87,7 @@ function open(t: Test, servers: readonly RpcServer[]): ControlDirectory {
   return directory
 }
 
-t.test('whoever says so first, the leader of the highest term is known', async t => {
+t.test('follows the leader of the highest term, whichever node reports it first', async t => {
   const [one, two] = [await serve(t), await serve(t)]
   const directory = open(t, [one.server, two.server])
   const told = createRecorder<number>()
@@ -157,7 +157,7 @@ t.test('the members of a new cluster with a higher term replace a list with a hi
   t.strictSame(versions.items, [50, 3])
 })
 
-t.test('who answers is asked when the leader is gone', async t => {
+t.test('calls a responding node when the leader is down', async t => {
   const [one, two] = [await serve(t), await serve(t)]
   const directory = open(t, [one.server, two.server])
   one.control.say({ term: 3, leaderId: 'node-1', address: one.server.address })
@@ -173,7 +173,7 @@ t.test('who answers is asked when the leader is gone', async t => {
   await eventually(() => directory.any() === one.server.address || undefined, 'it to be found again')
 })
 
-t.test('control nodes say where the others are; the latest list counts, beside what the node was told', async t => {
+t.test('watches the latest member list from the control nodes, in addition to the configured addresses', async t => {
   const [one, two, three] = [await serve(t), await serve(t), await serve(t)]
   const told = createRecorder<number>()
   const directory = new ControlDirectory({
@@ -248,7 +248,7 @@ t.test('a router goes to the new leader while the old one only hangs', async t =
   await eventually(() => old.leader.view().routers.length === 0 || undefined, 'the old one to be left')
 })
 
-t.test('a command reaches the member, and its outcome comes back; a member that is away may have taken it', async t => {
+t.test('returns the outcome of a proposal, and treats it as unknown if the member is unreachable', async t => {
   const { control, server } = await serve(t)
   const calls = createClusterCalls(auth)
   t.teardown(() => calls.close())

@@ -104,14 +104,14 @@ async function refusal(call: Promise<string>): Promise<string> {
   }
 }
 
-t.test('a node of the cluster is answered, and its proof is not passed on', async t => {
+t.test('accepts a cluster node, and strips its proof', async t => {
   const echo = await startEcho(t, auth)
   t.equal(await echo.call([auth.clientInterceptor]), 'hello')
   t.equal(await echo.call([authOf('node-2').clientInterceptor]), 'hello', 'any node id will do')
   t.strictSame(echo.seen, [])
 })
 
-t.test('who is refused', async t => {
+t.test('rejects callers without a valid proof', async t => {
   const minutesAgo = authOf('node-1', { clocks: clocksOf(-61_000) })
   const inAMinute = authOf('node-1', { clocks: clocksOf(61_000) })
   const rows: [sentence: string, interceptors: Interceptor[], reason: string][] = [
@@ -152,7 +152,7 @@ t.test('who is refused', async t => {
     t.match(await refusal(echo.call(interceptors)), `WTR_NODE_REFUSED: ${reason}`, sentence)
 })
 
-t.test('a refused proof is no fault of the client behind it', async t => {
+t.test('a rejected proof is not reported as a client error', async t => {
   const echo = await startEcho(t, auth)
   const error: ServiceError = await echo.call([]).then(
     () => t.fail('it was answered'),
@@ -161,7 +161,7 @@ t.test('a refused proof is no fault of the client behind it', async t => {
   t.match(fromServiceError(error), { code: 'WTR_NODE_REFUSED', status: 503, retryable: true })
 })
 
-t.test('clocks may be a little apart', async t => {
+t.test('tolerates a small clock skew', async t => {
   const echo = await startEcho(t, oldAuth())
   t.equal(await echo.call([authOf('a', { clocks: clocksOf(-50_000) }).clientInterceptor]), 'hello')
   t.equal(await echo.call([authOf('b', { clocks: clocksOf(50_000) }).clientInterceptor]), 'hello')
@@ -189,7 +189,7 @@ t.test('a proof counts once, and for its own method only', async t => {
   t.match(foreign, /^v1 node-1 \d{13} [0-9a-f]{24} [0-9a-f]{64}$/, 'and the secret is not in it')
 })
 
-t.test('a proof does not outlive the process that took it', async t => {
+t.test('rejects a proof from before the process started', async t => {
   let proof = ''
   const record = tamper(given => {
     proof = given
@@ -206,7 +206,7 @@ t.test('a proof does not outlive the process that took it', async t => {
   t.equal(await after.call([authOf('node-2').clientInterceptor]), 'hello', 'a fresh one is taken')
 })
 
-t.test('a wall clock that is set changes nothing between processes that share it', async t => {
+t.test('a wall clock change does not affect processes that share the clock', async t => {
   const clocks = clocksOf(0)
   const echo = await startEcho(t, authOf('node-1', { clocks }))
   let proof = ''
@@ -226,7 +226,7 @@ t.test('a wall clock that is set changes nothing between processes that share it
   }
 })
 
-t.test('the secret is exchanged one node after the other', async t => {
+t.test('the secret can be rotated one node at a time', async t => {
   const both = await startEcho(t, authOf('node-1', { secrets: ['the new secret of the cluster', SECRET] }))
   t.equal(await both.call([authOf('node-2').clientInterceptor]), 'hello', 'a node that knows only the old one')
   const fresh = authOf('node-3', { secrets: ['the new secret of the cluster'] })
@@ -253,14 +253,14 @@ t.test('mutual TLS: only with a certificate of the cluster', async t => {
   t.equal(proofless, 'WTR_NODE_REFUSED: no proof of membership', 'a certificate is not enough')
 })
 
-t.test('an address that this machine does not have', async t => {
+t.test('reports a listen address that this machine does not have', async t => {
   await t.rejects(startRpcServer({ host: '192.0.2.1', port: 0 }, [], auth), {
     code: 'WTR_LISTEN_FAILED',
     message: /this machine does not have that address: --advertise one that it has/,
   })
 })
 
-t.test('an address that is taken', async t => {
+t.test('reports a listen address that is in use', async t => {
   const first = await startRpcServer({ host: '127.0.0.1', port: 0 }, [], auth)
   t.teardown(() => first.close())
   const port = Number(first.address.split(':')[1])

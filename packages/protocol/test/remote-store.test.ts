@@ -57,7 +57,7 @@ t.test('the contract of stores holds across the network', async t => {
   for (const { name, run } of cases) await t.resolves(within(run(), name, { timeoutMs: 60_000 }), name)
 })
 
-t.test('a watcher that reads too slowly is told so', async t => {
+t.test('a watcher that reads too slowly gets an error', async t => {
   const { local, remote } = await serve(t, createMemoryStore({ watchLimits: { queueChangesMax: 16 } }))
   const watch = remote.watch('', new AbortController().signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { kind: 'synced' } })
@@ -104,8 +104,8 @@ function follow(
   return { changes, ended }
 }
 
-t.test('a watch ends when the server goes, when the store closes, and when nobody wants it any more', async t => {
-  await t.test('the server goes', async t => {
+t.test('a watch ends when the server stops, the store closes, or the watcher aborts', async t => {
+  await t.test('the server stops', async t => {
     const { remote, local, stopServer, port } = await serve(t)
     await local.compareAndSet('k/a', 0, '1')
     const { changes, ended } = follow(remote, new AbortController().signal)
@@ -125,7 +125,7 @@ t.test('a watch ends when the server goes, when the store closes, and when nobod
     await local.close()
     t.equal(await within(ended, 'the end of the watch'), 'ended')
   })
-  await t.test('the watcher aborts: the server lets go as well', async t => {
+  await t.test('the server releases a watch that the watcher aborts', async t => {
     const local = createMemoryStore()
     const signals: AbortSignal[] = []
     const { remote } = await serve(t, {
@@ -144,7 +144,7 @@ t.test('a watch ends when the server goes, when the store closes, and when nobod
     if (signal && !signal.aborted) await within(once(signal, 'abort'), 'the server to let go')
     t.equal(signals.length, 1)
   })
-  await t.test('a reader that leaves a listing early: the server lets go as well', async t => {
+  await t.test('the server releases a listing that the reader leaves early', async t => {
     const local = createMemoryStore()
     let isOver = false
     const { remote } = await serve(t, {
@@ -228,7 +228,7 @@ async function twoControls(t: Test) {
   }
 }
 
-t.test('a write that a former leader does not answer is put to the next one, and applied once', async t => {
+t.test('a write that the former leader does not answer is retried at the next one, and applied once', async t => {
   const { remote, asked, silenceFirst, secondLeads, untilAsked } = await twoControls(t)
   silenceFirst()
   const writing = remote.compareAndSet('a', 0, '1')
@@ -239,7 +239,7 @@ t.test('a write that a former leader does not answer is put to the next one, and
   t.strictSame(await remote.compareAndSet('a', 1, '2'), { kind: 'written', version: 2 })
 })
 
-t.test('the same when the former leader dies', async t => {
+t.test('a write is retried and applied once when the former leader dies', async t => {
   const { remote, silenceFirst, secondLeads, untilAsked, closeFirst } = await twoControls(t)
   silenceFirst()
   const writing = remote.compareAndSet('a', 0, '1')
@@ -249,7 +249,7 @@ t.test('the same when the former leader dies', async t => {
   t.strictSame(await writing, { kind: 'written', version: 1 })
 })
 
-t.test('when the next one has forgotten the session, nobody pretends to know', async t => {
+t.test('the outcome is reported as unknown if the next leader has lost the session', async t => {
   const { remote, silenceFirst, secondLeads, untilAsked, forgetAtSecond } = await twoControls(t)
   silenceFirst()
   forgetAtSecond()
@@ -259,7 +259,7 @@ t.test('when the next one has forgotten the session, nobody pretends to know', a
   await t.rejects(writing, { code: 'WTR_STORE_UNAVAILABLE', retryable: true, message: /not known/ })
 })
 
-t.test('a read that a former leader does not answer is put to the next one', async t => {
+t.test('a read that the former leader does not answer is retried at the next one', async t => {
   const { remote, secondLeads } = await twoControls(t)
   await remote.compareAndSet('a', 0, '1')
   const reading = remote.get('a')

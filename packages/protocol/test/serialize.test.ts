@@ -20,7 +20,7 @@ t.test('a message that cannot be encoded leaves nothing in the next one', async 
   t.strictSame(AttachResponse.decode(serialize(AttachResponse, welcome('b'))), welcome('b'))
 })
 
-t.test('numbers of any size are read back, and a cut message is refused', async t => {
+t.test('decodes numbers of any size, and rejects a truncated message', async t => {
   for (const term of [0, 1, 127, 128, 2 ** 32, Number.MAX_SAFE_INTEGER])
     t.strictSame(deserialize(AttachResponse, serialize(AttachResponse, welcome('a', term))), welcome('a', term))
   t.throws(() => deserialize(AttachResponse, serialize(AttachResponse, welcome('a')).subarray(0, 3)))

@@ -31,7 +31,7 @@ class Crowd implements Source {
   }
 }
 
-t.test('of much work that comes at once, a few messages are read in each turn, and more in later ones', async t => {
+t.test('reads a few messages of a burst in each turn, and more in later turns', async t => {
   const crowd = new Crowd()
   for (const title of ['the first crowd', 'the next one begins anew']) {
     crowd.received.length = 0

@@ -44,7 +44,7 @@ const rows: readonly Row[] = [
   ['a header that only looks like one', '/apps', { ...OWN, 'x-waiters': 'many' }, true],
 ]
 
-t.test('who answers: Waiter itself, or a service', async t => {
+t.test('decides whether Waiter or a service handles a request', async t => {
   for (const [sentence, path, headers, isApi] of rows)
     t.equal(classifyRequest(headOf({ path, headers }), isWaiterHost).isApi, isApi, sentence)
 })

@@ -78,7 +78,7 @@ t.test('with one user, a service sees what the client sent', async t => {
   }
 })
 
-t.test('a key of Waiter’s reaches no service, however it is written', async t => {
+t.test('Waiter’s API keys never reach a service, in any spelling', async t => {
   const router = await startTestRouter(t, { authentication, entitlements: createSimpleEntitlements(['alice']) })
   const tokens = { closed: {}, open: { authentication: 'disabled', version: '2' } }
   for (const [token, more] of Object.entries(tokens)) {

@@ -47,7 +47,7 @@ t.test('an election causes no problem and no ping', async t => {
   t.strictSame(pinged, [])
 })
 
-t.test('a router that reaches nobody has a problem until it reaches a node or a leader', async t => {
+t.test('an isolated router reports a problem until it reaches a node or a leader', async t => {
   const { contact, reachable, advance } = createWorld(['b:1', 'c:1'])
   const failToAttach = () => contact.onLeaderEvent('lost')
   failToAttach()
@@ -77,7 +77,7 @@ t.test('a router that keeps refusing its leader has a problem, even if it reache
   t.equal(await advance(ISOLATED_AFTER_MS), undefined, 'that leader has gone')
 })
 
-t.test('witnesses are the routers of other hosts, or else of other nodes', async t => {
+t.test('pings the routers of other hosts, or else those of other nodes', async t => {
   const [own, sibling, neighbour, remote] = ['10.0.0.1:1', '10.0.0.1:2', '10.0.0.1:3', '10.0.0.11:1']
   t.strictSame(chooseWitnesses(own, [sibling], [sibling, neighbour, remote]), [remote])
   t.strictSame(chooseWitnesses(own, [sibling], [sibling, neighbour]), [neighbour])

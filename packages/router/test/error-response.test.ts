@@ -86,7 +86,7 @@ t.test('text names every fact on a line of its own', async t => {
   t.notMatch(text, /Instance Id|Waiter Token|Service Owner/, 'what is not known is left out')
 })
 
-t.test('HTML: hostile values stay text', async t => {
+t.test('HTML: escapes untrusted values', async t => {
   const evil = `"><script>alert('x')</script>&`
   const response = renderRequestError(
     { status: 400, message: `${evil} https://e.com/"onmouseover=1`, title: evil, details: { [evil]: evil } },
@@ -125,7 +125,7 @@ t.test('HTML: links of the message and of the footer', async t => {
   t.match(html, '<title>Request Timeout</title>')
 })
 
-t.test('headers of the error come along', async t => {
+t.test('includes the headers of the error', async t => {
   const response = renderRequestError(
     { status: 401, message: 'no', headers: [['www-authenticate', 'Negotiate']] },
     context,

@@ -63,7 +63,7 @@ const problem = {
   details: { cause: 'The command exited with code 3.', advice: 'Read <it>.', 'exit-code': 3, stderr: ['a secret'] },
 }
 
-t.test('who manages a service sees what its failed instances wrote; others see why it failed', async t => {
+t.test('only users who manage a service see the output of its failed instances; others see the cause', async t => {
   const { call, json, id } = await start(t, { status: 'Failing', problem })
   for (const [user, stderr] of [
     ['alice', ['a secret']],
@@ -85,7 +85,7 @@ t.test('who manages a service sees what its failed instances wrote; others see w
   t.match(text.text, 'Invalid startup command\n  The command exited with code 3. Read <it>.\n')
 })
 
-t.test('while a service does not start, its pages and a request that gives up say what is known', async t => {
+t.test('status pages and queue timeouts explain why a service does not start', async t => {
   const known = { startProgress: 'GET /status on port 10169 answered 404.', startOutput: 'a secret' }
   const { json, id, log } = await start(t, { status: 'Starting', ...known })
   for (const [user, output] of [

@@ -41,7 +41,7 @@ const isAdmitted = ({ status, text }: TestResponse): boolean =>
 
 const patterns: CorsPolicy = { kind: 'patterns', allowedOrigins: [] }
 
-t.test('a form that a page of another site posts by going to it', async t => {
+t.test('a form post that navigates from another site', async t => {
   const { 'sec-fetch-site': _, 'sec-fetch-mode': __, 'sec-fetch-dest': ___, ...plainHttp } = FORM
   const rows: [story: string, host: string, headers: Record<string, string>, path: string, isAllowed: boolean][] = [
     ['by a rule', 'ruled', FORM, '/acs', true],
@@ -73,7 +73,7 @@ t.test('a form that a page of another site posts by going to it', async t => {
   for (const host of Object.keys(TOKENS)) t.match(await post(strict, host, FORM), { status: 403 }, host)
 })
 
-t.test('the answer says what would allow it', async t => {
+t.test('the rejection says how to allow the request', async t => {
   const detailsOf = async (router: StartedRouter, headers: Record<string, string>) =>
     JSON.parse((await post(router, 'plain', { accept: 'application/json', ...headers })).text)['waiter-error'].details
   const script = { ...FORM, 'sec-fetch-mode': 'cors' }
@@ -100,16 +100,19 @@ t.test('a page’s own form, when the page sends no referrer', async t => {
   t.match(await post(router, 'localhost', own, '/token?token=plain'), { status: 403 }, 'the API believes no such page')
 })
 
-t.test('every answer that may differ by the origin says so, also to requests without one', async t => {
-  const router = await start(t, { kind: 'patterns', allowedOrigins: [LOGIN] })
-  const ask = await serveTokens(t, router, ['plain'])
-  t.equal((await ask('plain')).answer.headers.vary, 'origin')
-  t.match((await ask('plain', { origin: LOGIN })).answer.headers, {
-    vary: 'origin',
-    'access-control-allow-origin': LOGIN,
-  })
-  for (const path of ['/apps', '/status', '/no-such-path', '/token?token=plain', '/waiter-auth'])
-    t.match((await router.call({ path })).headers.vary, /^origin\b/, path)
-  const preflight = { origin: LOGIN, 'access-control-request-method': 'GET', host: 'plain' }
-  t.equal((await router.call({ method: 'OPTIONS', headers: preflight })).headers.vary, 'origin')
-})
+t.test(
+  'every response that may depend on the origin has a vary header, even for requests without an origin',
+  async t => {
+    const router = await start(t, { kind: 'patterns', allowedOrigins: [LOGIN] })
+    const ask = await serveTokens(t, router, ['plain'])
+    t.equal((await ask('plain')).answer.headers.vary, 'origin')
+    t.match((await ask('plain', { origin: LOGIN })).answer.headers, {
+      vary: 'origin',
+      'access-control-allow-origin': LOGIN,
+    })
+    for (const path of ['/apps', '/status', '/no-such-path', '/token?token=plain', '/waiter-auth'])
+      t.match((await router.call({ path })).headers.vary, /^origin\b/, path)
+    const preflight = { origin: LOGIN, 'access-control-request-method': 'GET', host: 'plain' }
+    t.equal((await router.call({ method: 'OPTIONS', headers: preflight })).headers.vary, 'origin')
+  },
+)

@@ -26,7 +26,7 @@ function told(
   return fields.linesOf(exchange.exchange)
 }
 
-t.test('who is believed', async t => {
+t.test('decides which proxies are trusted', async t => {
   const header = { kind: 'trusted-header', header: 'x-user', addresses: ['10.0.0.0/8'] } as const
   const rows: [story: string, isTrusted: (address: string) => boolean, trusted: string[], others: string[]][] = [
     ['loopback', createPeerTest([], ONE_USER), ['127.0.0.1', '127.9.9.9', '::1', '::ffff:127.0.0.1'], ['10.0.0.1', '']],
@@ -44,7 +44,7 @@ t.test('who is believed', async t => {
   }
 })
 
-t.test('what a service is told', async t => {
+t.test('sends forwarding headers to the service', async t => {
   const fields = new ForwardedFields(createPeerTest([], ONE_USER), silentLogger)
   const own = { 'x-forwarded-proto': 'http', 'x-forwarded-host': 'app.example.com:8080' }
   t.equal(told(fields, '192.0.2.7'), lines({ 'x-forwarded-for': '192.0.2.7', ...own }))
@@ -87,7 +87,7 @@ t.test('what a service is told', async t => {
   t.equal(told(fields, '127.0.0.1', { authorization: 'Bearer x' }), lines({ 'x-forwarded-for': '127.0.0.1', ...own }))
 })
 
-t.test('what is dropped is logged once for each peer, and not for any number of them', async t => {
+t.test('logs dropped headers once per peer, up to a limit', async t => {
   const logged: unknown[] = []
   const fields = new ForwardedFields(() => false, { ...silentLogger, warn: about => void logged.push(about) })
   for (let round = 0; round < 2; round++) {

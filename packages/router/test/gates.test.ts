@@ -56,7 +56,7 @@ const AT_ONCE = { 'x-waiter-queue-timeout': '1' }
 const get = (router: StartedRouter, host: string, headers: Record<string, string> = {}, path = '/') =>
   router.call({ path, headers: { host, ...AT_ONCE, ...headers } })
 
-t.test('who may use a service', async t => {
+t.test('authorizes requests to a service', async t => {
   const router = await start(t, {
     open: {},
     'run-as-alice': { 'permitted-user': undefined },
@@ -79,7 +79,7 @@ t.test('who may use a service', async t => {
   t.match(await get(router, 'unknown', as('alice')), { status: 400, text: /Unable to identify service/ })
 })
 
-t.test('who may use the API', async t => {
+t.test('authorizes requests to the API', async t => {
   const router = await start(t, { anybody: { authentication: 'disabled' }, closed: {} })
   for (const path of ['/apps', '/settings', '/state', '/tokens', '/token?token=closed', '/waiter-auth', '/profiles'])
     t.match(await router.call({ path }), { status: 401 }, path)
@@ -145,7 +145,7 @@ t.test('a login by cookie', async t => {
   t.match(await router.call({ path: '/oidc/v1/callback' }), { status: 501 })
 })
 
-t.test('maintenance and https come before any question', async t => {
+t.test('maintenance and HTTPS redirects come before authentication', async t => {
   const router = await start(t, {
     down: { maintenance: { message: 'back <soon>' }, 'https-redirect': true },
     secure: { 'https-redirect': true },
@@ -234,7 +234,7 @@ t.test('pages of other origins', async t => {
   t.match(await open.call({ method: 'POST', path: '/token', headers: foreign }), { status: 403 }, 'never the API')
 })
 
-t.test('consent: a token without a user runs as whoever agrees', async t => {
+t.test('consent: a token without a user runs as the user who consents', async t => {
   const router = await start(t, { app: { 'run-as-user': '*', 'permitted-user': '*', 'interstitial-secs': 0 } })
   const asks = await get(router, 'app', as('bob'), '/a?b=c')
   t.match(asks, { status: 303, headers: { location: '/waiter-consent/a?b=c' } })
@@ -355,7 +355,7 @@ t.test('interstitial: browsers see a page while a service starts', async t => {
   t.match(await get(router, 'app', { accept: 'text/html' }, '/waiter-interstitial/'), { status: 401 })
 })
 
-t.test('hostile heads end in a refusal', async t => {
+t.test('rejects malicious request heads', async t => {
   const router = await start(t, {
     app: { 'run-as-user': '*', 'permitted-user': '*', 'cors-rules': [{ 'origin-regex': '.*' }] },
   })

@@ -19,7 +19,7 @@ const context: ErrorContext = {
   own: [['x-cid', 'cid-1']],
 }
 
-t.test('what is a gRPC call', async t => {
+t.test('detects gRPC calls', async t => {
   const rows: [sentence: string, version: '1.1' | '2.0', contentType: string | undefined, isGrpc: boolean][] = [
     ['over HTTP/2, by its content type', '2.0', 'application/grpc', true],
     ['with an encoding', '2.0', 'application/grpc+proto', true],
@@ -58,7 +58,7 @@ t.test('an error is trailers only: status 200, a gRPC status, the message in one
   t.equal(headers.get('x-cid'), 'cid-1')
 })
 
-t.test('who accepts a page gets a page', async t => {
+t.test('a client that accepts a page gets an error page', async t => {
   const answer = renderRequestError({ status: 503, message: 'no' }, { ...context, accept: 'application/json' })
   t.equal(answer.status, 503)
 })

@@ -97,7 +97,7 @@ async function addFormerTokens(store: KeyValueStore, below: (bound: number) => n
   }
 }
 
-t.test('nobody changes which service answers the name of somebody else', async t => {
+t.test('no user can change which service handles the host name of another owner', async t => {
   const outcomes = { written: 0, refused: 0 }
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { below } = createPrng(seed)

@@ -9,7 +9,7 @@ import { startTestRouter } from './support/started-router.ts'
 
 const DESCRIPTION = { cmd: 'serve', cpus: 1, mem: 1, 'run-as-user': 'alice' }
 
-t.test('a host finds its token whatever the capitals, if only one is meant', async t => {
+t.test('a host matches its token in any letter case, if the match is unique', async t => {
   const replica = new TokenReplica(createMemoryStore(), silentLogger)
   const write = (name: string, version: number, deleted = false): void =>
     void replica.learn(name, JSON.stringify({ ...DESCRIPTION, deleted }), version)
@@ -89,7 +89,7 @@ t.test('one service under all of its names', async t => {
   t.equal((await router.call({ method: 'POST', headers: other })).status, 403, 'those of Waiter are not')
 })
 
-t.test('Waiter’s own name with the dot of the root', async t => {
+t.test('recognizes Waiter’s own name with a trailing dot', async t => {
   const router = await startTestRouter(t)
   t.equal((await router.call({ path: '/tokens', headers: { host: 'localhost.' } })).status, 200)
   const page = { host: 'localhost.:9091', origin: 'http://localhost.:3000' }
@@ -155,7 +155,7 @@ t.test('a control node that ends while it writes a new token', async t => {
   t.strictSame(left, [], 'nothing is left of a forgotten token')
 })
 
-t.test('operators hear of names that have several owners already', async t => {
+t.test('warns operators about names that already have several owners', async t => {
   const store = createMemoryStore()
   const write = (token: string, owner: string) =>
     store.compareAndSet(`tokens/${token}`, 0, JSON.stringify({ ...DESCRIPTION, version: '1', owner }))

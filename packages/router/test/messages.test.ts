@@ -1,7 +1,7 @@
 import t from 'tap'
 import { MESSAGE_KEYS, withMessages } from '../src/errors/messages.ts'
 
-t.test('sentences in the words of an administrator', async t => {
+t.test('applies the configured message overrides', async t => {
   const messages = { 'not-found': 'Nothing here', 'bad-startup-command': 'Read the manual', 'tls-error': undefined }
   const say = (message: string, details?: Record<string, unknown>) =>
     withMessages({ status: 503, message, ...(details === undefined ? {} : { details }) }, messages).message

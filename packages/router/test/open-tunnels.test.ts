@@ -11,7 +11,7 @@ function tunnel() {
   return made
 }
 
-t.test('only tunnels to instances that are stopped are closed, also one that begins too late', async t => {
+t.test('closes only the tunnels to stopping instances, including one that opens later', async t => {
   const tunnels = new OpenTunnels()
   const [first, second, ended, other, late] = [tunnel(), tunnel(), tunnel(), tunnel(), tunnel()]
   for (const one of [first, second, ended]) tunnels.add('a', one)

@@ -50,7 +50,7 @@ t.test('without a slot a request waits; the leader is asked when nothing is assi
   t.strictSame(w.needs, [ID], 'with an instance at hand the leader hears by the load')
 })
 
-t.test('the leader is asked again after a while, and at once after slots came and went', async t => {
+t.test('asks the leader again after a delay, and immediately after slots were assigned and withdrawn', async t => {
   const w = world(t)
   w.request()
   w.nowMs += 1_000
@@ -72,7 +72,7 @@ t.test('a client that leaves while it waits', async t => {
   t.equal(second.isForwarding, true)
 })
 
-t.test('each ending is counted, answered and released once', async t => {
+t.test('every outcome is counted, responded to and released once', async t => {
   type Row = readonly [
     outcome: Outcome,
     count: keyof ServiceRuntime['counts'],
@@ -138,21 +138,24 @@ t.test('an instance that works on an abandoned request has no free slot, and the
   t.equal(w.runtime.machine.slotsInUse, 0)
 })
 
-t.test('the same when its total time is up: the client is answered at once', async t => {
-  const w = world(t)
-  w.assign({ a: 1 })
-  const fake = w.request({ totalTimeoutMs: 1_000 })
-  fake.isBackendSlow = true
-  for (const callback of [...w.timers.keys()]) callback()
-  t.match(fake.answers, [{ status: 504 }])
-  t.match(w.counts, { outstanding: 1 })
-  t.equal(w.runtime.machine.slotsInUse, 1)
-  fake.targets[0]?.onBackendFree?.()
-  t.match(w.counts, { outstanding: 0, 'instance-error': 1 })
-  t.equal(w.runtime.machine.slotsInUse, 0)
-})
+t.test(
+  'an abandoned request keeps its slot after a total timeout, and the client gets a response immediately',
+  async t => {
+    const w = world(t)
+    w.assign({ a: 1 })
+    const fake = w.request({ totalTimeoutMs: 1_000 })
+    fake.isBackendSlow = true
+    for (const callback of [...w.timers.keys()]) callback()
+    t.match(fake.answers, [{ status: 504 }])
+    t.match(w.counts, { outstanding: 1 })
+    t.equal(w.runtime.machine.slotsInUse, 1)
+    fake.targets[0]?.onBackendFree?.()
+    t.match(w.counts, { outstanding: 0, 'instance-error': 1 })
+    t.equal(w.runtime.machine.slotsInUse, 0)
+  },
+)
 
-t.test('a redirect to the port of an instance goes to where the client asked', async t => {
+t.test('rewrites a redirect to the instance port to the address that the client used', async t => {
   type Row = readonly [status: number, location: string | undefined, expected: string | undefined]
   const rows: readonly Row[] = [
     [301, 'http://app.example.com:10000/docs/?a=b#c', 'http://app.example.com/docs/?a=b#c'],
@@ -175,7 +178,7 @@ t.test('a redirect to the port of an instance goes to where the client asked', a
   }
 })
 
-t.test('a request of which nothing was sent goes to another instance', async t => {
+t.test('an unsent request is retried on another instance', async t => {
   const w = world(t)
   w.assign({ a: 1, b: 1 })
   const fake = w.request()
@@ -187,7 +190,7 @@ t.test('a request of which nothing was sent goes to another instance', async t =
   t.equal(w.runtime.machine.slotsInUse, 0)
 })
 
-t.test('it goes before those that came later', async t => {
+t.test('a retry goes ahead of later requests', async t => {
   const w = world(t)
   w.assign({ a: 1 })
   const [first, second] = [w.request(), w.request()]
@@ -196,42 +199,42 @@ t.test('it goes before those that came later', async t => {
   t.equal(second.isForwarding, false)
 })
 
-t.test('an instance that refuses a request unseen counts as busy, and another gets it', async t => {
-  const w = world(t)
-  w.assign({ a: 1, b: 1 })
-  const fake = w.request()
-  fake.end(notSent('unprocessed'))
-  t.equal(fake.targets.length, 2)
-  t.not(fake.targets[0]?.port, fake.targets[1]?.port)
-  const failures = w.runtime.machine.instanceStates().map(state => state.consecutiveFailures)
-  t.strictSame(failures.sort(), [0, 1])
-})
-
 t.test(
-  'a gRPC status of 14, in head or trailers, counts as busy; the backend speaks what its service says',
+  'an instance that refuses a request unprocessed counts as busy, and another instance gets the request',
   async t => {
-    for (const [protocol, grpcStatus, from, failures] of [
-      ['h2c', '14', 'onResponseHead', 1],
-      ['h2', '14', 'onResponseTrailers', 1],
-      ['h2c', '13', 'onResponseTrailers', 0],
-      ['http', '14', 'onResponseTrailers', 0],
-    ] as const) {
-      const w = world(t, { 'backend-proto': protocol })
-      w.assign({ a: 1 })
-      const fake = w.request()
-      const target = fake.targets[0]!
-      t.equal(target.protocol, protocol)
-      const get = (name: string) => (name === 'grpc-status' ? grpcStatus : undefined)
-      if (from === 'onResponseHead') target.onResponseHead?.(200, get, 1)
-      else target.onResponseTrailers?.(get)
-      fake.end(completed(200))
-      t.match(w.counts, { successful: 1 })
-      t.equal(w.runtime.machine.instanceStates()[0]?.consecutiveFailures, failures, `${protocol} ${grpcStatus} ${from}`)
-    }
+    const w = world(t)
+    w.assign({ a: 1, b: 1 })
+    const fake = w.request()
+    fake.end(notSent('unprocessed'))
+    t.equal(fake.targets.length, 2)
+    t.not(fake.targets[0]?.port, fake.targets[1]?.port)
+    const failures = w.runtime.machine.instanceStates().map(state => state.consecutiveFailures)
+    t.strictSame(failures.sort(), [0, 1])
   },
 )
 
-t.test('after ten such attempts the client is told', async t => {
+t.test('gRPC status 14 in headers or trailers counts as busy; the backend protocol is that of the service', async t => {
+  for (const [protocol, grpcStatus, from, failures] of [
+    ['h2c', '14', 'onResponseHead', 1],
+    ['h2', '14', 'onResponseTrailers', 1],
+    ['h2c', '13', 'onResponseTrailers', 0],
+    ['http', '14', 'onResponseTrailers', 0],
+  ] as const) {
+    const w = world(t, { 'backend-proto': protocol })
+    w.assign({ a: 1 })
+    const fake = w.request()
+    const target = fake.targets[0]!
+    t.equal(target.protocol, protocol)
+    const get = (name: string) => (name === 'grpc-status' ? grpcStatus : undefined)
+    if (from === 'onResponseHead') target.onResponseHead?.(200, get, 1)
+    else target.onResponseTrailers?.(get)
+    fake.end(completed(200))
+    t.match(w.counts, { successful: 1 })
+    t.equal(w.runtime.machine.instanceStates()[0]?.consecutiveFailures, failures, `${protocol} ${grpcStatus} ${from}`)
+  }
+})
+
+t.test('the client gets an error after ten unsent attempts', async t => {
   const w = world(t)
   w.assign({ a: 1 })
   const fake = w.request()
@@ -282,7 +285,7 @@ t.test('an idempotent request that got no answer is tried once more', async t =>
   t.equal(w.runtime.machine.slotsInUse, 0)
 })
 
-t.test('but not when its time in the queue is over: the failure is the better answer', async t => {
+t.test('a request is not retried after its queue deadline, and gets the original error', async t => {
   const w = world(t)
   w.assign({ a: 1 })
   const fake = w.request({ queueTimeoutMs: 1_000 })
@@ -308,7 +311,7 @@ t.test('a client that leaves between two attempts', async t => {
   t.equal(fake.targets.length, 1)
 })
 
-t.test('queue time-out while no instance can be started: the reason is told', async t => {
+t.test('a queue timeout includes the reason why no instance can start', async t => {
   const w = world(t)
   w.request({ queueTimeoutMs: 2_000 })
   w.assign({}, { healthy: 0, unhealthy: 0, startTrouble: 'no port is free.' })
@@ -370,7 +373,7 @@ t.test('a full queue', async t => {
   t.match(w.counts, { outstanding: 2, 'generic-error': 1 })
 })
 
-t.test('a service that cannot start: who waits and who comes is told why, until it can', async t => {
+t.test('queued and new requests get the deployment error until the service can start', async t => {
   const w = world(t)
   const waiting = w.request()
   const problem = { key: 'bad-startup-command', message: 'Invalid startup command', details: { 'exit-code': 127 } }
@@ -407,7 +410,7 @@ t.test('a service that the leader took away is forgotten when its last request i
   })
 })
 
-t.test('what the leader hears of use on instances that were taken away', async t => {
+t.test('reports the use of withdrawn instances to the leader', async t => {
   const w = world(t, { 'concurrency-level': 2 })
   let notes = 0
   w.table.connect({
@@ -465,7 +468,7 @@ t.test(
   },
 )
 
-t.test('the budget also ends the second try of what got no answer', async t => {
+t.test('the retry budget also limits retries of requests without a response', async t => {
   const w = world(t)
   w.assign({ a: 1, b: 1 })
   while (w.runtime.retries.take(w.nowMs));
@@ -477,7 +480,7 @@ t.test('the budget also ends the second try of what got no answer', async t => {
   t.match(w.errors[0]?.error.details, { code: 'WTR_BACKEND_FAILED' })
 })
 
-t.test('a request that breaks off is told how instances of its service have failed lately', async t => {
+t.test('the error for a broken connection includes recent instance failures', async t => {
   const recentFailure = 'An instance was killed for memory: 512 of 384 MiB.'
   const w = world(t)
   w.assign({ a: 1 }, { recentFailure })
@@ -534,7 +537,7 @@ t.test('an instance that sends a long body has not hung, whatever its health che
   t.strictSame(w.runtime.loadRow().instances, [])
 })
 
-t.test('the request under which an instance was killed waits a moment for the reason', async t => {
+t.test('a request whose instance was killed waits briefly for the reason', async t => {
   const recentFailure = 'An instance was killed for memory: 512 of 384 MiB.'
   const w = world(t)
   w.assign({ a: 1 })
@@ -558,7 +561,7 @@ t.test('a router without file descriptors does not blame the instance', async t 
   t.equal(fake.targets.length, 2, 'it is sent there again')
 })
 
-t.test('debug headers tell of retries', async t => {
+t.test('debug headers include the number of retries', async t => {
   const w = world(t)
   w.assign({ a: 1, b: 1 })
   const fake = w.request({ isDebug: true })
@@ -617,7 +620,7 @@ t.test(
   },
 )
 
-t.test('the instance hears how much of the total time-out is left, and what is past it is not begun', async t => {
+t.test('forwards the remaining total timeout, and does not start an expired request', async t => {
   const w = world(t)
   w.assign({ a: 1 })
   const first = w.request()
@@ -667,7 +670,7 @@ t.test('a total time-out ends a request wherever it is', async t => {
   t.match(w.counts, { total: 5, outstanding: 0, successful: 2, 'generic-error': 2, 'instance-error': 1 })
 })
 
-t.test('a slot that comes to who waits: the leader hears that the instance is in use', async t => {
+t.test('reports the instance as in use when a queued request gets a slot', async t => {
   const w = world(t)
   const report = () => w.table.collectLoads(false).flatMap(({ instances }) => instances)
   w.request()
@@ -683,7 +686,7 @@ t.test('a slot that comes to who waits: the leader hears that the instance is in
   t.match(report(), [{ inUse: 1 }, { inUse: 1 }])
 })
 
-t.test('the callback of a request is not allocated among old objects', async t => {
+t.test('the callback of a request is not allocated in the old generation', async t => {
   process.getBuiltinModule('node:v8').setFlagsFromString('--allow-natives-syntax')
   const isYoung = new Function('value', 'return %InYoungGeneration(value)')
   const w = world(t)

@@ -12,7 +12,7 @@ function drain(budget: RetryBudget, nowMs: number): number {
   return taken
 }
 
-t.test('a quiet service has a few retries, which come back with time', async t => {
+t.test('an idle service has a few retries, which refill over time', async t => {
   const budget = new RetryBudget(0)
   t.equal(drain(budget, 0), FLOOR)
   t.equal(drain(budget, 500), 1, 'two a second')
@@ -20,7 +20,7 @@ t.test('a quiet service has a few retries, which come back with time', async t =
   t.strictSame(budget.counts(3_600_000), { available: 0, granted: 2 * FLOOR + 1, denied: 3 })
 })
 
-t.test('a busy one saves up a quarter of its requests, and so many at most', async t => {
+t.test('a busy service earns one retry per four requests, up to a limit', async t => {
   const budget = new RetryBudget(0)
   drain(budget, 0)
   for (let i = 0; i < 100; i++) budget.deposit()
@@ -29,7 +29,7 @@ t.test('a busy one saves up a quarter of its requests, and so many at most', asy
   t.equal(drain(budget, 0), SAVED_MAX)
 })
 
-t.test('whatever the order of events, retries stay within what requests, time and the start give', async t => {
+t.test('in any order of events, retries stay within the initial, refilled and earned budget', async t => {
   const event = fc.oneof(fc.constant('request'), fc.constant('retry'), fc.nat({ max: 5_000 }))
   const isBounded = (events: readonly (string | number)[]): boolean => {
     const budget = new RetryBudget(0)

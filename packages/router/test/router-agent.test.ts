@@ -54,7 +54,7 @@ const row = (outstanding: number, total: number) => ({
   latencyCounts: [],
 })
 
-t.test('a need starts a service; leases, summary and definition arrive whole', async t => {
+t.test('a start request starts a service, and its slots, summary and definition arrive intact', async t => {
   const { scheduler, server, leader } = await lead(t, { term: 3 })
   const host = new FakeHost()
   const agent = attach(t, server.address, host)
@@ -104,7 +104,7 @@ t.test('a need starts a service; leases, summary and definition arrive whole', a
   await host.changes.waitFor(({ removals }) => removals.includes(hello.id))
 })
 
-t.test('many changes are few reports', async t => {
+t.test('batches many changes into few reports', async t => {
   const { server } = await lead(t, { term: 1 })
   const host = new FakeHost()
   const agent = attach(t, server.address, host)
@@ -117,7 +117,7 @@ t.test('many changes are few reports', async t => {
   t.equal(host.collectedAll.items.length, before + 2)
 })
 
-t.test('after the leader came back, needs and all loads are told anew, needs first', async t => {
+t.test('resends start requests and then all loads when the leader returns', async t => {
   const first = await startLeader({ term: 1 })
   const host = new FakeHost()
   const agent = attach(t, first.server.address, host)
@@ -180,7 +180,7 @@ function openStream(t: Test, address: string): ClientDuplexStream<AttachRequest,
   return stream
 }
 
-t.test('a router that talks nonsense loses its stream, and the leader goes on', async t => {
+t.test('a malformed message closes the stream of its router, and the leader keeps running', async t => {
   const log = createTestLogger()
   const { server, leader } = await lead(t, { term: 1, log })
   const silent = openStream(t, server.address)
@@ -222,7 +222,7 @@ t.test('a router that talks nonsense loses its stream, and the leader goes on', 
   )
 })
 
-t.test('the leader takes every need of a burst', async t => {
+t.test('the leader handles every start request of a burst', async t => {
   const { scheduler, server } = await lead(t, { term: 1 })
   const host = new FakeHost()
   const agent = attach(t, server.address, host)
@@ -231,22 +231,25 @@ t.test('the leader takes every need of a burst', async t => {
   t.ok(await eventually(() => scheduler.count('create') === 100 || undefined, 'all services'))
 })
 
-t.test('a probe answers silent logs, and leaves those that have lines, fail or hang', async t => {
-  const { scheduler, server } = await lead(t, { term: 1 })
-  const chunk = { position: 7, timeMs: 1, instanceId: 'i', text: 'hello' }
-  const page = chunks => [{ source: 'host', chunks, end: 7 }]
-  const logs = {
-    quiet: () => page([]),
-    busy: () => page([chunk]),
-    broken: () => Promise.reject(new Error('broken')),
-    slow: () => new Promise(() => undefined),
-  }
-  scheduler.readOutput = async ({ instance }) => await logs[instance]()
-  const queries = Object.keys(logs).map(instance => ({ instance, after: {}, linesMax: 9, charsMax: 99 }))
-  t.strictSame(await attach(t, server.address, new FakeHost()).probeOutput(queries), [
-    { chunks: [], positions: [['host', 7]], isCut: false, warnings: [] },
-    null,
-    null,
-    null,
-  ])
-})
+t.test(
+  'a probe returns results for logs without new lines, and null for those that have lines, fail or hang',
+  async t => {
+    const { scheduler, server } = await lead(t, { term: 1 })
+    const chunk = { position: 7, timeMs: 1, instanceId: 'i', text: 'hello' }
+    const page = chunks => [{ source: 'host', chunks, end: 7 }]
+    const logs = {
+      quiet: () => page([]),
+      busy: () => page([chunk]),
+      broken: () => Promise.reject(new Error('broken')),
+      slow: () => new Promise(() => undefined),
+    }
+    scheduler.readOutput = async ({ instance }) => await logs[instance]()
+    const queries = Object.keys(logs).map(instance => ({ instance, after: {}, linesMax: 9, charsMax: 99 }))
+    t.strictSame(await attach(t, server.address, new FakeHost()).probeOutput(queries), [
+      { chunks: [], positions: [['host', 7]], isCut: false, warnings: [] },
+      null,
+      null,
+      null,
+    ])
+  },
+)

@@ -68,7 +68,7 @@ t.test('a repeated load is marked as complete, also if it is empty or has to wai
   )
 })
 
-t.test('a closed uplink leaves the figures for the next stream', async t => {
+t.test('a closed uplink leaves unreported changes for the next stream', async t => {
   const { host, written, drain, uplink } = world()
   for (const version of [1, 2]) {
     uplink.report()
@@ -80,7 +80,7 @@ t.test('a closed uplink leaves the figures for the next stream', async t => {
   t.equal(written.length, 2)
 })
 
-t.test('a burst of needs goes in growing batches, and none stays behind', async t => {
+t.test('sends a burst of start requests in growing batches, and loses none', async t => {
   const { written, drain, uplink } = world()
   for (const need of NEEDS) uplink.need(need)
   drain()
@@ -89,7 +89,7 @@ t.test('a burst of needs goes in growing batches, and none stays behind', async 
   t.ok(written.length < NEEDS.length / 8)
 })
 
-t.test('needs go before a later report', async t => {
+t.test('sends start requests before a later report', async t => {
   const { written, uplink } = world()
   for (const need of NEEDS) uplink.need(need)
   uplink.report()

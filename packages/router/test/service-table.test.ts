@@ -83,7 +83,7 @@ function createWaitingTable() {
   return { table, runtime, request, assign, wait, needs: () => needs }
 }
 
-t.test('the leader is not asked again while the first instance starts: it has just said so', async t => {
+t.test('does not ask the leader again while the first instance is starting', async t => {
   const { request, assign, wait, needs } = createWaitingTable()
   wait()
   assign([])
@@ -117,7 +117,7 @@ t.test('the leader is asked again when a full assignment no longer lists the ser
   t.equal(needs(), 2)
 })
 
-t.test('what waits at other routers counts, as long as the leader is there to say so', async t => {
+t.test('counts requests queued at other routers only while the leader is connected', async t => {
   const { table, runtime } = createWaitingTable()
   const upserts = [{ definition, leases: [], summary, waitingElsewhere: 10 }]
   table.applyAssignment({ isFull: false, upserts, removals: [] })
@@ -126,24 +126,21 @@ t.test('what waits at other routers counts, as long as the leader is there to sa
   t.equal(runtime.machine.enqueue(new WaitingRequest(), 60_000, 0), undefined)
 })
 
-t.test(
-  'A5 what is in use when a leader is found anew serves on without it only if that leader took it away',
-  async t => {
-    for (const isFull of [false, true]) {
-      const { table, runtime, assign, wait } = createWaitingTable()
-      assign([lease])
-      const slot = runtime.machine.reserve(0)
-      t.ok(slot)
-      table.applyAssignment({ isFull, upserts: [{ definition, leases: [], summary }], removals: [] })
-      table.leaderLost()
-      wait()
-      if (slot) runtime.machine.release(slot, 'success', 0)
-      t.equal(runtime.machine.counts().waiting, isFull ? 1 : 0)
-    }
-  },
-)
+t.test('A5 keeps using withdrawn slots without a leader only if the latest leader withdrew them', async t => {
+  for (const isFull of [false, true]) {
+    const { table, runtime, assign, wait } = createWaitingTable()
+    assign([lease])
+    const slot = runtime.machine.reserve(0)
+    t.ok(slot)
+    table.applyAssignment({ isFull, upserts: [{ definition, leases: [], summary }], removals: [] })
+    table.leaderLost()
+    wait()
+    if (slot) runtime.machine.release(slot, 'success', 0)
+    t.equal(runtime.machine.counts().waiting, isFull ? 1 : 0)
+  }
+})
 
-t.test('what a dead router had borrowed is free for nobody if the same, first assignment takes it away', async t => {
+t.test('slots that a dead router had borrowed stay unused if the same full assignment withdraws them', async t => {
   for (const isFull of [true, false]) {
     const { table, runtime, request, assign, wait } = createWaitingTable()
     assign([lease])

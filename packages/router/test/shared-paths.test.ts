@@ -9,7 +9,7 @@ const discoveryOf = (metadata: object) => ({ ok: true, value: { records: [{}], m
 const PLAIN = { discovery: discoveryOf({}), hasIdentityProvider: false }
 const OWN = { discovery: discoveryOf({ 'own-paths': true }), hasIdentityProvider: false }
 
-t.test('who answers a path that Waiter and the application of a host both have', async t => {
+t.test('decides whether Waiter or the application handles a shared path', async t => {
   const rows: [
     story: string,
     method: string,
@@ -58,7 +58,7 @@ t.test('who answers a path that Waiter and the application of a host both have',
   t.equal(ownerOfPath(readShared(form, true), PLAIN), 'waiter', 'a form with headers for Waiter')
 })
 
-t.test('what a browser asks leave for', async t => {
+t.test('classifies the request that a CORS preflight announces', async t => {
   const ownerOf = (method: string, headers: string): string => {
     const fields = { 'access-control-request-method': method, 'access-control-request-headers': headers }
     return ownerOfPath(readSharedPreflight(headOf({ method: 'OPTIONS', path: '/token', headers: fields })), PLAIN)
@@ -69,7 +69,7 @@ t.test('what a browser asks leave for', async t => {
   t.equal(ownerOf('DELETE', ''), 'waiter')
 })
 
-t.test('how JSON begins', async t => {
+t.test('detects a body that begins like JSON', async t => {
   const octet = (text: string): number | undefined => Buffer.from(text)[0]
   for (const text of ['{"cmd"', '\n  {', ' {', '\uFEFF{']) t.ok(beginsLikeJson(octet(text), FORM), JSON.stringify(text))
   for (const text of ['username=a', '', '%7B=1', '=']) t.notOk(beginsLikeJson(octet(text), FORM), JSON.stringify(text))

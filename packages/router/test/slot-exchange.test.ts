@@ -47,7 +47,7 @@ function createExchange(log: Partial<Logger> = {}) {
   return { exchange, streams, retries }
 }
 
-t.test('a router that was given up and is back hears what we hold of its slots', async t => {
+t.test('a router that was declared dead and returns receives the list of slots borrowed from it', async t => {
   const { exchange, streams } = createExchange()
   const peers = [{ routerId: 'other', address: 'there:1' }]
   exchange.applyPeers({ isFull: true, peers, dead: [] })
@@ -60,7 +60,7 @@ t.test('a router that was given up and is back hears what we hold of its slots',
   t.equal(streams.length, 1, 'once')
 })
 
-t.test('so does one whose stream broke while nobody knew where it is', async t => {
+t.test('a lender whose stream broke while its address was unknown receives the list of borrowed slots', async t => {
   const { exchange, streams, retries } = createExchange()
   const peers = [{ routerId: 'other', address: 'there:1' }]
   exchange.applyPeers({ isFull: true, peers, dead: ['other'] })
@@ -75,7 +75,7 @@ t.test('so does one whose stream broke while nobody knew where it is', async t =
   t.equal(streams[1]?.address, 'elsewhere:1')
 })
 
-t.test('of all that live, who is not listed is dead: it was given up while this router was away', async t => {
+t.test('treats routers that are missing from a full list as dead', async t => {
   const ended: string[] = []
   const { exchange } = createExchange()
   const ask = (borrowerId: string): void => {
@@ -95,28 +95,25 @@ t.test('of all that live, who is not listed is dead: it was given up while this 
   t.strictSame(ended, ['gone'], 'it is refused')
 })
 
-t.test(
-  'a router that was given up and lives is refused, and the log tells it once, however often it tries',
-  async t => {
-    const told: string[] = []
-    const note = (fields: object, message: string): void => void told.push(`${Object.values(fields)[0]}: ${message}`)
-    const { exchange } = createExchange({ warn: note, error: note })
-    let ended = 0
-    const ask = (borrowerId: string): void => {
-      const call = Object.assign(new EventEmitter(), { end: () => (ended += 1), write: () => true })
-      exchange.handlers.borrow(call as never)
-      const hello = { borrowerId, lenderId: 'me', heldGrantIds: [] }
-      call.emit('data', { hello, needs: [], returns: [], goodbye: false })
-    }
-    ask('other')
-    t.equal(ended, 0)
-    exchange.applyPeers({ isFull: false, peers: [], dead: ['other'] })
-    const before = ended
-    for (let time = 0; time < 3; time++) ask('other')
-    t.equal(ended, before + 3, 'each time')
-    t.strictSame(told, ['other: refusing slots to an evicted router until the leader lists it again'])
-    exchange.applyPeers({ isFull: false, peers: [{ routerId: 'other', address: 'there:1' }], dead: [] })
-    ask('other')
-    t.equal(ended, before + 3, 'it is back')
-  },
-)
+t.test('refuses a live router that was declared dead, and logs that only once', async t => {
+  const told: string[] = []
+  const note = (fields: object, message: string): void => void told.push(`${Object.values(fields)[0]}: ${message}`)
+  const { exchange } = createExchange({ warn: note, error: note })
+  let ended = 0
+  const ask = (borrowerId: string): void => {
+    const call = Object.assign(new EventEmitter(), { end: () => (ended += 1), write: () => true })
+    exchange.handlers.borrow(call as never)
+    const hello = { borrowerId, lenderId: 'me', heldGrantIds: [] }
+    call.emit('data', { hello, needs: [], returns: [], goodbye: false })
+  }
+  ask('other')
+  t.equal(ended, 0)
+  exchange.applyPeers({ isFull: false, peers: [], dead: ['other'] })
+  const before = ended
+  for (let time = 0; time < 3; time++) ask('other')
+  t.equal(ended, before + 3, 'each time')
+  t.strictSame(told, ['other: refusing slots to an evicted router until the leader lists it again'])
+  exchange.applyPeers({ isFull: false, peers: [{ routerId: 'other', address: 'there:1' }], dead: [] })
+  ask('other')
+  t.equal(ended, before + 3, 'it is back')
+})

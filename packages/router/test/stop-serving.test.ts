@@ -16,7 +16,7 @@ async function startWaiting(t: Test): Promise<StartedRouter & { readonly answer:
   return { ...router, answer }
 }
 
-t.test('when a router stops, a request that waits is told to come again', async t => {
+t.test('a stopping router tells queued requests to retry', async t => {
   const { router, answer } = await startWaiting(t)
   const stopped = router.stop(50)
   const { status, headers, text } = await answer
@@ -29,7 +29,7 @@ t.test('when a router stops, a request that waits is told to come again', async 
   await stopped
 })
 
-t.test('at once when nobody leads who could start an instance', async t => {
+t.test('rejects queued requests immediately if there is no leader to start an instance', async t => {
   const { router, link, answer } = await startWaiting(t)
   link.leader = { ...link.leader, isConnected: false }
   const HOURS = 36_000_000
@@ -38,7 +38,7 @@ t.test('at once when nobody leads who could start an instance', async t => {
   await stopped
 })
 
-t.test('until then it may get an instance', async t => {
+t.test('a queued request may get an instance during the grace period', async t => {
   const backend = createServer((_request, response) => response.end('served'))
   await new Promise<void>(resolve => backend.listen(0, '127.0.0.1', resolve))
   t.teardown(() => backend.close())

@@ -18,7 +18,7 @@ const supportInfo: readonly SupportInfo[] = [
   },
 ]
 
-t.test('links are filled in with what the error says, and shown for the errors that they are for', async t => {
+t.test('fills links with the fields of the error, and shows them only for their error classes', async t => {
   const context = {
     cid: 'a b&c',
     method: 'get',
@@ -53,7 +53,7 @@ t.test('links are filled in with what the error says, and shown for the errors t
   t.equal(welcome['support-info'].length, 1)
 })
 
-t.test('no value leads elsewhere', async () => {
+t.test('a field value cannot change the target of a link', async () => {
   const entry: SupportInfo = {
     label: 'x',
     link: { type: 'url', value: 'https://example.com/{a}?b={a}' },

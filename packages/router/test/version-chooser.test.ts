@@ -95,7 +95,7 @@ function summaryOf(healthy: number, successions: readonly SuccessionState[]): Se
   }
 }
 
-t.test('without a past the newest version serves, and nobody is asked', async t => {
+t.test('the only version of a token serves without a rollout', async t => {
   const w = world(t, [{}])
   t.equal(w.versionOf(w.choose()), '1')
   t.strictSame(w.wanted, [])
@@ -170,7 +170,7 @@ t.test('after the fallback period, or without one, requests wait for the new ver
   t.equal(longer.versionOf(longer.choose(false)), '1', 'a header may also give one')
 })
 
-t.test('a withdrawn version does not serve, whoever says so first', async t => {
+t.test('a withdrawn version does not serve, whether the leader or the store reports it first', async t => {
   const w = world(t, [{}, {}])
   w.tell(1, 1)
   w.tell(2, 1, [w.state(1, 'ready')])
@@ -199,14 +199,14 @@ t.test('a withdrawn version does not serve, whoever says so first', async t => {
   t.equal(stored.versionOf(stored.choose()), '1', 'also after the fallback period')
 })
 
-t.test('a version that was written again without a change of its service is as bad as before it', async t => {
+t.test('a rewritten version with an unchanged service stays withdrawn', async t => {
   const w = world(t, [{ version: 'old' }, { version: 'bad' }, { version: 'bad', 'stale-timeout-mins': 1 }])
   w.tell(1, 1)
   w.tell(3, 1, [w.state(1, 'withdrawn')])
   t.equal(w.versionOf(w.choose()), 'old')
 })
 
-t.test('who may not use the chosen version is refused, and that is not remembered', async t => {
+t.test('rejects a user who may not use the chosen version, and does not cache the rejection', async t => {
   const w = world(t, [{ 'permitted-user': 'bob' }, {}])
   w.tell(1, 1)
   const choice = w.choose()
@@ -241,7 +241,7 @@ t.test('a traffic split', async t => {
   }
   const split = (more: object) => world(t, [{}, { 'traffic-split': { percent: 30, ...more } }])
 
-  await t.test('gives each version its share, once both are there', async t => {
+  await t.test('gives each version its share once both are running', async t => {
     const w = split({})
     w.tell(1, 1)
     const choice = w.choose()
@@ -260,7 +260,7 @@ t.test('a traffic split', async t => {
     t.equal(w.versionOf(choice), '1', 'and the other way round, at any time')
   })
 
-  await t.test('remembers a user by a header', async t => {
+  await t.test('pins a user to a version by a header', async t => {
     const w = split({ sticky: 'header:x-user' })
     w.tell(1, 1)
     w.tell(2, 1, [w.state(1, 'ready')])
@@ -274,7 +274,7 @@ t.test('a traffic split', async t => {
     t.ok(Math.abs(newest / 500 - 0.3) < 0.07, `${newest} of 500 users`)
   })
 
-  await t.test('or by a cookie', async t => {
+  await t.test('pins a user to a version by a cookie', async t => {
     const w = split({ sticky: 'cookie' })
     w.tell(1, 1)
     w.tell(2, 1, [w.state(1, 'ready')])

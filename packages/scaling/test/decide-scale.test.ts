@@ -136,7 +136,7 @@ t.test('W1 a load that fits exactly is not rounded up by arithmetic noise', asyn
   t.match(decideScale(spec, snapshotOf({ outstanding: 100 }), 1, 100).target, 110)
 })
 
-t.test('W2 no time, no change; a clock that jumps back is no time', async t => {
+t.test('W2 the target is unchanged if no time passes or the clock jumps back', async t => {
   t.equal(decideScale(SPEC, snapshotOf({ outstanding: 100 }), 1, 0).target, 1)
   t.equal(decideScale(SPEC, snapshotOf({ outstanding: 100 }), 1, -5).target, 1)
 })
@@ -246,7 +246,7 @@ t.test('W8 a step up is followed without overshoot, a step down down to the need
   for (let at = 301; at < 900; at++) if (sizeAt(at) > sizeAt(at - 1)) t.fail(`grew at ${at}`)
 })
 
-t.test('W9 the reason says what was seen and what follows', async t => {
+t.test('W9 the reason states the inputs and the resulting action', async t => {
   const { reason } = decideScale(SPEC, snapshotOf({ outstanding: 10, requested: 2, expiredHealthy: 1 }), 2, 1)
   t.equal(
     reason,

@@ -99,7 +99,7 @@ for (const [sentence, failed, code, message] of [
   })
 }
 
-t.test('D7 a health check that wants credentials is told without any failure', async t => {
+t.test('D7 reports a health check that requires credentials before any instance has failed', async t => {
   const unhealthy = [facts([], { healthCheckStatus: 401 }), facts([], { healthCheckStatus: 200 })]
   t.equal(errorOf([], { unhealthy })?.code, 'health-check-requires-authentication')
   t.equal(errorOf([], { unhealthy: [...unhealthy].reverse() }), undefined)
@@ -123,13 +123,13 @@ t.test('D9 two failures on one host are enough, and that can be changed', async 
   t.equal(errorOf(failed, { config: { minFailedInstances: 3, minHosts: 1 } }), undefined)
 })
 
-t.test('D9 what has served once can start: a single failure is chance', async t => {
+t.test('D9 a single failure is not an error if the service has been healthy before', async t => {
   const failed = [facts([], { exitCode: 127 })]
   t.equal(errorOf(failed, { hasServed: true }), undefined)
   t.match(errorOf([...failed, facts([], { exitCode: 127 })], { hasServed: true }), { code: 'bad-startup-command' })
 })
 
-t.test('D9 of instances started together, one that still runs may come up', async t => {
+t.test('D9 waits for an instance that started together with a failed one and is still running', async t => {
   const ended = { exitCode: 1, startedAtMs: 5_000, endedAtMs: 5_100 }
   const failed = [facts([], ended), facts([], ended)]
   const running = (startedAtMs: number) => [facts([], { startedAtMs, endedAtMs: null })]
@@ -139,7 +139,7 @@ t.test('D9 of instances started together, one that still runs may come up', asyn
   t.match(errorOf(slow, { unhealthy: running(30_000) }), { code: 'bad-startup-command' }, 'started much later')
 })
 
-t.test('D10 the newest failure is shown with its last words', async t => {
+t.test('D10 shows the newest failure with its last output', async t => {
   const lines = Array.from({ length: 30 }, (_, index) => `line ${index}`)
   const last = facts([], {
     exitCode: 3,
@@ -158,7 +158,7 @@ t.test('D10 the newest failure is shown with its last words', async t => {
   t.equal(errorOf([], { unhealthy: [facts([], { healthCheckStatus: 401 })] })?.newestFailure, null)
 })
 
-t.test('D10 the error says what the newest failure tells, and what to do', async t => {
+t.test('D10 the error includes the cause of the newest failure, and advice', async t => {
   const findings = { otherPorts: [3000], stdoutTail: 'started\n' }
   const error = errorOf([facts(['never-passed-health-checks'], { findings })])
   t.match(error, {

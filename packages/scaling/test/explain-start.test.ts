@@ -266,7 +266,7 @@ for (const { story, flags = [], instance, service, text, advice, isCertain } of 
     t.equal(cause?.isCertain, isCertain)
   })
 
-t.test('D12 nothing is made up', async t => {
+t.test('D12 gives no explanation without evidence', async t => {
   t.equal(explainStart(facts([], { message: 'It went away' }), define()), undefined)
 })
 

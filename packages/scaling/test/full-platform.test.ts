@@ -102,7 +102,7 @@ t.test('F1 refused services share what they hold, and others keep their instance
   t.strictSame(w.held, [8, 3, 8, 1])
 })
 
-t.test('F2 services are limited only while room is made', async t => {
+t.test('F2 services are limited only while capacity is being freed', async t => {
   const w = new World(10)
   const flood = w.add(service(100))
   t.equal(w.sharing.shareOf(flood), Number.POSITIVE_INFINITY, 'alone, it may keep asking for more')
@@ -132,7 +132,7 @@ t.test('F3 a service competes for a while after its last refusal', async t => {
   t.ok(w.sharing.isEmpty)
 })
 
-t.test('F4 room that does not help is doubled', async t => {
+t.test('F4 doubles the freed capacity if it does not help', async t => {
   const w = new World(100)
   w.add(service(1_000))
   const large = service(1, { cpus: 4 })
@@ -162,7 +162,7 @@ t.test('F5 a service that fits nowhere takes at most its share, and ever more ra
   t.equal(tooLarge.stops, 0)
 })
 
-t.test('F6 the platform gets its time only when the surplus instances have stopped', async t => {
+t.test('F6 the placement timeout begins only after the surplus instances have stopped', async t => {
   const w = new World(10)
   const flood = w.add(service(100, { canStop: false }))
   const other = w.add(service(1), ROUND_MS_MAX - STEP_MS)

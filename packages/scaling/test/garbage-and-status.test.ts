@@ -68,12 +68,12 @@ for (const [sentence, verdict, expected] of [
   })
 }
 
-t.test('G5 one millisecond decides', async t => {
+t.test('G5 the timeout is exact to the millisecond', async t => {
   t.strictSame(idle({}, { nowMs: 30 * MINUTE - 1 }), { kind: 'keep', untilMs: 30 * MINUTE })
   t.equal(idle({}, { nowMs: 30 * MINUTE }).kind, 'collect')
 })
 
-t.test('G6 G7 a service that only fails is given up after grace period and half an hour', async t => {
+t.test('G6 G7 a service that only fails is deleted after its grace period plus half an hour', async t => {
   const input = { healthy: 0, failedHosts: 1, unchangedSinceMs: 0, gracePeriodSecs: 30, config: DEFAULT_BROKEN_SERVICE }
   const giveUpMs = 30 * MINUTE + 30_000
   t.strictSame(decideBroken({ ...input, nowMs: giveUpMs - 1 }), { kind: 'keep', untilMs: giveUpMs })

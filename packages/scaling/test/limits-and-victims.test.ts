@@ -173,7 +173,7 @@ t.test('V4 with load balancing youngest, the oldest goes first', async t => {
   t.equal(choose(instances, { loadBalancing: 'youngest' }), 'a b')
 })
 
-t.test('V1 V6 whatever runs, nobody busy is stopped and never too many', async t => {
+t.test('V1 V6 never stops a busy instance, or too many instances', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.integer(), seed => {

@@ -287,7 +287,7 @@ void t.test('A15 instances start ahead of a steady rise', async t => {
   t.match(driver.changes.at(-1)!.reason, /; the load is rising to 5\d\d\.\d, which needs 5\d\d instances: start \d\.$/)
 })
 
-void t.test('A15 a new leader does not take the load that it finds for a rise', async t => {
+void t.test('A15 a new leader does not mistake the existing load for a rise', async t => {
   const steady = () => 100
   t.strictSame(serve(takeOver(100, 100, 20, 1), 60, steady, steady).changes, [])
 })

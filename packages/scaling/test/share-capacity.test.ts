@@ -58,7 +58,7 @@ t.test('C3 between the services of a user', async t => {
   t.strictSame(share(1, [claim('a', 1, { held: 1 }), claim('a', 1, { priority: 2 })]), [0, 1])
 })
 
-t.test('C4 idle services give way', async t => {
+t.test('C4 idle services yield their capacity', async t => {
   t.strictSame(share(4, [claim('a', 4, { isIdle: true, held: 4 }), claim('b', 3)]), [1, 3])
 })
 

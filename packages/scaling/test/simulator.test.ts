@@ -66,7 +66,7 @@ void t.test('U2 the baseline bridges gaps that are shorter than a start', async 
   t.equal(computeBaseline(workload, 1, 0).instanceSeconds, 7)
 })
 
-void t.test('U3 every policy serves all requests, pays for their work, and repeats itself', async t => {
+void t.test('U3 every policy serves all requests, accounts for their work, and is deterministic', async t => {
   const times = (max: number) =>
     fc.array(
       fc.nat(max * 10).map(tenths => tenths / 10),

@@ -8,7 +8,7 @@ const FOR_EVER = Number.POSITIVE_INFINITY
 const running = (startedAtMs: number, status: number | null = null) =>
   facts(status === null ? [] : ['has-connected'], { startedAtMs, endedAtMs: null, healthCheckStatus: status })
 
-t.test('D14 of a service that starts, nothing is said for a second', async t => {
+t.test('D14 reports no progress during the first second of a start', async t => {
   const starting = [running(5_000), running(4_000)]
   t.match(describeProgress({ definition, failed: [], starting, nowMs: 4_999 }), { text: null, untilMs: 5_000 })
   t.match(describeProgress({ definition, failed: [], starting, nowMs: 5_000 }), {
@@ -18,12 +18,12 @@ t.test('D14 of a service that starts, nothing is said for a second', async t => 
   t.match(describeProgress({ definition, failed: [], starting: [], nowMs: 5_000 }), { text: null, untilMs: FOR_EVER })
 })
 
-t.test('D14 then what the health check finds, with advice', async t => {
+t.test('D14 reports the health check result with advice after a second', async t => {
   const { text } = describeProgress({ definition, failed: [], starting: [running(0, 404)], nowMs: 9_000 })
   t.match(text, /^GET \/status on port 10169 answered 404; .* Set health-check-url to /)
 })
 
-t.test('D14 a failure is told at once, while the next start runs', async t => {
+t.test('D14 reports a failure immediately, while the next start runs', async t => {
   const failed = [facts([], { exitCode: 1 }), facts([], { message: 'Killed by signal SIGSEGV' })]
   const input = { definition, starting: [running(0)], nowMs: 0 }
   t.match(
@@ -36,7 +36,7 @@ t.test('D14 a failure is told at once, while the next start runs', async t => {
   )
 })
 
-t.test('D15 two failures beside instances that run say why no more come, for a while', async t => {
+t.test('D15 temporarily reports why further instances fail after two failed starts', async t => {
   const ended = { endedAtMs: 10_000, exitCode: 1, stderrTail: 'EADDRINUSE' }
   const failed = [facts([], ended), facts([], ended)]
   const news = describeFailingStarts({ definition, failed, nowMs: 10_000 })
@@ -47,7 +47,7 @@ t.test('D15 two failures beside instances that run say why no more come, for a w
   t.equal(describeFailingStarts({ definition, failed: failed.slice(1), nowMs: 10_000 }).text, null, 'one may be chance')
 })
 
-t.test('D16 how an instance that served has failed is known for five minutes', async t => {
+t.test('D16 reports the failure of a serving instance for five minutes', async t => {
   const memory = facts([], { endedAtMs: 10_000, findings: { memory: { usedMb: 512, limitMb: 384 } } })
   const crash = facts([], { endedAtMs: 9_000, exitCode: 1, message: 'Exited with code 1' })
   const news = describeRecentFailure({ definition, failed: [crash, memory], nowMs: 10_000 })

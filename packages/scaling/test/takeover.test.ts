@@ -28,7 +28,7 @@ for (const [rule, story, old, successor, share, want] of [
   })
 }
 
-t.test('N1 what it is given carries the load, and one instance less would not', async t => {
+t.test('N1 the new version gets exactly enough instances for the load', async t => {
   const input = fc.record({
     target: fc.double({ min: 0, max: 300, noNaN: true }),
     outstanding: fc.integer({ min: 0, max: 3_000 }),

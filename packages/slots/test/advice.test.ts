@@ -57,7 +57,7 @@ const says = (reporter: string, instanceId: string, untilMs = 20_000, receivedAt
   return { reporter, instanceId, untilMs, receivedAtMs }
 }
 
-t.test('V1 one that another router leaves alone is the last choice, and takes no capacity away', async t => {
+t.test('V1 an instance that another router has ejected is the last choice, and keeps its slots', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0'))
   t.equal(router.order(), 'i1 i2 i0')
@@ -66,7 +66,7 @@ t.test('V1 one that another router leaves alone is the last choice, and takes no
   t.equal(router.order(), 'i0 i1 i2', 'doubt ends with the report')
 })
 
-t.test('V1 an expired one that nobody doubts comes before a doubted one', async t => {
+t.test('V1 prefers an expired instance to a reported one', async t => {
   const router = new Router(0)
   const one = { slots: 1, host: 'h', port: 1, startedAtMs: 0 }
   router.machine.update(
@@ -80,7 +80,7 @@ t.test('V1 an expired one that nobody doubts comes before a doubted one', async 
   t.equal(router.order(), 'old fresh')
 })
 
-t.test('V2 two reporters, or one and a failure of our own, have it left alone until one of them ends', async t => {
+t.test('V2 two reporters, or one and a local failure, eject an instance until a report expires', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 20_000), says('c', 'i0', 10_000), says('c', 'i0', 8000))
   t.equal(router.order(), 'i1 i2')
@@ -93,7 +93,7 @@ t.test('V2 two reporters, or one and a failure of our own, have it left alone un
   t.equal(router.order(), 'i0 i1 i2', 'both the own ejection and the advice have ended')
 })
 
-t.test('V2 advice goes on when our own ejection is over, if the report lasts longer', async t => {
+t.test('V2 a report still applies after the local ejection ends, if it lasts longer', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 60_000))
   router.end('i0', 'instance-error')
@@ -103,14 +103,14 @@ t.test('V2 advice goes on when our own ejection is over, if the report lasts lon
   t.equal(router.order(), 'i0 i1 i2', 'and ends when it is withdrawn')
 })
 
-t.test('V2 one router that says it twice, or of every instance, takes nothing away', async t => {
+t.test('V2 one router cannot eject an instance by reporting it twice, or by reporting all instances', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0'), says('b', 'i0', 30_000), says('b', 'i1'), says('b', 'i2'))
   t.equal(router.machine.slotsAvailable, 3 * SLOTS)
   t.equal(router.order(), 'i0 i1 i2')
 })
 
-t.test('V3 advice never takes the last instance, nor more than half of them', async t => {
+t.test('V3 reports never eject the last instance, or more than half of them', async t => {
   const all = (count: number): EjectionReport[] =>
     ['b', 'c'].flatMap(reporter => Array.from({ length: count }, (_, index) => says(reporter, `i${index}`)))
   for (const [instances, reported, left] of [
@@ -126,7 +126,7 @@ t.test('V3 advice never takes the last instance, nor more than half of them', as
   }
 })
 
-t.test('V3 when ejections of our own leave too few, the reported instances are used again, before E3', async t => {
+t.test('V3 uses reported instances again, before E3, if local ejections leave too few', async t => {
   const router = new Router(2)
   router.advise(says('b', 'i0'), says('c', 'i0'))
   t.equal(router.order(), 'i1')
@@ -136,7 +136,7 @@ t.test('V3 when ejections of our own leave too few, the reported instances are u
   t.equal(router.order(), 'i1')
 })
 
-t.test('V4 a request that goes well dismisses what was said; a later ejection is news', async t => {
+t.test('V4 a successful request dismisses earlier reports, and a later ejection counts again', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0'))
   router.pass(10)
@@ -149,7 +149,7 @@ t.test('V4 a request that goes well dismisses what was said; a later ejection is
   t.equal(router.order(), 'i1 i2 i0')
 })
 
-t.test('V5 no report stands longer than our own longest ejection', async t => {
+t.test('V5 a report expires after the maximum ejection time', async t => {
   const router = new Router(3)
   router.advise(says('b', 'i0', 1e12), says('c', 'i0', 1e12))
   router.pass(DEFAULT_EJECTION.maxMs - 1)
@@ -159,7 +159,7 @@ t.test('V5 no report stands longer than our own longest ejection', async t => {
   t.equal(router.order(), 'i0 i1 i2')
 })
 
-t.test('V5 advice about an instance that is not here yet holds when it comes', async t => {
+t.test('V5 a report about an unassigned instance applies once it is assigned', async t => {
   const router = new Router(1)
   router.advise(says('b', 'new'), says('b', 'i0', 5000))
   router.machine.update(
@@ -173,7 +173,7 @@ t.test('V5 advice about an instance that is not here yet holds when it comes', a
   t.equal(router.order(), 'i0 new')
 })
 
-t.test('V6 advice is not passed on: suspicions are our own failures only', async t => {
+t.test('V6 publishes only local failures, not the reports of other routers', async t => {
   const router = new Router(3)
   const before = router.machine.suspicionVersion
   router.advise(says('b', 'i0'), says('c', 'i0'))

@@ -84,7 +84,7 @@ for (const [story, about, method, status, location, want] of [
     t.equal(endsAsyncRequest({ about, method, status, location }), want)
   })
 
-t.test('AS1 AS2 every course of answers ends, in time, after a bounded number of checks', async () => {
+t.test('AS1 AS2 every sequence of responses ends in time, after a bounded number of checks', async () => {
   const check = fc.oneof(
     { weight: 50, arbitrary: fc.constantFrom(answered(200), answered(202)) },
     { weight: 3, arbitrary: fc.constantFrom<StatusCheck>(answered(303, 'own'), { kind: 'unanswered' }) },

@@ -67,23 +67,26 @@ t.test('P1 P13 D4 D5 steady load moves hardly any slot, and no slot waits for a 
   }
 })
 
-t.test('P1 D4 L10 who cannot borrow gets slots of its own; when they move, others have not long to wait', async t => {
-  const options: WorldOptions = { seed: 2, routers: 8, instances: 4, slotsPerInstance: 1, delayMs: [0.1, 0.3] }
-  const world = loaded({ ...options, connectMs: 50, isolated: ['r2', 'r7'] }, 4_000, 0.5)
-  t.ok(
-    world.requests.every(({ answers }) => answers === 1),
-    'each request is served once',
-  )
-  const ROUNDS_MS = 35_000
-  const longest = Math.max(...world.requests.map(({ arrivedAtMs, startedAtMs }) => startedAtMs - arrivedAtMs))
-  t.ok(longest < ROUNDS_MS, `the longest wait was ${longest.toFixed(0)} ms`)
-  const others = world.requests.filter(({ router }) => router.id !== 'r2' && router.id !== 'r7')
-  const p99 = percentile(
-    others.map(({ arrivedAtMs, startedAtMs }) => startedAtMs - arrivedAtMs),
-    0.99,
-  )
-  t.ok(p99 < 1_000, `p99 of those who can borrow is ${p99.toFixed(0)} ms`)
-})
+t.test(
+  'P1 D4 L10 a router that cannot borrow gets its own slots, and moving them delays others only briefly',
+  async t => {
+    const options: WorldOptions = { seed: 2, routers: 8, instances: 4, slotsPerInstance: 1, delayMs: [0.1, 0.3] }
+    const world = loaded({ ...options, connectMs: 50, isolated: ['r2', 'r7'] }, 4_000, 0.5)
+    t.ok(
+      world.requests.every(({ answers }) => answers === 1),
+      'each request is served once',
+    )
+    const ROUNDS_MS = 35_000
+    const longest = Math.max(...world.requests.map(({ arrivedAtMs, startedAtMs }) => startedAtMs - arrivedAtMs))
+    t.ok(longest < ROUNDS_MS, `the longest wait was ${longest.toFixed(0)} ms`)
+    const others = world.requests.filter(({ router }) => router.id !== 'r2' && router.id !== 'r7')
+    const p99 = percentile(
+      others.map(({ arrivedAtMs, startedAtMs }) => startedAtMs - arrivedAtMs),
+      0.99,
+    )
+    t.ok(p99 < 1_000, `p99 of those who can borrow is ${p99.toFixed(0)} ms`)
+  },
+)
 
 t.test('P3 Q8 a flood at one router does not starve another token at another router', async t => {
   const world = new World({ seed: 1, routers: 3, instances: 4, slotsPerInstance: 1, delayMs: [0.1, 0.3] })
@@ -141,7 +144,7 @@ function troubled(seed: number): World {
 }
 
 t.test(
-  'P2 P8 P10 P11 whatever breaks, slots are never over-subscribed, and in the end all is served and free',
+  'P2 P8 P10 P11 under any faults, slots are never oversubscribed, and finally all requests are served and all slots free',
   async t => {
     let lent = 0
     let adopted = 0

@@ -128,7 +128,7 @@ t.test('P5 a free slot is lent at once, is in use at the lender, and comes back 
   t.strictSame(lender.machine.counts().ejectedInstanceIds, ['i'], 'as if it had been our own')
 })
 
-t.test('P3 the one line goes by age, our own first within 20 ms, and by priority before all', async t => {
+t.test('P3 the shared queue is ordered by priority, then by age, with local requests first within 20 ms', async t => {
   for (const [own, foreign, isForeignFirst] of [
     [{ sinceMs: 900, priority: 0 }, { sinceMs: 800, priority: 0 }, true],
     [{ sinceMs: 900, priority: 0 }, { sinceMs: 880, priority: 0 }, false],
@@ -148,7 +148,7 @@ t.test('P3 the one line goes by age, our own first within 20 ms, and by priority
   }
 })
 
-t.test('P3 tokens take turns in the one line, wherever their requests wait', async t => {
+t.test('P3 tokens take turns in the shared queue, wherever their requests wait', async t => {
   const { lender, borrower } = pair()
   let running = lender.machine.reserve(lender.nowMs)
   const flood = [800, 801, 802].map(sinceMs => lender.wait(sinceMs, 0, 1))
@@ -162,7 +162,7 @@ t.test('P3 tokens take turns in the one line, wherever their requests wait', asy
   t.equal(flood[1]?.slot, undefined)
 })
 
-t.test('P14 a lender knows when a request of another router gives up, and lends nothing to it then', async t => {
+t.test('P14 a lender lends no slot to a remote request that is past its deadline', async t => {
   const { lender, borrower } = pair()
   const running = lender.machine.reserve(lender.nowMs)
   borrower.wait(990, 0, 0, 1_200)
@@ -175,7 +175,7 @@ t.test('P14 a lender knows when a request of another router gives up, and lends 
   t.equal(lender.machine.waitingForeign, 0)
 })
 
-t.test('P14 a slot that arrives after the deadline goes to somebody else, or back', async t => {
+t.test('P14 a slot that arrives after the deadline goes to another request, or back to its lender', async t => {
   const { lender, borrower } = pair()
   const late = borrower.wait(990, 0, 0, 1_200)
   borrower.tell(lender)
@@ -186,7 +186,7 @@ t.test('P14 a slot that arrives after the deadline goes to somebody else, or bac
   t.equal(lender.machine.slotsInUse, 0)
 })
 
-t.test('R2 while somebody of another router waits, nobody overtakes', async t => {
+t.test('R2 no request overtakes a waiting request of another router', async t => {
   const { lender, borrower } = pair()
   const running = lender.machine.reserve(lender.nowMs)
   borrower.wait(990)
@@ -209,7 +209,7 @@ t.test('P4 a need that crosses a grant does not ask for the same request again',
   t.equal(lender.machine.waitingForeign, 0)
 })
 
-t.test('P15 who knows the next two of a borrower is not told of each that joins behind them', async t => {
+t.test('P15 a lender that knows the next two requests is not notified of each later one', async t => {
   const { lender, borrower } = pair()
   const running = lender.machine.reserve(lender.nowMs)
   const [first] = [980, 985, 990, 995].map(sinceMs => {
@@ -232,7 +232,7 @@ t.test('P15 who knows the next two of a borrower is not told of each that joins 
   t.equal(lender.machine.waitingForeign, 3, 'and of one that leaves')
 })
 
-t.test('P4 who got a slot elsewhere is withdrawn', async t => {
+t.test('P4 withdraws a request that got a slot elsewhere', async t => {
   const { lender, borrower } = pair()
   const running = lender.machine.reserve(lender.nowMs)
   const request = borrower.wait(990)
@@ -245,7 +245,7 @@ t.test('P4 who got a slot elsewhere is withdrawn', async t => {
   t.strictSame(lender.sent, [])
 })
 
-t.test('P6 a need is heard before the lender knows the service', async t => {
+t.test('P6 keeps remote requests that arrive before the lender knows the service', async t => {
   const { lender, borrower } = pair()
   lender.isKnown = false
   borrower.wait(990)
@@ -256,7 +256,7 @@ t.test('P6 a need is heard before the lender knows the service', async t => {
   t.equal(lender.sent.length, 1)
 })
 
-t.test('P7 a slot is for whoever is next when it arrives; for nobody, it goes back at once', async t => {
+t.test('P7 an arriving slot goes to the next request, or straight back if none waits', async t => {
   const { lender, borrower } = pair()
   const first = borrower.wait(980)
   const second = borrower.wait(990)
@@ -277,7 +277,7 @@ t.test('P7 a slot is for whoever is next when it arrives; for nobody, it goes ba
   t.equal(other.borrower.borrower.borrowedUnused, 1)
 })
 
-t.test('P8 after a break, what runs stays counted at both, and nothing new begins on it', async t => {
+t.test('P8 after a stream breaks, both routers count the running requests, and no new ones start', async t => {
   const { lender, borrower } = pair()
   const first = borrower.wait(980)
   const second = borrower.wait(981)
@@ -309,21 +309,24 @@ t.test('P8 a grant that was lost with its stream is free when the borrower comes
   t.equal(lender.machine.slotsInUse, 0)
 })
 
-t.test('P8 a dead borrower uses nothing; of a dead lender, what runs is counted here alone', async t => {
-  const { lender, borrower } = pair()
-  const request = borrower.wait(980)
-  borrower.tell(lender)
-  borrower.take(lender)
-  lender.lender.gone('borrower')
-  t.equal(lender.machine.slotsInUse, 0)
-  borrower.borrower.dead('lender')
-  t.equal(borrower.machine.slotsInUse, 1)
-  borrower.release(request.slot)
-  t.equal(borrower.machine.slotsInUse, 0)
-  t.strictSame(borrower.borrower.uses(), [])
-})
+t.test(
+  'P8 the slots of a dead borrower are freed, and requests on those of a dead lender are counted locally',
+  async t => {
+    const { lender, borrower } = pair()
+    const request = borrower.wait(980)
+    borrower.tell(lender)
+    borrower.take(lender)
+    lender.lender.gone('borrower')
+    t.equal(lender.machine.slotsInUse, 0)
+    borrower.borrower.dead('lender')
+    t.equal(borrower.machine.slotsInUse, 1)
+    borrower.release(request.slot)
+    t.equal(borrower.machine.slotsInUse, 0)
+    t.strictSame(borrower.borrower.uses(), [])
+  },
+)
 
-t.test('P8 a lender that was given up and lives hears, when it is back, what still runs on its slots', async t => {
+t.test('P8 a lender that was declared dead and returns learns which of its slots are in use', async t => {
   const { lender, borrower } = pair()
   const request = borrower.wait(980)
   borrower.tell(lender)
@@ -352,7 +355,7 @@ t.test('P8 an adopted request takes the place of one on a slot of our own', asyn
   t.equal(borrower.machine.reserve(borrower.nowMs), undefined)
 })
 
-t.test('P9 a slot is kept for the next one here only if nobody else has waited longer by 20 ms', async t => {
+t.test('P9 reuses a slot locally only if no other request has waited 20 ms longer', async t => {
   for (const [others, mine, isKept] of [
     [undefined, 985, true],
     [undefined, 1_020, true],
@@ -387,7 +390,7 @@ t.test('P9 while a request of another token waits, a slot goes back after each r
   t.equal(second.slot, undefined, 'though it has waited longer')
 })
 
-t.test('P9 a slot is kept for a few requests only: others may have come meanwhile', async t => {
+t.test('P9 limits the reuses of a slot, because other requests may be waiting', async t => {
   const { lender, borrower } = pair()
   const requests = Array.from({ length: 2 * KEEPS_MAX }, (_, index) => borrower.wait(900 + index))
   borrower.tell(lender)
@@ -429,7 +432,7 @@ t.test('a borrower names its slots on an unreachable instance, and refuses a gra
   t.strictSame(lender.machine.counts().ejectedInstanceIds, ['i'])
 })
 
-t.test('P13 a stream is opened when the service is asked for, not when somebody waits', async t => {
+t.test('P13 opens a stream on the first request for the service, not when a request waits', async t => {
   const { borrower } = pair()
   const opened: string[] = []
   const open = (lenderId: string): boolean => {
@@ -447,7 +450,7 @@ t.test('P13 a stream is opened when the service is asked for, not when somebody 
   t.strictSame(opened, ['lender', 'other'])
 })
 
-t.test('P12 at most so many requests are told, and so many lenders asked, not the same by all', async t => {
+t.test('P12 limits the requests sent and the lenders asked, and spreads borrowers over lenders', async t => {
   const { lender, borrower } = pair()
   lender.machine.reserve(lender.nowMs)
   for (let count = 0; count < 3 * NEED_REQUESTS_MAX; count++) borrower.wait(900 + count)

@@ -9,7 +9,7 @@ function routers(count: number): HashedRouter[] {
   })
 }
 
-t.test('H1 a few routers are all homes, of many some', async t => {
+t.test('H1 all routers are homes in a small cluster, and only some in a large one', async t => {
   for (const [count, homes] of [
     [0, 0],
     [1, 1],
@@ -20,7 +20,7 @@ t.test('H1 a few routers are all homes, of many some', async t => {
     t.equal(new Set(chooseHomes(hashText('service'), routers(count))).size, homes, `of ${count}`)
 })
 
-t.test('H2 the order of routers does not matter, and one that goes takes nobody else along', async t => {
+t.test('H2 the order of routers does not matter, and removing one does not affect the others', async t => {
   const property = fc.property(
     fc.string(),
     fc.integer({ min: EVERYBODY_MAX + 2, max: 60 }),

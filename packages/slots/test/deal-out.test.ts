@@ -47,7 +47,7 @@ const arbitraryRouters = fc
     ),
   )
 
-t.test('D1 D5 D8 every new slot is dealt once, nobody loses any, and nobody who wants more is passed over', async t => {
+t.test('D1 D5 D8 each new slot is assigned once, no router loses any, and the neediest router comes first', async t => {
   const check = () =>
     fc.assert(
       fc.property(
@@ -92,38 +92,35 @@ t.test('D1 D5 D8 every new slot is dealt once, nobody loses any, and nobody who 
   t.doesNotThrow(check)
 })
 
-t.test(
-  'D2 D3 after the next look at everybody, the promises hold, and the look moves only what demand moves',
-  async t => {
-    const check = () =>
-      fc.assert(
-        fc.property(arbitraryRouters, fc.integer({ min: 1, max: 4 }), (routers, slots) => {
-          const dealt = dealOut([{ instanceId: 'new', slots }], routers)
-          const old = routers.reduce((sum, { targetTotal }) => sum + targetTotal, 0)
-          const shares = distribute({
-            instances: [
-              { instanceId: 'old', slots: old },
-              { instanceId: 'new', slots },
-            ],
-            routers: routers.map(one => ({
-              routerId: one.routerId,
-              demand: one.lastingDemand,
-              isStarved: one.isStarved,
-              inUse: EMPTY,
-              current: dealt.get(one) ?? one.target,
-            })),
-            turn: 0,
-          })
-          const total = (id: string): number => [...(shares.get(id) ?? [])].reduce((sum, [, count]) => sum + count, 0)
-          const demanded = routers.reduce((sum, { lastingDemand }) => sum + lastingDemand, 0)
-          const claimants = routers.filter(({ lastingDemand }) => lastingDemand > 0)
-          for (const { routerId, lastingDemand } of claimants) {
-            if (demanded <= old + slots && total(routerId) < lastingDemand) throw new Error(`${routerId} lacks some`)
-            if (old + slots >= claimants.length && total(routerId) === 0) throw new Error(`${routerId} has none`)
-          }
-        }),
-        { seed: 27, numRuns: 1_000 },
-      )
-    t.doesNotThrow(check)
-  },
-)
+t.test('D2 D3 the next full distribution restores the guarantees, and moves slots only to follow demand', async t => {
+  const check = () =>
+    fc.assert(
+      fc.property(arbitraryRouters, fc.integer({ min: 1, max: 4 }), (routers, slots) => {
+        const dealt = dealOut([{ instanceId: 'new', slots }], routers)
+        const old = routers.reduce((sum, { targetTotal }) => sum + targetTotal, 0)
+        const shares = distribute({
+          instances: [
+            { instanceId: 'old', slots: old },
+            { instanceId: 'new', slots },
+          ],
+          routers: routers.map(one => ({
+            routerId: one.routerId,
+            demand: one.lastingDemand,
+            isStarved: one.isStarved,
+            inUse: EMPTY,
+            current: dealt.get(one) ?? one.target,
+          })),
+          turn: 0,
+        })
+        const total = (id: string): number => [...(shares.get(id) ?? [])].reduce((sum, [, count]) => sum + count, 0)
+        const demanded = routers.reduce((sum, { lastingDemand }) => sum + lastingDemand, 0)
+        const claimants = routers.filter(({ lastingDemand }) => lastingDemand > 0)
+        for (const { routerId, lastingDemand } of claimants) {
+          if (demanded <= old + slots && total(routerId) < lastingDemand) throw new Error(`${routerId} lacks some`)
+          if (old + slots >= claimants.length && total(routerId) === 0) throw new Error(`${routerId} has none`)
+        }
+      }),
+      { seed: 27, numRuns: 1_000 },
+    )
+  t.doesNotThrow(check)
+})

@@ -44,7 +44,7 @@ for (const [sentence, slots, demands, expected] of [
   })
 }
 
-t.test('D4 too few slots lie with a few routers, evenly, and never all with one', async t => {
+t.test('D4 spreads scarce slots evenly over a few routers, never just one', async t => {
   for (const [slots, expected] of [
     [2, [1, 1]],
     [4, [2, 2]],
@@ -61,7 +61,7 @@ t.test('D4 too few slots lie with a few routers, evenly, and never all with one'
   }
 })
 
-t.test('D4 too few slots stay where they are, whatever the turn', async t => {
+t.test('D4 scarce slots do not move between turns', async t => {
   const before = distribute({ instances: instances(1, 1), routers: routers({ a: 5, b: 9, c: 1 }), turn: 0 })
   for (let turn = 1; turn < 4; turn++) {
     const claims = routers({ a: 1, b: 2, c: 9 }, Object.fromEntries(before))
@@ -91,7 +91,7 @@ t.test('D5 demand that changes where slots are free moves nothing', async t => {
   t.strictSame(distribute({ instances: instances(8, 8), routers: claims, turn: 1 }), before)
 })
 
-t.test('D5 a router that runs full gets more, from whoever has more than its due', async t => {
+t.test('D5 a router without free slots gets more from routers above their quota', async t => {
   const before = distribute({ instances: instances(8, 8), routers: routers({ a: 4, b: 4, c: 4 }), turn: 0 })
   const full = totals(before).a!
   const after = distribute({
@@ -103,7 +103,7 @@ t.test('D5 a router that runs full gets more, from whoever has more than its due
   t.ok(totals(after).b! >= 1)
 })
 
-t.test('D5 scarce slots move to a router that has none, or far too few; not for the last one', async t => {
+t.test('D5 scarce slots move only to a router that has none, or far too few', async t => {
   for (const [own, other, isMoved] of [
     [0, 8, true],
     [3, 5, false],
@@ -115,7 +115,7 @@ t.test('D5 scarce slots move to a router that has none, or far too few; not for 
   }
 })
 
-t.test('D5 a new instance goes to those who lack most; nobody else is touched', async t => {
+t.test('D5 a new instance goes to the routers with the largest shortfall, and affects no others', async t => {
   const current = { a: new Map([['i0', 2]]), b: new Map([['i1', 2]]) }
   const after = distribute({ instances: instances(2, 2, 2), routers: routers({ a: 3, b: 2 }, current), turn: 0 })
   t.strictSame(after.get('b'), new Map([['i1', 2]]))
@@ -183,7 +183,7 @@ t.test('D7 a router is spread over all instances that have room', async t => {
   t.strictSame([...distribution.get('b')!.values()], [2, 2, 2, 2])
 })
 
-t.test('D1 D2 D3 D5 whatever is asked, all slots are dealt once and the promises hold', async t => {
+t.test('D1 D2 D3 D5 for any demand, each slot is assigned once and the guarantees hold', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.integer(), seed => {

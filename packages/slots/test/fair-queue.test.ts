@@ -67,7 +67,7 @@ class Line {
   }
 }
 
-t.test('Q8 one request of another token waits for one of the flood, not for all', async t => {
+t.test('Q8 a request of another token waits for only one request of a flood', async t => {
   const line = new Line()
   for (let count = 0; count < 100; count++) line.wait(FLOOD)
   line.next()
@@ -78,7 +78,7 @@ t.test('Q8 one request of another token waits for one of the flood, not for all'
   t.equal(line.next()?.flow, LIGHT)
 })
 
-t.test('Q8 who has one request at a time gets half, however long the flood is', async t => {
+t.test('Q8 a token with one request at a time gets half the slots during any flood', async t => {
   const line = new Line()
   for (let count = 0; count < 1_000; count++) line.wait(FLOOD)
   let light = 0
@@ -111,31 +111,28 @@ t.test('Q8 priorities come before turns', async t => {
   )
 })
 
-t.test('Q8 more flows than are told apart share one; none is forgotten', async t => {
+t.test('Q8 flows beyond the limit share one flow, and no request is lost', async t => {
   const line = new Line()
   const waiting = Array.from({ length: 2_000 }, (_, index) => line.wait(index + 1))
   for (let count = 0; count < 2_000; count++) line.next()
   t.ok(waiting.every(({ slot }) => slot !== undefined))
 })
 
-t.test(
-  'Q9 a full queue is shared as well: one more of a small flow takes the place of the last of the biggest',
-  async t => {
-    const line = new Line(4)
-    const flood = Array.from({ length: 4 }, () => line.wait(FLOOD))
-    t.match(line.wait(FLOOD).failure, { kind: 'queue-full', maxQueueLength: 4 })
-    const light = [line.wait(LIGHT), line.wait(LIGHT)]
-    t.ok(light.every(({ failure }) => failure === undefined))
-    t.strictSame(
-      flood.map(({ failure }) => failure?.kind),
-      [undefined, undefined, 'queue-full', 'queue-full'],
-    )
-    t.match(line.wait(LIGHT).failure, { kind: 'queue-full' }, 'both have half now')
-    t.equal(line.machine.waiting, 4)
-  },
-)
+t.test('Q9 in a full queue, a request of a small flow evicts the newest of the largest flow', async t => {
+  const line = new Line(4)
+  const flood = Array.from({ length: 4 }, () => line.wait(FLOOD))
+  t.match(line.wait(FLOOD).failure, { kind: 'queue-full', maxQueueLength: 4 })
+  const light = [line.wait(LIGHT), line.wait(LIGHT)]
+  t.ok(light.every(({ failure }) => failure === undefined))
+  t.strictSame(
+    flood.map(({ failure }) => failure?.kind),
+    [undefined, undefined, 'queue-full', 'queue-full'],
+  )
+  t.match(line.wait(LIGHT).failure, { kind: 'queue-full' }, 'both have half now')
+  t.equal(line.machine.waiting, 4)
+})
 
-t.test('Q9 nobody of a bigger priority makes room', async t => {
+t.test('Q9 never evicts a request of a higher priority', async t => {
   const line = new Line(3)
   const urgent = Array.from({ length: 3 }, () => line.wait(FLOOD, 1))
   t.match(line.wait(LIGHT, 0).failure, { kind: 'queue-full' })
@@ -186,7 +183,7 @@ function noteTurn(passed: Map<number, number>, waiting: readonly Request[], serv
 }
 
 t.test(
-  'Q1 Q8 whatever comes and goes: order within a flow, turns between flows, and the next ones are announced',
+  'Q1 Q8 in any sequence, keeps order within a flow, alternates between flows, and lists the next requests',
   async t => {
     for (let seed = 1; seed <= 300; seed++) t.doesNotThrow(() => play(createPrng(seed)), `seed ${seed}`)
   },

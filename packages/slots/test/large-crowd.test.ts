@@ -30,7 +30,7 @@ function crowd(size) {
   return { ledger, routers, settle, slotsOf: id => sum(ledger.assignmentOf(id).instances.map(({ slots }) => slots)) }
 }
 
-t.test('D9 in a large crowd, only a small lack waits longer', async t => {
+t.test('D9 with many routers, only a small shortfall waits longer', async t => {
   for (const [size, demand, expectedTurn] of [
     [8, 4, 1],
     [LARGE_CROWD, 4, 4],
@@ -45,14 +45,14 @@ t.test('D9 in a large crowd, only a small lack waits longer', async t => {
   }
 })
 
-t.test('D9 a check is made up for if its turn had no review', async t => {
+t.test('D9 a check is repeated later if its turn had no review', async t => {
   const { ledger, settle, slotsOf } = crowd(40)
   ledger.setDemand('r00', 4)
   settle(SMALL_LACK_TURNS + 1)
   t.ok(slotsOf('r00') >= 4)
 })
 
-t.test('D9 an instance that goes changes only the share of its holder, but many change all', async t => {
+t.test('D9 removing one instance changes only its holder, but removing many redistributes all slots', async t => {
   const { ledger, settle, slotsOf } = crowd(40)
   ledger.setDemand('r00', 9)
   ledger.setInstances(instancesOf(79))
@@ -63,7 +63,7 @@ t.test('D9 an instance that goes changes only the share of its holder, but many 
   t.ok(slotsOf('r00') >= 9)
 })
 
-t.test('D1 a large crowd has all slots, and none twice, whatever changes', async t => {
+t.test('D1 with many routers, every slot is assigned exactly once after any change', async t => {
   const wrong = []
   for (let seed = 1; seed <= 20; seed++) {
     const random = createPrng(seed)

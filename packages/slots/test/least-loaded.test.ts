@@ -78,7 +78,7 @@ t.test('B4 instances that differ by less than a class are balanced by load', asy
   for (const count of Object.values(counts)) t.ok(count > 2_000, `${count} of 9000`)
 })
 
-t.test('B8 the fastest is not filled to the brim while others are empty', async t => {
+t.test('B8 does not fill the fastest instance while others are idle', async t => {
   const world = new World(16, { fast: { serviceMs: 5 }, b: { serviceMs: 20 }, c: { serviceMs: 20 } })
   world.play(500, 3)
   const { counts } = world.play(5_000, 3)
@@ -106,7 +106,7 @@ t.test('B9 an instance that fails at once does not draw requests', async t => {
   t.ok(counts['broken']! < 400, `the broken one got ${counts['broken']} of 5000`)
 })
 
-t.test('B9 one that got fast is found again', async t => {
+t.test('B9 detects an instance that has become fast', async t => {
   const world = new World(10, { a: { serviceMs: 10 }, b: { serviceMs: 10 }, healed: { serviceMs: 200 } })
   world.play(2_000, 3)
   world.behaviours['healed'] = { serviceMs: 10 }
@@ -126,7 +126,7 @@ t.test('B9 errors of the connection count as failures, too', async t => {
   t.not(next.instanceId, bad.instanceId)
 })
 
-t.test('B9 only least-loaded asks how long an instance took', async t => {
+t.test('B9 only least-loaded measures latency', async t => {
   const { machine } = new World(1, { i: { serviceMs: 1 } })
   t.equal(machine.wantsLatency, true)
   for (const loadBalancing of ['oldest', 'youngest', 'random'] as const) {

@@ -65,7 +65,7 @@ t.test('A1 lowering slots below what is in use stops grants until there is room'
   t.equal(machine.reserve(0)?.instanceId, 'a')
 })
 
-t.test('A2 a retired instance takes no more requests and tells when the last one is done', async t => {
+t.test('A2 a retired instance gets no more requests, and reports when its last one ends', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2, b: 2 }), 0)
   const first = machine.reserve(0)!
@@ -107,7 +107,7 @@ t.test('A4 a new instance serves requests at once, wherever they were queued bef
   t.strictSame(log, ['first got a', 'second got b'])
 })
 
-t.test('R1 grants of one instance hand out one object', async t => {
+t.test('R1 all grants of one instance return the same object', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2 }), 0)
   const slot = machine.reserve(0)!
@@ -116,7 +116,7 @@ t.test('R1 grants of one instance hand out one object', async t => {
   t.equal(machine.reserve(0), undefined)
 })
 
-t.test('R2 nobody overtakes the queue, not even from within a callback', async t => {
+t.test('R2 no request overtakes the queue, even from within a callback', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 1 }), 0)
   const log: string[] = []
@@ -154,7 +154,7 @@ t.test('R4 an asynchronous request keeps its slot until it is released again', a
   t.equal(machine.reserve(0), slot)
 })
 
-t.test('R7 for how long an instance has answered nothing', async t => {
+t.test('R7 tracks how long an instance has not responded', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 3 }), 0)
   const begin = (atMs: number): Slot => machine.reserve(atMs)!
@@ -181,7 +181,7 @@ t.test('R7 for how long an instance has answered nothing', async t => {
   t.equal(silentMs(41_000), 1_000, 'that it has too much to do is an answer')
 })
 
-t.test('R6 a slot of a named instance, if a request could get one there', async t => {
+t.test('R6 reserves a slot on a specific instance if one is usable', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2, b: 1 }), 0)
   t.equal(machine.reserveOn('c'), undefined)
@@ -294,7 +294,7 @@ t.test('B7 load balancing changes while requests run', async t => {
   t.equal(machine.reserve(0)?.instanceId, 'a')
 })
 
-t.test('A5 without a leader, what was taken away while in use serves on', async t => {
+t.test('A5 without a leader, keeps using slots that were withdrawn while in use', async t => {
   const machine = machineOf()
   const log: string[] = []
   machine.update(instances({ gone: 2, shrunk: 3, kept: 1 }), 0)
@@ -350,7 +350,7 @@ t.test('Q1 bigger priorities first, then first come, first served', async t => {
   )
 })
 
-t.test('Q2 who cancels is not answered, and who was answered cannot cancel', async t => {
+t.test('Q2 a cancelled request gets no callback, and a served one cannot be cancelled', async t => {
   const machine = machineOf()
   const log: string[] = []
   const [a, b] = [new Recorder('a', log), new Recorder('b', log)]
@@ -390,7 +390,7 @@ t.test('Q3 a full queue refuses and says how long it is', async t => {
   t.equal(machine.waiting, 2)
 })
 
-t.test('Q3 what waits elsewhere counts', async t => {
+t.test('Q3 counts requests queued at other routers', async t => {
   const machine = machineOf({ maxQueueLength: 3 })
   const log: string[] = []
   machine.noteWaitingElsewhere(2)
@@ -421,7 +421,7 @@ t.test('Q4 deadlines are kept, whatever their order; a slot in time wins, one th
   t.strictSame(log, ['fast queue-timeout', 'slow got x', 'mid queue-timeout'])
 })
 
-t.test('Q4 what nobody waits for any more is not begun, though `expire` is late', async t => {
+t.test('Q4 does not start an expired request, even if `expire` is called late', async t => {
   const machine = machineOf()
   const log: string[] = []
   machine.update(instances({ x: 1 }), 0)
@@ -493,7 +493,7 @@ t.test('Q4 deadlines stay in order after most requests have left', async t => {
   t.ok(calls <= 100)
 })
 
-t.test('Q5 the machine sleeps when there is nothing to do, also after a great many requests', async t => {
+t.test('Q5 the machine needs no timer when it is idle, even after many requests', async t => {
   const machine = machineOf()
   t.equal(machine.expire(0), Number.POSITIVE_INFINITY)
   machine.update(instances({ x: 1 }), 0)
@@ -557,7 +557,7 @@ t.test('E1 ejections double four times and are bounded', async t => {
   }
 })
 
-t.test('E2 a request that ends well clears failures; one that was not sent does not', async t => {
+t.test('E2 a successful request clears failures; an unsent one does not', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 3, b: 3 }), 0)
   const [one, two, three] = [machine.reserve(0)!, machine.reserve(0)!, machine.reserve(0)!]
@@ -570,7 +570,7 @@ t.test('E2 a request that ends well clears failures; one that was not sent does 
   t.equal(machine.instanceStates()[0]?.consecutiveFailures, 0)
 })
 
-t.test('E3 suspicion never takes the last instance, but moves on to the one that is back first', async t => {
+t.test('E3 a suspected ejection never excludes all instances, and keeps the one whose ejection ends first', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 1, b: 1 }), 0)
   machine.release(machine.reserve(0)!, 'instance-busy', 0)
@@ -640,7 +640,7 @@ t.test('E6 five failures in a row make a suspect, one success clears it', async 
   t.strictSame(machine.suspectInstances(), [])
 })
 
-t.test('E7 an ejection is never shortened, and unknown instances are told', async t => {
+t.test('E7 an ejection is never shortened, and an unknown instance is reported', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 1, b: 1 }), 0)
   t.equal(machine.eject('a', 1000, 0), true)
@@ -659,7 +659,7 @@ t.test('E8 reserve readmits by itself when the timer is late', async t => {
   t.equal(machine.reserve(100)?.instanceId, 'a')
 })
 
-t.test('F1 F2 a deployment error answers everybody at once, until an instance comes', async t => {
+t.test('F1 F2 a deployment error fails all requests immediately, until an instance is assigned', async t => {
   const machine = machineOf()
   const log: string[] = []
   machine.enqueue(new Recorder('early', log), 100)
@@ -684,7 +684,7 @@ t.test('F1 while a service fails, even free slots are not granted', async t => {
   t.equal(machine.reserve(0), undefined)
 })
 
-t.test('C1 states show what people want to know', async t => {
+t.test('C1 reports the state of each instance', async t => {
   const machine = machineOf()
   machine.update(instances({ a: 2, b: 1 }, ['b']), 0)
   const slot = machine.reserve(0)!

@@ -288,7 +288,7 @@ t.test(
   },
 )
 
-t.test('L3 with demand that stays, nothing is sent any more', async t => {
+t.test('L3 sends no assignments while demand is constant', async t => {
   t.doesNotThrow(() =>
     fc.assert(
       fc.property(fc.integer(), seed => {
@@ -304,7 +304,7 @@ t.test('L3 with demand that stays, nothing is sent any more', async t => {
   )
 })
 
-t.test('D5 a look at demand that is left out because nothing has changed would have moved nothing', async t => {
+t.test('D5 a skipped rebalance would have moved no slots', async t => {
   let quiet = 0
   fc.assert(
     fc.property(fc.integer(), seed => {

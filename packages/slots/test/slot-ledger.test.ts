@@ -71,7 +71,7 @@ t.test('L4 an instance is released when all have acknowledged, drained, or died'
   t.equal(ledger.isReleased('a'), true)
 })
 
-t.test('L5 a new leader leaves everybody what they have and waits for the missing', async t => {
+t.test('L5 a new leader keeps existing leases, and waits for missing routers', async t => {
   const expected = new ExpectedRouters()
   const ledger = new SlotLedger(expected)
   ledger.setInstances(instances({ a: 2, b: 2 }))
@@ -88,7 +88,7 @@ t.test('L5 a new leader leaves everybody what they have and waits for the missin
   t.equal(ledger.isReleased('gone'), true)
 })
 
-t.test('L5 what nobody can have heard of before is handed out while routers are missing', async t => {
+t.test('L5 assigns the slots of new instances while routers are missing', async t => {
   const expected = new ExpectedRouters()
   const ledger = new SlotLedger(expected)
   expected.expect('r2')
@@ -102,7 +102,7 @@ t.test('L5 what nobody can have heard of before is handed out while routers are 
   t.strictSame(brief(ledger.rebalance(0)), ['r1 v2: a=2 b=2'])
 })
 
-t.test('L5 what expected routers believe is kept in place', async t => {
+t.test('L5 keeps the slots that expected routers report', async t => {
   const expected = new ExpectedRouters()
   for (const routerId of ['r1', 'r2']) expected.expect(routerId)
   const ledger = new SlotLedger(expected)
@@ -113,7 +113,7 @@ t.test('L5 what expected routers believe is kept in place', async t => {
   t.strictSame(brief(ledger.rebalance(0)), ['r1 v1: a=2', 'r2 v2: b=2'])
 })
 
-t.test('L5 who is not expected was given up: what it believes counts, and is not its own', async t => {
+t.test('L5 counts the slots that an unexpected router reports, but does not lease them to it', async t => {
   const expected = new ExpectedRouters()
   const ledger = new SlotLedger(expected)
   ledger.setInstances(instances({ a: 1 }))
@@ -132,7 +132,7 @@ t.test('L5 who is not expected was given up: what it believes counts, and is not
   t.equal(ledger.heldSlots('a'), 1)
 })
 
-t.test('L5 what a router uses beyond its lease does not become one while others are missing', async t => {
+t.test('L5 use beyond a lease does not become a lease while routers are missing', async t => {
   const expected = new ExpectedRouters()
   const ledger = new SlotLedger(expected)
   ledger.setInstances(instances({ a: 2 }))
@@ -143,7 +143,7 @@ t.test('L5 what a router uses beyond its lease does not become one while others 
   t.strictSame(brief(ledger.rebalance(0)), ['borrower v1: a=1'], 'the second one is the lender’s')
 })
 
-t.test('L1 who comes back from the dead does not get back what others have by now', async t => {
+t.test('L1 a router that was declared dead does not get back slots that others now hold', async t => {
   const ledger = ledgerOf(['r1', 'r2'], { a: 1, b: 1 })
   ledger.setDemand('r1', 2)
   ledger.setDemand('r2', 2)
@@ -160,31 +160,34 @@ t.test('L1 who comes back from the dead does not get back what others have by no
   t.ok(ledger.heldSlots('a') >= 2, 'until it has said so, both count')
 })
 
-t.test('L1 nor does he when he comes again and again, or was heard of before he came', async t => {
-  const reported = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: new Map([['a', 1]]) }
-  for (const begin of [
-    (ledger: SlotLedger) => ledger.routerJoined('lost', reported),
-    (ledger: SlotLedger) => ledger.noteUse('lost', reported.inUseByInstance),
-    (ledger: SlotLedger) => ledger.routerJoined('lost'),
-  ]) {
-    const ledger = ledgerOf(['lost'], { a: 1 })
-    const [given] = ledger.rebalance(0)
-    ledger.ack('lost', given?.version ?? 0, NONE)
-    ledger.routerJoined('heir')
-    ledger.setDemand('heir', 1)
-    ledger.routerDead('lost')
-    const heirs = ledger.rebalance(0).find(({ routerId }) => routerId === 'heir')
-    t.equal(heirs?.instances.length, 1)
-    begin(ledger)
-    ledger.rebalance(0)
-    ledger.routerJoined('lost', reported)
-    ledger.setDemand('heir', 0)
-    ledger.setDemand('lost', 1)
-    const sent = ledger.rebalance(0).find(({ routerId }) => routerId === 'lost')
-    t.strictSame(sent?.instances, [], 'he is told that he has nothing')
-    t.equal(ledger.heldSlots('a'), 2, 'and until he has said so, both count')
-  }
-})
+t.test(
+  'L1 a router that was declared dead gets no slots back by rejoining repeatedly, or by being reported first',
+  async t => {
+    const reported = { slotsByInstance: new Map([['a', 1]]), inUseByInstance: new Map([['a', 1]]) }
+    for (const begin of [
+      (ledger: SlotLedger) => ledger.routerJoined('lost', reported),
+      (ledger: SlotLedger) => ledger.noteUse('lost', reported.inUseByInstance),
+      (ledger: SlotLedger) => ledger.routerJoined('lost'),
+    ]) {
+      const ledger = ledgerOf(['lost'], { a: 1 })
+      const [given] = ledger.rebalance(0)
+      ledger.ack('lost', given?.version ?? 0, NONE)
+      ledger.routerJoined('heir')
+      ledger.setDemand('heir', 1)
+      ledger.routerDead('lost')
+      const heirs = ledger.rebalance(0).find(({ routerId }) => routerId === 'heir')
+      t.equal(heirs?.instances.length, 1)
+      begin(ledger)
+      ledger.rebalance(0)
+      ledger.routerJoined('lost', reported)
+      ledger.setDemand('heir', 0)
+      ledger.setDemand('lost', 1)
+      const sent = ledger.rebalance(0).find(({ routerId }) => routerId === 'lost')
+      t.strictSame(sent?.instances, [], 'he is told that he has nothing')
+      t.equal(ledger.heldSlots('a'), 2, 'and until he has said so, both count')
+    }
+  },
+)
 
 t.test('L6 a router that joins gets an assignment, even an empty one', async t => {
   const ledger = new SlotLedger()
@@ -192,7 +195,7 @@ t.test('L6 a router that joins gets an assignment, even an empty one', async t =
   t.strictSame(brief(ledger.rebalance(0)), ['r1 v1:'])
 })
 
-t.test('L7 only what changed is sent, be it slots, age or address', async t => {
+t.test('L7 sends an assignment only if slots, age or address have changed', async t => {
   const ledger = ledgerOf(['r1'], { a: 2 })
   t.equal(ledger.rebalance(0).length, 1)
   ledger.setInstances(instances({ a: 2 }))
@@ -243,7 +246,7 @@ function runTurns(ledger: SlotLedger, from: number, count: number): Set<string> 
   return given
 }
 
-t.test('D4 too few slots stay where they are while everybody begins requests, on whosever slots', async t => {
+t.test('D4 scarce slots do not move while all routers start requests, on their own or borrowed slots', async t => {
   const routers = ['r1', 'r2', 'r3']
   const ledger = ledgerOf(routers, { a: 1 })
   for (const routerId of routers) ledger.setDemand(routerId, 2, 0)
@@ -254,7 +257,7 @@ t.test('D4 too few slots stay where they are while everybody begins requests, on
   }
 })
 
-t.test('D4 a router that begins nothing for a whole round gets one of the few slots, each in its turn', async t => {
+t.test('D4 routers that start no request for a whole round get one of the scarce slots in turn', async t => {
   const routers = ['r1', 'r2', 'r3', 'r4', 'r5']
   const ledger = ledgerOf(routers, { a: 1, b: 1 })
   for (const routerId of routers) ledger.setDemand(routerId, 2)
@@ -264,7 +267,7 @@ t.test('D4 a router that begins nothing for a whole round gets one of the few sl
   for (const routerId of routers) t.ok(first.has(routerId) || rest.has(routerId), routerId)
 })
 
-t.test('D4 one that asks only now and then does not starve', async t => {
+t.test('D4 a router with only occasional requests does not count as starved', async t => {
   const ledger = ledgerOf(['r1', 'r2'], { a: 1 })
   ledger.setDemand('r1', 1, 0)
   runTurns(ledger, 0, 1)
@@ -275,7 +278,7 @@ t.test('D4 one that asks only now and then does not starve', async t => {
   }
 })
 
-t.test('L5 while a lender has not been heard, what its borrower uses is no lease', async t => {
+t.test('L5 borrowed slots do not become a lease while their lender has not attached', async t => {
   const expected = new ExpectedRouters()
   for (const routerId of ['lender', 'borrower']) expected.expect(routerId)
   const ledger = new SlotLedger(expected)
@@ -296,7 +299,7 @@ t.test('L5 while a lender has not been heard, what its borrower uses is no lease
   )
 })
 
-t.test('L10 whoever is about to get slots is named before it has any', async t => {
+t.test('L10 lists a router as a lender before it gets its slots', async t => {
   const ledger = ledgerOf(['r1', 'r2'], { a: 1 })
   ledger.setDemand('r1', 1)
   for (const { routerId, version } of ledger.rebalance(0)) ledger.ack(routerId, version, NONE)
@@ -310,7 +313,7 @@ t.test('L10 whoever is about to get slots is named before it has any', async t =
   t.strictSame(ledger.holderIds, ['r2'], 'nobody need ask r1 any more')
 })
 
-t.test('L8 news of unknown routers and of unknown versions is ignored', async t => {
+t.test('L8 ignores messages about unknown routers and unknown versions', async t => {
   const ledger = ledgerOf(['r1'], { a: 2 })
   ledger.rebalance(0)
   ledger.setDemand('stranger', 5)
@@ -323,25 +326,22 @@ t.test('L8 news of unknown routers and of unknown versions is ignored', async t 
   ])
 })
 
-t.test(
-  'L8 an acknowledgement is news when somebody waits for what it frees, or an instance may be stopped',
-  async t => {
-    const ledger = ledgerOf(['r1'], { a: 1, b: 1 })
-    ledger.setDemand('r1', 1)
-    const [first] = ledger.rebalance(0)
-    t.equal(ledger.ack('r1', first!.version, new Map([['a', 1]])), false)
-    ledger.routerJoined('r2')
-    ledger.setDemand('r2', 1)
-    const moved = ledger.rebalance(0).find(({ routerId }) => routerId === 'r1')!
-    t.equal(ledger.ack('r1', moved.version, new Map([['a', 1]])), true, 'r2 can have b')
-    t.equal(ledger.rebalance(0).length, 1)
-    ledger.setInstances(instances({ b: 1 }))
-    const last = ledger.rebalance(0).find(({ routerId }) => routerId === 'r1')!
-    t.equal(ledger.ack('r1', last.version, new Map([['a', 1]])), false, 'it runs a request there')
-    t.equal(ledger.ack('r1', last.version, NONE), true)
-    t.equal(ledger.isReleased('a'), true)
-  },
-)
+t.test('L8 an acknowledgement needs a review only if it frees awaited slots or an instance may be stopped', async t => {
+  const ledger = ledgerOf(['r1'], { a: 1, b: 1 })
+  ledger.setDemand('r1', 1)
+  const [first] = ledger.rebalance(0)
+  t.equal(ledger.ack('r1', first!.version, new Map([['a', 1]])), false)
+  ledger.routerJoined('r2')
+  ledger.setDemand('r2', 1)
+  const moved = ledger.rebalance(0).find(({ routerId }) => routerId === 'r1')!
+  t.equal(ledger.ack('r1', moved.version, new Map([['a', 1]])), true, 'r2 can have b')
+  t.equal(ledger.rebalance(0).length, 1)
+  ledger.setInstances(instances({ b: 1 }))
+  const last = ledger.rebalance(0).find(({ routerId }) => routerId === 'r1')!
+  t.equal(ledger.ack('r1', last.version, new Map([['a', 1]])), false, 'it runs a request there')
+  t.equal(ledger.ack('r1', last.version, NONE), true)
+  t.equal(ledger.isReleased('a'), true)
+})
 
 t.test('L9 a silent router is not flooded and goes on where it left off', async t => {
   const ledger = ledgerOf(['r1'], { a: 1 })
@@ -391,7 +391,7 @@ t.test('L12 a router that is asked again before it has left stays', async t => {
   t.strictSame(brief(ledger.rebalance(1)), ['r2 v4: a=1'])
 })
 
-t.test('L13 who runs requests without taking part takes part', async t => {
+t.test('L13 a router that reports requests joins the ledger', async t => {
   const ledger = ledgerOf(['r1'], { a: 1 })
   ledger.noteUse('r2', NONE)
   t.equal(ledger.has('r2'), false)
@@ -403,7 +403,7 @@ t.test('L13 who runs requests without taking part takes part', async t => {
   t.equal(ledger.isReleased('a'), false)
 })
 
-t.test('L14 a router that drains gets nothing any more, unless all of them drain', async t => {
+t.test('L14 a draining router gets no slots, unless all routers are draining', async t => {
   const ledger = ledgerOf(['r1', 'r2'], { a: 1, b: 1 })
   const settle = (): Record<string, number> => {
     for (let turn = 0; turn < 10; turn++)

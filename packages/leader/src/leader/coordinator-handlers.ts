@@ -49,7 +49,7 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
     try {
       callback(null, await work())
     } catch (error) {
-      log.warn({ err: error }, 'a call to the leader failed')
+      log.warn({ err: error }, 'the leader could not serve a call from a router')
       callback(toServiceError(error))
     }
   }
@@ -193,7 +193,7 @@ function serveRouter(
     // A later release may send message types that this one does not know.
     if (message === undefined) return
     if (leader === undefined || session === undefined) {
-      log.warn({ message: message.$case }, 'a stream did not begin with hello; closing it')
+      log.warn({ message: message.$case }, 'a router stream did not begin with a hello message; closing it')
       call.end()
       return
     }
@@ -242,7 +242,7 @@ function serveRouter(
       // The router may run another release. A bad message closes its stream and must not crash the leader.
       log.error(
         { err: error, routerId: session?.routerId },
-        'a message of a router could not be read; closing its stream',
+        'could not handle a message from a router; closing its stream',
       )
       leave()
       call.end()

@@ -41,10 +41,13 @@ export class MemberLog {
 function lineOf({ state, previous }: MemberChange): { level: 'info' | 'warn'; text: string } | undefined {
   switch (state) {
     case 'alive':
-      if (previous === undefined) return { level: 'info', text: 'gossip: a router is there' }
-      return { level: 'info', text: previous === 'suspect' ? 'gossip: a router answers' : 'gossip: a router is back' }
+      if (previous === undefined) return { level: 'info', text: 'gossip: a router joined' }
+      return {
+        level: 'info',
+        text: previous === 'suspect' ? 'gossip: a suspected router is responding again' : 'gossip: a router rejoined',
+      }
     case 'suspect':
-      return { level: 'info', text: 'gossip: a router does not answer' }
+      return { level: 'info', text: 'gossip: a router is not responding' }
     case 'dead':
       return { level: 'warn', text: 'gossip: a router is dead' }
     case 'left':

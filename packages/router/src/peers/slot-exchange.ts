@@ -289,7 +289,7 @@ export class SlotExchange {
   #explain(error: unknown, borrowerId: RouterId | undefined): void {
     const { log } = this.#options
     if (!(error instanceof WaiterError) || error.code !== 'WTR_ROUTER_GIVEN_UP' || borrowerId === undefined) {
-      log.error({ err: error, borrowerId }, 'a message of a router could not be read; closing its stream')
+      log.error({ err: error, borrowerId }, 'could not handle a message from a borrowing router; closing its stream')
       return
     }
     if (this.#dead.get(borrowerId) === true) return

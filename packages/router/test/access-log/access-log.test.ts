@@ -65,7 +65,7 @@ const endingOf = (log: AccessLog, changes: Partial<ProxiedEnding> = {}): Proxied
 const exchangeOf = (head: Parameters<typeof headOf>[0] = {}): FakeExchange =>
   new FakeExchange({ head: headOf({ headers: { host: 'hello.example.com' }, ...head }), arrivedAtMs: START_MS })
 
-t.test('everything that is known of a proxied request is in its line', async t => {
+t.test('logs all known fields of a proxied request', async t => {
   const { log, lines } = logOf()
   const { exchange } = exchangeOf({
     method: 'POST',
@@ -147,7 +147,7 @@ t.test('everything that is known of a proxied request is in its line', async t =
   ])
 })
 
-t.test('what one request has in common with the one before does not stick to the next', async t => {
+t.test('cached fields of one request do not leak into the next', async t => {
   const { log, lines } = logOf()
   const ending = endingOf(log)
   const paths: [method: string, host: string, type: string | undefined][] = [
@@ -169,21 +169,21 @@ t.test('what one request has in common with the one before does not stick to the
   t.equal(lines.at(-1)?.['instance-port'], 1)
 })
 
-t.test('a client that left is told apart from an answer', async t => {
+t.test('distinguishes a client disconnect from a response', async t => {
   const { log, lines } = logOf()
   log.proxied(exchangeOf().exchange, endingOf(log, { status: undefined, instance: undefined, problem: 'client-gone' }))
   t.match(lines, [{ outcome: 'client-gone' }])
   for (const absent of ['status', 'instance-id', 'get-instance-latency-ns', 'retries']) t.notOk(absent in lines[0]!)
 })
 
-t.test('no header can begin a line or a field', async t => {
+t.test('a header cannot inject a line or a field', async t => {
   const { log, lines } = logOf({ requestHeaders: ['X-Odd'] })
   const odd = 'a\r\n{"status":999,"x":"\u0000\u007f\u00e9'
   log.proxied(exchangeOf({ headers: { host: 'h', 'x-odd': odd, 'user-agent': odd } }).exchange, endingOf(log))
   t.match(lines, [{ status: 200, 'request-header-x-odd': 'a\r\n{"status":999,"x":"\u0000\u007f\ufffd' }])
 })
 
-t.test('headers that are asked for, but no credentials', async t => {
+t.test('logs the configured headers, but no credentials', async t => {
   const names = ['X-Tenant', 'Authorization', 'cookie', 'Set-Cookie', 'proxy-authorization']
   const { log, lines } = logOf({ requestHeaders: names, responseHeaders: names })
   const headers = {
@@ -201,7 +201,7 @@ t.test('headers that are asked for, but no credentials', async t => {
   for (const name of Object.keys(lines[0]!)) t.notMatch(name, /-header-(?:.*authorization|.*cookie)$/)
 })
 
-t.test('fields that the configuration or a service wants left out', async t => {
+t.test('omits the fields that the configuration or a service redacts', async t => {
   const { log, lines } = logOf({ omittedFields: ['remote-addr'] })
   const env = { WAITER_CONFIG_REDACTED_REQUEST_FIELDS: 'query-string, user-agent,,no-such' }
   const { exchange } = exchangeOf({ path: '/p?secret', headers: { host: 'h', 'user-agent': 'secret' } })
@@ -213,7 +213,7 @@ t.test('fields that the configuration or a service wants left out', async t => {
   t.notOk('remote-addr' in lines[1]!)
 })
 
-t.test('refused bytes have a line', async t => {
+t.test('logs a request that the parser rejects', async t => {
   const { log, lines } = logOf()
   log.refused({ status: 400, message: 'a "bad" head', remoteAddress: '::1', localPort: 9091 })
   t.strictSame(lines, [
@@ -229,7 +229,7 @@ t.test('refused bytes have a line', async t => {
   ])
 })
 
-t.test('an answer of our own is logged once, however it ends', async t => {
+t.test('logs a response from Waiter itself once, however it ends', async t => {
   const { log, lines } = logOf()
   const own = (): { readonly fake: FakeExchange; readonly exchange: LoggedExchange } => {
     const fake = exchangeOf()

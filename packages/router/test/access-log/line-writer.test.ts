@@ -19,7 +19,7 @@ const readBack = (line: string): unknown => (JSON.parse(line) as { v: unknown })
 /** One character for each byte, as heads are read. */
 const wireText = fc.uint8Array({ maxLength: 300 }).map(bytes => Buffer.from(bytes).toString('latin1'))
 
-t.test('any bytes from the wire come back as the UTF-8 they are, on one ASCII line', async t => {
+t.test('decodes any network bytes as UTF-8, and writes them as one ASCII line', async t => {
   fc.assert(
     fc.property(wireText, value => {
       const line = lineOf(writer => writer.wire(value))
@@ -29,7 +29,7 @@ t.test('any bytes from the wire come back as the UTF-8 they are, on one ASCII li
   t.equal(readBack(lineOf(writer => writer.wire(Buffer.from('Grüße\r\n"\\').toString('latin1')))), 'Grüße\r\n"\\')
 })
 
-t.test('any text of ours comes back as it was', async t => {
+t.test('any internal text survives a round trip', async t => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 300 }), value => {
       const line = lineOf(writer => writer.text(value))
@@ -47,7 +47,7 @@ t.test('whole numbers of any size', async t => {
     t.equal(readBack(lineOf(line => line.int(value))), value)
 })
 
-t.test('a long value is cut, and many of them cannot outgrow a line', async t => {
+t.test('truncates long values, and keeps many of them within the line limit', async t => {
   const long = 'x'.repeat(60_000)
   t.equal(readBack(lineOf(line => line.wire(long))), `${'x'.repeat(2048)}...`)
   t.equal(readBack(lineOf(line => line.text(long))), `${'x'.repeat(2048)}...`)

@@ -77,7 +77,7 @@ t.test('once the service is known, the line has everything about it', async t =>
   await router.call({ path: `/apps/${serviceId}/resume` })
 })
 
-t.test('gRPC: what the client saw, status 200 and a status of its own', async t => {
+t.test('logs the HTTP status 200 and the gRPC status that the client received', async t => {
   const session = connect(`http://127.0.0.1:${router.port}`)
   t.teardown(() => session.close())
   const call = async (token: string): Promise<Line | undefined> => {

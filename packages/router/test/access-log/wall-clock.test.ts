@@ -1,7 +1,7 @@
 import t from 'tap'
 import { WallClock } from '../../src/access-log/wall-clock.ts'
 
-t.test('monotonic moments become wall time', async t => {
+t.test('converts monotonic times to wall-clock times', async t => {
   let nowMs = 5_000
   let wallMs = Date.parse('2026-11-23T12:00:00.000Z')
   const clock = new WallClock(

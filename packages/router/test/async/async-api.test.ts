@@ -95,7 +95,7 @@ async function start(t: Test, token: Record<string, unknown> = {}): Promise<Worl
   return world
 }
 
-t.test('accepted by one router, followed and fetched through another, over at the first', async t => {
+t.test('a request accepted by one router is polled and fetched through another, and ends at the first', async t => {
   const { backend, first, second, accept, ask, counts, serviceId } = await start(t)
   const url = await accept()
   t.match(url, /^\/waiter-async\/v2\/status\/[\w-]+\/v1\.[\w.-]+\/status\?id=1$/)
@@ -161,7 +161,7 @@ for (const [story, method, page, isOver] of [
     t.match(counts(), { async: isOver ? 0 : 1 })
   })
 
-t.test('a status that says 202 again leads to itself through Waiter', async t => {
+t.test('rewrites the location of a repeated 202 to a status URL of Waiter', async t => {
   const { backend, first, accept, ask, counts } = await start(t)
   const url = await accept()
   backend.pages.set('/status', { status: 202, location: 'status?id=2' })
@@ -171,7 +171,7 @@ t.test('a status that says 202 again leads to itself through Waiter', async t =>
   t.match(counts(), { async: 1 })
 })
 
-t.test('whatever a result answers, and to whatever method, is the end', async t => {
+t.test('any response from the result URL ends the request, for any method', async t => {
   for (const method of ['GET', 'POST', 'PUT', 'DELETE', 'PATCH', 'HEAD']) {
     const { backend, first, accept, ask, counts } = await start(t)
     const url = await accept()
@@ -184,7 +184,7 @@ t.test('whatever a result answers, and to whatever method, is the end', async t 
   }
 })
 
-t.test('the router itself asks the instance, and notices the end', async t => {
+t.test('the router polls the instance, and detects the end of the work', async t => {
   const { backend, accept, counts, first, serviceId } = await start(t)
   await accept({ 'x-waiter-async-check-interval': '50', 'x-waiter-async-request-timeout': '100' })
   await eventually(() => backend.asked.filter(({ url }) => url === '/status?id=1').length >= 5 || undefined, 'checks')
@@ -195,7 +195,7 @@ t.test('the router itself asks the instance, and notices the end', async t => {
   t.match(first.router.table.get(serviceId)?.counts, { outstanding: 0, successful: 1, 'instance-error': 0 })
 })
 
-t.test('an instance that is gone is noticed, too', async t => {
+t.test('the router detects an instance that is gone', async t => {
   const { backend, accept, first, second, ask, serviceId } = await start(t)
   const url = await accept({ 'x-waiter-async-check-interval': '50' })
   backend.stop()
@@ -223,7 +223,7 @@ t.test('an instance that the leader knows to have ended: 410', async t => {
   t.ok((await ask(second, url)).status >= 500, 'the leader cannot be asked')
 })
 
-t.test('only for whom the service is', async t => {
+t.test('allows only users who may use the service', async t => {
   const { accept, first, second, backend } = await start(t)
   const url = await accept()
   const before = backend.asked.length
@@ -237,7 +237,7 @@ t.test('only for whom the service is', async t => {
   t.equal(backend.asked.length, before, 'nobody was asked')
 })
 
-t.test('for everybody, when the token asks nobody who he is', async t => {
+t.test('allows every user if the token disables authentication', async t => {
   const { first, backend } = await start(t, { authentication: 'disabled', 'permitted-user': '*' })
   const { headers } = await first.call({ method: 'POST', path: '/request', headers: { host: HOST } })
   const status = await first.call({ path: headers.location ?? '', headers: { host: HOST } })
@@ -245,7 +245,7 @@ t.test('for everybody, when the token asks nobody who he is', async t => {
   t.notOk('x-waiter-authenticated-principal' in backend.asked.at(-1)!.headers)
 })
 
-t.test('addresses that nobody was given', async t => {
+t.test('rejects URLs that were never issued', async t => {
   const { accept, first, ask, backend, counts } = await start(t)
   const url = await accept()
   const before = backend.asked.length

@@ -46,7 +46,7 @@ class World {
   }
 }
 
-t.test('a request that is over is over here, or at whoever keeps it', async t => {
+t.test('a finished request releases its slot, locally or at the router that holds it', async t => {
   const w = new World()
   w.held.add('r-1')
   w.followUp.onOver(ticket)
@@ -72,7 +72,7 @@ for (const [story, change, isAdopted] of [
     t.strictSame(w.adopted, isAdopted ? ['r-1'] : [])
   })
 
-t.test('whoever keeps a slot is not looked for all the time', async t => {
+t.test('rate-limits lookups of the router that holds a slot', async t => {
   const w = new World()
   w.answers = [true]
   await w.work()

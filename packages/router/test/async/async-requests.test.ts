@@ -87,7 +87,7 @@ for (const kind of ['client-gone', 'client-stalled', 'aborted', 'failed-mid-resp
     t.match(w.counts, over)
   })
 
-t.test('the instance is asked as the service, at the path that it named', async t => {
+t.test('polls the instance with the service credentials, at the path that it returned', async t => {
   const w = world(t)
   working(w)
   await w.fire()
@@ -114,7 +114,7 @@ t.test('beyond the time-out the slot is kept while the instance works, and free 
   t.equal(w.timers.size, 0)
 })
 
-t.test('four hours are the end of it, whatever the instance says', async t => {
+t.test('releases the slot after four hours, whatever the instance responds', async t => {
   const w = world(t)
   working(w)
   while (w.asyncRequests.count > 0) await w.fire()
@@ -132,7 +132,7 @@ t.test('a result that nobody fetches frees the slot at the time-out', async t =>
   t.match(w.counts, over)
 })
 
-t.test('an instance that is gone frees the slot, and is blamed', async t => {
+t.test('an instance that is gone frees the slot, and counts as failed', async t => {
   const w = world(t)
   working(w)
   w.statusByTarget.set('/async/status?id=1', { kind: 'unreachable' })
@@ -152,7 +152,7 @@ t.test('an answer that comes after the end changes nothing', async t => {
   t.equal(w.timers.size, 0)
 })
 
-t.test('a service that is taken away is remembered until its work is over', async t => {
+t.test('keeps a removed service until its asynchronous work has ended', async t => {
   const w = world(t)
   working(w)
   w.table.applyAssignment({ isFull: false, upserts: [], removals: [ID] })
@@ -161,7 +161,7 @@ t.test('a service that is taken away is remembered until its work is over', asyn
   t.equal(w.table.get(ID), undefined)
 })
 
-t.test('a router that stops asks no more', async t => {
+t.test('a stopped router stops polling', async t => {
   const w = world(t)
   working(w)
   w.asyncRequests.stop()
@@ -196,7 +196,7 @@ t.test('work of a lost router', async t => {
   t.equal(w.runtime.machine.slotsInUse, 0)
 })
 
-t.test('on a slot that another router lent: it stays with us until the work is over', async t => {
+t.test('keeps a borrowed slot until the work has ended', async t => {
   const w = world(t)
   const released: string[] = []
   w.table.onBorrowedRelease = (slot, status) => void released.push(`${slot.instanceId} ${status}`)

@@ -15,7 +15,7 @@ function read(url: string, by: AsyncTickets = tickets) {
   return by.read(path, query)
 }
 
-t.test('what was sealed is read, by every router of the cluster', async t => {
+t.test('every router of the cluster can read a ticket', async t => {
   const url = tickets.urlOf('status', ticket)
   t.match(url, /^\/waiter-async\/v2\/status\/r-1\/[\w.-]+\/async\/status\?request-id=1$/)
   t.strictSame(read(url, new AsyncTickets(boxOf('one'))), { about: 'status', ticket })
@@ -50,12 +50,12 @@ t.test('a client may add to the query, and change nothing else', async t => {
     t.equal(read(changed), undefined, story)
 })
 
-t.test('another cluster’s, and what was sealed for another purpose', async t => {
+t.test('rejects tickets from another cluster or for another purpose', async t => {
   t.equal(read(tickets.urlOf('status', ticket), new AsyncTickets(boxOf('two'))), undefined)
   t.equal(read(new AsyncTickets(boxOf('one', 'consent cookie')).urlOf('status', ticket)), undefined)
 })
 
-t.test('no changed character of a ticket opens', async () => {
+t.test('rejects a ticket with any character changed', async () => {
   const url = tickets.urlOf('status', ticket)
   const start = url.indexOf('/r-1/') + '/r-1/'.length
   const end = url.indexOf('/async/', start)

@@ -87,7 +87,7 @@ const doubted = (runtime: ServiceRuntime): string =>
     .map(({ instanceId }) => instanceId.slice(-1))
     .join('')
 
-t.test('an ejection is told with what is left of it, and taken back when it ends early', async t => {
+t.test('publishes an ejection with its remaining time, and withdraws it when it ends early', async t => {
   const world = new World(t)
   const runtime = world.open('s')
   world.fail(runtime, 's.a')
@@ -105,29 +105,26 @@ t.test('an ejection is told with what is left of it, and taken back when it ends
   t.strictSame(world.member.said, ['loop-p99-ms'])
 })
 
-t.test(
-  'not told: ejections that are over at once, those beyond the limit, and any when that is switched off',
-  async t => {
-    const world = new World(t)
-    world.gossip.join(world.member)
-    const runtime = world.open('s')
-    runtime.eject('s.a', 100)
-    t.strictSame(world.member.said, ['loop-p99-ms'])
-    world.member.entriesMax = 2
-    for (const id of ['s.b', 's.c']) world.fail(runtime, id)
-    t.strictSame(world.member.said, ['ejected/s.b', 'loop-p99-ms'])
-    t.equal(world.gossip.unshared, 1)
-    const silent = new World(t, { sharesEjections: false })
-    silent.gossip.join(silent.member)
-    const other = silent.open('s')
-    silent.fail(other, 's.a')
-    t.strictSame(silent.member.said, ['loop-p99-ms'])
-    silent.reportEjections('x', 'x', 's.b')
-    t.equal(doubted(other), '')
-  },
-)
+t.test('does not publish ejections that are very short, beyond the limit, or disabled', async t => {
+  const world = new World(t)
+  world.gossip.join(world.member)
+  const runtime = world.open('s')
+  runtime.eject('s.a', 100)
+  t.strictSame(world.member.said, ['loop-p99-ms'])
+  world.member.entriesMax = 2
+  for (const id of ['s.b', 's.c']) world.fail(runtime, id)
+  t.strictSame(world.member.said, ['ejected/s.b', 'loop-p99-ms'])
+  t.equal(world.gossip.unshared, 1)
+  const silent = new World(t, { sharesEjections: false })
+  silent.gossip.join(silent.member)
+  const other = silent.open('s')
+  silent.fail(other, 's.a')
+  t.strictSame(silent.member.said, ['loop-p99-ms'])
+  silent.reportEjections('x', 'x', 's.b')
+  t.equal(doubted(other), '')
+})
 
-t.test('advice reaches services that are here, and those that come later', async t => {
+t.test('applies ejection reports to existing and later services', async t => {
   const world = new World(t)
   world.gossip.join(world.member)
   const early = world.open('early')
@@ -151,7 +148,7 @@ t.test('routers of one node are one reporter', async t => {
   t.strictSame([doubted(runtime), usable(runtime)], ['a', 'abc'])
 })
 
-t.test('who is dead, and everybody once this router is out of the group, advises nothing', async t => {
+t.test('drops the reports of a dead router, and all reports after leaving the group', async t => {
   const world = new World(t)
   world.gossip.join(world.member)
   const runtime = world.open('s')
@@ -169,7 +166,7 @@ t.test('who is dead, and everybody once this router is out of the group, advises
   t.equal(world.gossip.advice.size, 0)
 })
 
-t.test('a router is heard under its own id only, also while it is doubted', async t => {
+t.test('recognizes a router only by its own id, also while it is suspected', async t => {
   const world = new World(t)
   t.notOk(world.gossip.reaches('x'), 'without gossip nobody is')
   world.gossip.join(world.member)
@@ -181,7 +178,7 @@ t.test('a router is heard under its own id only, also while it is doubted', asyn
   }
 })
 
-t.test('nonsense of others is not heard, nor more of one router than a row should hold', async t => {
+t.test('ignores malformed entries, and entries beyond the limit per router', async t => {
   const world = new World(t)
   world.gossip.join(world.member)
   const runtime = world.open('s')
@@ -193,7 +190,7 @@ t.test('nonsense of others is not heard, nor more of one router than a row shoul
 })
 const ENDLESS = { serviceId: 's', failures: 1, ejection: 1 }
 
-t.test('load is told at intervals: the busiest services, and only what has changed', async t => {
+t.test('publishes load at intervals, only for the busiest services and only if it has changed', async t => {
   mock.timers.enable({ apis: ['setInterval'] })
   t.teardown(() => mock.timers.reset())
   const world = new World(t)
@@ -217,7 +214,7 @@ t.test('load is told at intervals: the busiest services, and only what has chang
   mock.timers.tick(3 * SETTINGS.loadIntervalMs)
 })
 
-t.test('routers that the leader names are looked for, the dead are not', async t => {
+t.test('contacts the routers that the leader lists, except dead ones', async t => {
   const world = new World(t)
   const peers = [
     { routerId: 'x', address: 'a:1', gossipAddress: 'a:2' },
@@ -238,7 +235,7 @@ t.test('routers that the leader names are looked for, the dead are not', async t
   t.strictSame(world.member.seeds, [])
 })
 
-t.test('few lines tell of many changes', async t => {
+t.test('rate-limits the log of membership changes', async t => {
   const lines: string[] = []
   const log = { ...silentLogger, info: (fields: object, text: string) => lines.push(`${text} ${untoldOf(fields)}`) }
   const world = new World(t, {}, log as typeof silentLogger)
@@ -254,7 +251,7 @@ t.test('few lines tell of many changes', async t => {
 })
 const untoldOf = (fields: object): number => (fields as { untold?: number }).untold ?? 0
 
-t.test('/state/gossip shows who is there and what each says', async t => {
+t.test('/state/gossip shows the members and their published data', async t => {
   const world = new World(t)
   t.strictSame(renderGossip(undefined, SHOW), { 'enabled?': false, 'member?': false })
   t.strictSame(renderGossip(world.gossip, SHOW), { 'enabled?': true, 'member?': false })

@@ -10,7 +10,7 @@ import {
   roundLoopDelay,
 } from '../../src/gossip/row.ts'
 
-t.test('what a router says is read as it was meant', async t => {
+t.test('published entries survive a round trip', async t => {
   const about = { routerId: 'r-1', nodeId: 'n', version: '1', httpUrl: 'http://a:1', peerAddress: 'a:2' }
   t.strictSame(parseAbout(renderAbout(about)), about)
   const observation = { serviceId: 's', failures: 2, ejection: 7 }
@@ -18,7 +18,7 @@ t.test('what a router says is read as it was meant', async t => {
   t.strictSame(parseLoad(renderLoad({ outstanding: 3, waiting: 1 })), { outstanding: 3, waiting: 1 })
 })
 
-t.test('what makes no sense is not read', async t => {
+t.test('rejects malformed entries', async t => {
   for (const text of [
     undefined,
     '',
@@ -36,7 +36,7 @@ t.test('what makes no sense is not read', async t => {
   t.equal(parseObservation('{"service":"s","failures":0,"ejection":1,"more":1}'), undefined)
 })
 
-t.test('the busiest services are told, idle ones never', async t => {
+t.test('publishes the busiest services, and no idle ones', async t => {
   const rows = [1, 0, 5, 3].map(outstanding => ({ outstanding, waiting: 0 }))
   t.strictSame(
     chooseLoads(rows, 2).map(({ outstanding }) => outstanding),
@@ -48,6 +48,6 @@ t.test('the busiest services are told, idle ones never', async t => {
   )
 })
 
-t.test('the delay of the event loop is told in steps, so that it rests when nothing happens', async t => {
+t.test('rounds the event loop delay, so that it is stable on an idle router', async t => {
   t.strictSame([0, 2, 3, 10, 11, 70, 1000, 1001, 5500].map(roundLoopDelay), [0, 0, 10, 10, 20, 100, 1000, 2000, 6000])
 })
