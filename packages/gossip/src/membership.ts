@@ -7,7 +7,7 @@ import type { Rules } from './rules.ts'
 import { type GossipSettings, suspicionBounds } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
 
-/** The state that the parts of one state machine share. */
+/** The state that the components of one gossip member share. */
 export interface MembershipContext {
   readonly self: { readonly id: MemberId; readonly address: Address; readonly incarnation: number }
   readonly settings: GossipSettings
@@ -48,13 +48,13 @@ export class Membership {
     return this.#suspicions.size
   }
 
-  /** This member's claim about itself. */
+  /** Returns the membership update that describes this member. */
   selfClaim(): Claim {
     const { id, address } = this.#context.self
     return { id, address, incarnation: this.#incarnation, state: this.#hasLeft ? 'left' : 'alive', from: id }
   }
 
-  /** This member's claim about another member. */
+  /** Returns a membership update with this member's view of another. */
   claimOf({ id, address, incarnation, state }: Member): Claim {
     return { id, address, incarnation, state, from: this.#context.self.id }
   }
@@ -90,7 +90,7 @@ export class Membership {
   /** M5: merges a peer's list of members. */
   applyAll(claims: readonly Claim[], from: MemberId, nowMs: number): void {
     for (const claim of claims) {
-      // M6: the death of an unknown member is not even accepted as a suspicion.
+      // M6: ignore an unknown member that is dead or has left, instead of adding it as a suspect.
       const isStranger = claim.id !== this.#context.self.id && this.table.get(claim.id) === undefined
       if (isStranger && !isPresent(claim.state)) continue
       const state = this.#context.rules.stateBySync(claim)
@@ -103,7 +103,7 @@ export class Membership {
     this.apply({ ...this.claimOf(member), state: 'suspect' }, nowMs)
   }
 
-  /** F3: declares a member dead when its suspicion times out. M7: forgets members that have long been gone. */
+  /** F3: declares members dead whose suspicion has timed out. */
   tick(nowMs: number): void {
     for (const [id, suspicion] of this.#suspicions) {
       if (suspicion.deadlineMs > nowMs) continue
@@ -142,7 +142,10 @@ export class Membership {
     return at
   }
 
-  /** M3, M4: only a member itself raises its incarnation. It does so to refute a wrong claim. */
+  /**
+   * M3, M4: handles a claim about this member, and refutes a wrong one by raising the incarnation. No other member may
+   * raise it.
+   */
   #hearOfSelf(claim: Claim): void {
     if (this.#hasLeft || claim.incarnation < this.#incarnation) return
     const { rules, health, queue, self, emit } = this.#context
@@ -158,7 +161,9 @@ export class Membership {
     queue.push(this.selfClaim())
   }
 
-  /** F2: a confirmation shortens the suspicion, and is gossiped only if it counted. */
+  /**
+   * F2: records another member's confirmation of a suspicion, which shortens its timeout. Only new ones are gossiped.
+   */
   #confirm(claim: Claim, known: Member): void {
     if (claim.state !== 'suspect' || known.state !== 'suspect' || claim.incarnation !== known.incarnation) return
     if (this.#suspicions.get(claim.id)?.confirm(claim.from)) this.#context.queue.push(claim)

@@ -24,10 +24,13 @@ interface Relay {
 
 /** The limit on concurrent indirect probes. Further requests are ignored; the requester also asks two other members. */
 const RELAYS_MAX = 64
-/** A relay reports a missing answer after this share of the time-out, so that the report arrives in time. */
+/**
+ * An indirect prober sends a nack after this fraction of the probe timeout, so that it arrives before the requester's
+ * deadline.
+ */
 const NACK_SHARE = 0.8
 
-/** Sends a packet and fills its remaining space with claims. `first` is always included (the buddy rule). */
+/** Sends a packet and fills its remaining space with claims. `first` is always included (Lifeguard's buddy system). */
 export type SendPacket = (to: Address, packet: PacketBody, first?: Claim) => void
 
 /** A packet before claims are added. */
@@ -82,7 +85,7 @@ export class Prober {
     if (nowMs >= this.#nextAtMs) this.#start(nowMs)
   }
 
-  /** H3: ignores a probe that was not answered while this process was paused. */
+  /** H3: abandons the current probe, because this process was paused and may have missed the ack. */
   abandon(nowMs: number): void {
     this.#probe = undefined
     this.#relays.clear()
@@ -106,7 +109,7 @@ export class Prober {
     if (this.#probe?.sequence === sequence) this.#probe.nacksWanted = Math.max(0, this.#probe.nacksWanted - 1)
   }
 
-  /** P2: probes for another member. */
+  /** P2: handles a ping-req by probing the target on behalf of the requester. */
   onRequest(request: Extract<Packet, { kind: 'pingReq' }>, requester: Address, nowMs: number): void {
     if (this.#relays.size >= RELAYS_MAX) return
     const sequence = this.#nextSequence()
@@ -138,7 +141,8 @@ export class Prober {
       relays: 0,
       nacksWanted: 0,
     }
-    // P6, the buddy rule: a ping to a suspect always carries the suspicion, so that it can refute it.
+    // P6 (Lifeguard's buddy system): a ping to a suspect always carries the suspicion, so that the suspect can refute
+    // it.
     const first = target.state === 'suspect' ? this.#membership.claimOf(target) : undefined
     this.#send(target.address, { kind: 'ping', sequence, to: target.id, view: this.#membership.viewHash() }, first)
   }
@@ -177,12 +181,12 @@ export class Prober {
   #fail(probe: Probe, nowMs: number): void {
     this.#probe = undefined
     this.failures++
-    // H1: if relays do not answer at all, the fault is probably with this process.
+    // H1: missing nacks suggest that the fault is with this process, so they worsen its local health score.
     this.#context.health.worsen(probe.relays === 0 ? 1 : probe.nacksWanted)
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return
     this.#membership.suspect(member, nowMs)
-    // P6: packets do not seem to reach the member, so try a stream.
+    // P6: UDP does not seem to reach the member, so try a full exchange over a stream.
     this.#sync(member.address)
   }
 

@@ -27,7 +27,7 @@ t.test('P1 all members are probed once before any is probed again', async t => {
   }
 })
 
-t.test('P2 P3 without an answer three others are asked, and a stream', async t => {
+t.test('P2 P3 an unanswered ping leads to three indirect probes and a stream ping', async t => {
   const driven = group()
   untilPing(driven)
   driven.pass(DEFAULT_SETTINGS.probeTimeoutMs)
@@ -130,7 +130,7 @@ t.test('F2 F3 a suspect that does not refute in time is dead', async t => {
   t.equal(diesAfter('d', 'e'), 1_500)
 })
 
-t.test('F3 a refutation in time ends it', async t => {
+t.test('F3 a timely refutation ends the suspicion', async t => {
   const driven = group()
   driven.hear(claim('c', 'suspect'))
   driven.hear(claim('c', 'alive', { incarnation: 11 }))
@@ -138,7 +138,7 @@ t.test('F3 a refutation in time ends it', async t => {
   t.equal(driven.stateOf('c'), 'alive')
 })
 
-t.test('H1 H2 health is bounded, worsens with misses and late loops, and improves', async t => {
+t.test('H1 H2 local health is bounded, worsens with missed acks and event loop delay, and recovers', async t => {
   const health = new LocalHealth(DEFAULT_SETTINGS)
   health.worsen(100)
   t.equal(health.score, 7)
@@ -158,7 +158,7 @@ t.test('H1 H2 health is bounded, worsens with misses and late loops, and improve
   }
 })
 
-t.test('H1 in bad health the time-outs are longer', async t => {
+t.test('H1 bad local health lengthens the timeouts', async t => {
   const driven = group()
   driven.gossip.noteLoopDelay(400)
   untilPing(driven)

@@ -7,7 +7,7 @@ import { InputBuffer } from '../src/sockets/input-buffer.ts'
 import { supportsStaticReads } from '../src/sockets/static-reads.ts'
 import { createHarness, get } from './support/harness.ts'
 
-t.test('this Node lets accepted connections read into memory of ours', async t => {
+t.test('this Node lets accepted connections read into a shared buffer', async t => {
   t.equal(await supportsStaticReads(), true)
 })
 
@@ -18,7 +18,7 @@ t.test('a socket without a handle is left alone', async t => {
   server.close()
 })
 
-t.test('reads arrive in the given memory, and the other side’s end with them', async t => {
+t.test('reads arrive in the given buffer, followed by the end of input', async t => {
   const buffer = Buffer.alloc(4)
   const read = await new Promise<string>((resolve, reject) => {
     let text = ''
@@ -44,7 +44,7 @@ t.test('reads arrive in the given memory, and the other side’s end with them',
   t.equal(read, '0123456789')
 })
 
-t.test('a reset behind an end that still waits for the client closes the socket all the same', async t => {
+t.test('a reset closes the socket even while a FIN is pending', async t => {
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true })
   t.teardown(() => server.close())
   await once(server.listen({ host: '127.0.0.1', port: 0 }), 'listening')
@@ -84,7 +84,7 @@ t.test('an input buffer keeps the rest of borrowed memory, and later input', asy
   t.equal(input.length, 0)
 })
 
-t.test('bulk buffers go round, and only so many are kept', async t => {
+t.test('bulk buffers are reused, and the pool is bounded', async t => {
   const buffers = new BulkBuffers()
   const first = buffers.take()
   t.not(buffers.take(), first)
@@ -96,7 +96,7 @@ t.test('bulk buffers go round, and only so many are kept', async t => {
   t.equal(taken.filter(buffer => again.has(buffer)).length, 64)
 })
 
-t.test('a long body arrives whole at a slow client, whichever memory it went through', async t => {
+t.test('a long body reaches a slow client intact, whichever buffers it passed through', async t => {
   // More than the kernel buffers for two connections, so that some writes stay pending.
   const BODY_BYTES = 16 * 1024 * 1024
   const WORD_BYTES = 16

@@ -106,7 +106,7 @@ for (const isBatched of [true, false]) {
     t.ok(!peer.destroyed)
   })
 
-  t.test(`${way}: destroySoon sends what waits first`, async t => {
+  t.test(`${way}: destroySoon sends pending data first`, async t => {
     const { socket, peer } = await pair(t)
     const writer = new TextWriter(socket, isBatched, () => undefined)
     let bytes = 0

@@ -30,7 +30,7 @@ for (const [words, why] of [
   [['--mutant', 'nobody'], /none named nobody/],
   [['--nonsense'], /--nonsense/],
 ] as const) {
-  t.test(`X5 a mistake is explained: ${words.join(' ')}`, async t => {
+  t.test(`X5 a usage error is explained: ${words.join(' ')}`, async t => {
     const { stderr, status } = run(...words)
     t.equal(status, 2)
     t.match(stderr, why)
