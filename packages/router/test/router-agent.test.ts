@@ -211,7 +211,7 @@ t.test('a malformed message closes the stream of its router, and the leader keep
   })
   stream.write({ message: { $case: 'needed', value: { serviceId: 'x', definitionJson: '{', sourceTokensJson: '[]' } } })
   await ended
-  await log.records.waitFor(({ message }) => message.startsWith('a message of a router could not be read'))
+  await log.records.waitFor(({ message }) => message.startsWith('could not handle a message from a router'))
 
   const host = new FakeHost()
   attach(t, server.address, host, 'router-2')
