@@ -4,7 +4,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceDetails, StatusChanges, StatusCursor } from '@waiter/services/status'
 import type { LeaderStream, ServiceSummary, SourceToken } from './leader-link.ts'
 
-/** The output of some services, from all hosts and platforms. */
+/** The log output of several services, merged from all hosts and platforms. */
 export interface MergedOutput {
   readonly chunks: readonly OutputChunk[]
   /** Where the next read continues in each source. */
@@ -14,14 +14,14 @@ export interface MergedOutput {
   readonly warnings: readonly string[]
 }
 
-/** The requests that a token got. Times are by the wall clock. */
+/** The recorded request history of a token, with wall-clock times. */
 export interface RecordedDemand {
   readonly sinceMs: Millis
   readonly untilMs: Millis
   readonly intervalMs: number
   /** How long the latest start of an instance took. */
   readonly startSeconds: number | null
-  /** Only intervals with arrivals. `busyMs` is the time that instances worked on these arrivals. */
+  /** The intervals that had arrivals. `busyMs` is the time that instances spent on those requests. */
   readonly intervals: readonly (readonly [startMs: Millis, arrivals: number, busyMs: number])[]
 }
 
@@ -31,9 +31,9 @@ export interface ServiceView {
   readonly summary: ServiceSummary
   readonly instances: readonly InstanceRecord[]
   readonly scaling: Readonly<Record<string, unknown>>
-  /** Tokens of earlier runs, and its own id if a request named that. They do not count for staleness. */
+  /** References from earlier runs and by service id. They do not affect whether the service is stale. */
   readonly otherReferences?: readonly (readonly SourceToken[])[]
-  /** The newest report of each running instance. */
+  /** The latest load report from each running instance. */
   readonly externalMetrics?: readonly ExternalMetricsRow[]
 }
 
@@ -45,7 +45,7 @@ export interface ClusterView {
   readonly routers: readonly { routerId: RouterId; httpUrl: string }[]
 }
 
-/** What a user wants to happen to one instance. */
+/** A user's request to stop or replace one instance. */
 export interface InstanceSignal {
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
@@ -62,19 +62,19 @@ export interface RouterAnswers {
   readonly silentRouterIds: readonly RouterId[]
 }
 
-/** The load that one instance of a bypass service has reported. */
+/** The load that an instance has reported itself, for a service whose clients bypass the routers. */
 export interface ExternalMetricsRow {
   readonly serviceId: ServiceId
   readonly instanceId: InstanceId
   readonly updatedAtMs: Millis
   readonly activeRequests: number
-  /** The report as it came. Absent or empty if it was not kept. */
+  /** The original report. Absent or empty if it was not kept. */
   readonly reportJson?: string
   /** The time of the instance's last request, or 0 if it reported none. */
   readonly lastRequestMs: Millis
 }
 
-/** Healthy instances of some services, or (`isFull`) of all. */
+/** The healthy instances of the changed services, or of all services if `isFull` is set. */
 export interface InstancesChange {
   readonly isFull: boolean
   readonly services: readonly {
@@ -87,7 +87,7 @@ export interface InstancesChange {
 
 /** The calls that a router makes to the leader, mostly for its REST API. */
 export interface LeaderApi {
-  /** @throws WaiterError WTR_CONTROL_UNREACHABLE */
+  /** Fetches the leader's view of one or all services. @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
   /** This call and the next resolve to undefined if the leader runs release 0.1.0. */
   readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
@@ -98,7 +98,9 @@ export interface LeaderApi {
   listLogs(serviceId: ServiceId, instanceId: InstanceId, path: string): Promise<readonly LogEntry[]>
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>
   readOutput(query: OutputQuery): Promise<MergedOutput>
-  /** The answer to each query, or null if it may have lines. Undefined if the leader's release lacks this call. */
+  /**
+   * Checks logs for new lines; a query gets null if it may have some. Undefined if the leader's release lacks the call.
+   */
   probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[] | undefined>
   /**
    * Resolves when the signal is accepted, not when the instance has stopped. `isFound` is false for an unknown
@@ -107,9 +109,11 @@ export interface LeaderApi {
   signalInstance(signal: InstanceSignal): Promise<{ readonly isFound: boolean }>
   /** Sends a question to every attached router, including this one. */
   askRouters(topic: string, argument: unknown, timeoutMs: number): Promise<RouterAnswers>
-  /** `isUsed` is false if every report was stale or named no running instance. */
+  /**
+   * Sends the load that instances have reported. `isUsed` is false if all reports were stale or for stopped instances.
+   */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }>
-  /** The requests that a token got in the last `seconds`, as far as the present leader saw them. */
+  /** Returns a token's requests in the last `seconds`, as far as the current leader has recorded them. */
   readDemand(token: string, seconds: number): Promise<RecordedDemand>
   /** Streams a full list, then changes. The stream ends with the connection, or when `signal` aborts. */
   watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange>
