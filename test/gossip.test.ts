@@ -73,7 +73,11 @@ async function failOnceAt(t: Test, port: number, headers: Record<string, string>
 }
 
 t.test('an instance that fails at two routers is the last choice of the third, yet serves as the only one', async t => {
-  await postToken(waiter, 'rude', describeService(RUDE, { name: 'rude', 'concurrency-level': 10, 'max-instances': 1 }))
+  await postToken(
+    waiter,
+    'rude',
+    describeService(RUDE, { name: 'rude', 'concurrency-level': 10, 'min-instances': 1, 'max-instances': 1 }),
+  )
   const headers = { 'x-waiter-token': 'rude' }
   const serviceId = await serviceIdOf(waiter, headers)
   const [first, second, third] = waiter.ports as [number, number, number]
