@@ -11,8 +11,9 @@ import { ensureBuilt } from './lib/programs.mjs'
 import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from './lib/test-plan.mjs'
 import { runTestProcess, takeCpuSeconds } from './lib/test-process.mjs'
 
-/** This suits two cores, because many tests wait for other processes or for time to pass. */
-const JOBS = 5
+/** These suit two cores. More jobs cost more CPU time, but end-to-end tests mostly wait for other processes. */
+const JOBS = 3
+const END_TO_END_JOBS = 5
 /** This catches a process that hangs. On two slow cores, a test can take minutes beside the other jobs. */
 const TIMEOUT_SECS = 400
 const USAGE = 'It takes --e2e, --jobs=N, --timeout=SECONDS, files and folders.'
@@ -69,7 +70,7 @@ function readArguments() {
     const listAll = values.e2e ? listEndToEndTests : listDefaultTests
     return {
       files: positionals.length > 0 ? [...new Set(positionals.flatMap(findTests))] : listAll(),
-      jobs: readCount(values.jobs, JOBS),
+      jobs: readCount(values.jobs, values.e2e ? END_TO_END_JOBS : JOBS),
       timeoutSecs: readCount(values.timeout, TIMEOUT_SECS),
     }
   } catch (error) {

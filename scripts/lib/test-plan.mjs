@@ -14,10 +14,10 @@ const BASIC_END_TO_END = [
   'test/versions.test.ts',
 ]
 /** The tests of these packages take longest, so they start first. */
-const SLOW_PACKAGES = ['drivers', 'cli', 'raft-ts', 'server']
+const SLOW_PACKAGES = ['drivers', 'raft-ts', 'store', 'server']
 const FILES_PER_PROCESS_MAX = 20
 /** Set-up outside of a test, mocked timers and changed variables would affect the other files of a process. */
-const AFFECTS_PROCESS = /^(?:const .* = )?(?:await |t\.(?!test\())|\bmock\.timers\b|\bprocess\.env\.\w+ = /m
+const AFFECTS_PROCESS = /^(?:const .* = )?(?:await |t\.(?!test\(|teardown\())|\bmock\.timers\b|\bprocess\.env\.\w+ = /m
 
 /** Lists the files of `npm test`. */
 export function listDefaultTests() {
