@@ -1,6 +1,10 @@
+import { openInWorker } from '@waiter/testkit/worker'
 import t from 'tap'
 import { MUTANTS } from './simulation/mutants.ts'
-import { simulate } from './simulation/simulation.ts'
+import type { simulateByName } from './simulation/worker.ts'
+
+const call = openInWorker(new URL('simulation/worker.ts', import.meta.url))
+const simulate: typeof simulateByName = (...args) => call('simulateByName', ...args)
 
 /** Hundreds of them: `npm run sim -- cluster`. */
 const SEEDS = process.env.TEST_LONG ? 20 : 4
@@ -38,7 +42,7 @@ for (const mutant of MUTANTS) {
     const first = FIRST_SEEDS[mutant.name] ?? 1
     const seen: unknown[] = []
     for (let seed = first; !seen.includes(mutant.shownBy) && seed < first + MUTANT_SEEDS; seed++)
-      seen.push((await simulate({ seed, mutant })).violation?.check)
+      seen.push((await simulate({ seed }, mutant.name)).violation?.check)
     t.ok(seen.includes(mutant.shownBy), `${mutant.name}, by seed ${first + seen.length - 1}`, { seen })
   })
 }
