@@ -14,8 +14,7 @@
  * Folders import only folders further down in this list. A router gets all its state from the leader and the store. Without a
  * leader it keeps using its last assignment.
  */
-export { AccessLog } from './access-log/access-log.ts'
-export { LogFile } from './access-log/log-file.ts'
+export { AccessLog, type LogFileStats } from './access-log/access-log.ts'
 export { LoggedExchange } from './access-log/logged-exchange.ts'
 export { RouterAgent } from './agent/router-agent.ts'
 export { fieldsOfLines } from './async/ask-status.ts'

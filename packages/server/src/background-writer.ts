@@ -1,4 +1,4 @@
-import { close, write, writeFileSync } from 'node:fs'
+import { write, writeFileSync } from 'node:fs'
 
 /** The limit on output buffered for a slow disk or reader. Further lines are dropped. */
 const WAITING_CHARS_MAX = 4 * 1024 * 1024
@@ -6,7 +6,7 @@ const WAITING_CHARS_MAX = 4 * 1024 * 1024
 const RETRY_MS = 100
 
 /**
- * Writes lines to an open file in the background, and flushes the rest when the process exits. An error, such as a full
+ * Writes lines to a descriptor, such as stderr, in the background, and flushes the rest when the process exits. An error, such as a full
  * disk, drops lines. It never crashes the process or delays its exit.
  */
 export class BackgroundWriter {
@@ -15,7 +15,6 @@ export class BackgroundWriter {
   #waitingChars = 0
   /** The chunk that is being written. */
   #chunk: Buffer | undefined
-  #isEnding = false
 
   constructor(fd: number) {
     this.#fd = fd
@@ -29,19 +28,9 @@ export class BackgroundWriter {
     if (this.#chunk === undefined) this.#writeNext()
   }
 
-  /** Closes the file once everything is written. */
-  end(): void {
-    this.#isEnding = true
-    if (this.#chunk === undefined) this.#writeNext()
-  }
-
   #writeNext(): void {
     this.#chunk = this.#takeLines()
     if (this.#chunk !== undefined) this.#writeChunk(this.#chunk)
-    else if (this.#isEnding) {
-      process.off('exit', this.#onExit)
-      close(this.#fd, () => undefined)
-    }
   }
 
   #takeLines(): Buffer | undefined {

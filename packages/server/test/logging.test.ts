@@ -6,11 +6,12 @@ import t from 'tap'
 import { createLogger } from '../src/logging.ts'
 
 /** Logs in a process of its own that ends at once. */
-function logAndExit(path: string): Promise<{ readonly code: number; readonly stderr: string }> {
+function logAndExit(path: string, before = ''): Promise<{ readonly code: number; readonly stderr: string }> {
   const module = new URL('../src/logging.ts', import.meta.url).href
   const program = `
     import { createLogger } from ${JSON.stringify(module)}
     const log = createLogger('test', 'info', { kind: 'file', path: ${JSON.stringify(path)}, bytesMax: 1000000 })
+    ${before}
     for (const word of ['one', 'two', 'three']) log.info({}, word)
     process.exit(7)`
   const { promise, resolve } = Promise.withResolvers<{ code: number; stderr: string }>()
@@ -26,6 +27,27 @@ t.test('a process that ends at once writes its last lines', async t => {
   const lines = readFileSync(path, 'utf8').trim().split('\n')
   const words = lines.map(line => JSON.parse(line).msg)
   t.strictSame(new Set(words), new Set(['one', 'two', 'three']), 'a write under way may end after the last ones')
+})
+
+t.test('a process that ends during a write keeps each line once', async t => {
+  const path = join(t.testdir(), 'waiter.log')
+  const awaitFirstLine = `
+    log.info({}, 'zero')
+    while (process.getBuiltinModule('node:fs').statSync(${JSON.stringify(path)}).size === 0) await new Promise(setImmediate)`
+  t.strictSame(await logAndExit(path, awaitFirstLine), { code: 7, stderr: '' })
+  const lines = readFileSync(path, 'utf8').trim().split('\n')
+  t.strictSame(lines.map(line => JSON.parse(line).msg).sort(), ['one', 'three', 'two', 'zero'])
+})
+
+t.test('the log keeps one older file', async t => {
+  const path = join(t.testdir(), 'waiter.log')
+  const log = createLogger('test', 'info', { kind: 'file', path, bytesMax: 1 })
+  for (const word of ['one', 'two', 'three']) {
+    log.info({}, word)
+    await eventually(() => (existsSync(path) && readFileSync(path, 'utf8').includes(`"${word}"`)) || undefined, word)
+  }
+  t.equal(JSON.parse(readFileSync(`${path}.1`, 'utf8')).msg, 'two')
+  t.notOk(existsSync(`${path}.2`))
 })
 
 t.test('a full disk costs lines, and does not keep the process from ending', async t => {

@@ -11,7 +11,6 @@ import type {
 } from './entries.ts'
 import { field, key, redact, wireField } from './fields.ts'
 import { LineWriter, ready } from './line-writer.ts'
-import type { LogFileStats } from './log-file.ts'
 import { WallClock } from './wall-clock.ts'
 
 /** Services name fields that must not be logged in this variable of their `env`, comma-separated. */
@@ -27,6 +26,18 @@ const LENGTH_DIGITS_MAX = 15
 const DIGIT_ZERO = 0x30
 const NOTHING: Uint8Array = new Uint8Array(0)
 const PROTOCOLS: Readonly<Record<string, string>> = { '1.0': 'HTTP/1.0', '1.1': 'HTTP/1.1', '2.0': 'HTTP/2.0' }
+
+/** Figures for `/state`. */
+export interface LogFileStats {
+  readonly path: string
+  readonly writtenLines: number
+  /** Lines dropped because the queue overflowed while the disk was full, slow or broken. */
+  readonly droppedLines: number
+  readonly queuedBytes: number
+  readonly failures: number
+  /** The error code of the current failure, or null. */
+  readonly problem: string | null
+}
 
 /** The destination of log lines. */
 export interface LineSink {

@@ -19,7 +19,6 @@ import {
   chooseWitnesses,
   ClusterContact,
   createMeasureHandler,
-  LogFile,
   pingRouter,
   RouterAgent,
   Siblings,
@@ -32,6 +31,7 @@ import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
 import { isLoopback } from '../host.ts'
 import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
+import { LogFile } from '../log-file.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'

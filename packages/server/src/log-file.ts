@@ -1,11 +1,12 @@
-import { close, fstat, mkdir, open, read, rename, stat, write } from 'node:fs'
+import { close, fstat, mkdir, open, read, rename, stat, write, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import type { Logger } from '@waiter/base'
+import type { LogFileStats } from '@waiter/router'
 
 /** The maximum size of one disk write. */
 const CHUNK_BYTES = 512 * 1024
-/** A flush starts at once when this many bytes are buffered. */
+/** By default, a flush starts at once when this many bytes are buffered. */
 const FLUSH_BYTES = 256 * 1024
 /** Smaller amounts are flushed after this delay. */
 const FLUSH_MS = 100
@@ -22,13 +23,20 @@ const NEWLINE = 0x0a
 /** Errors after which the open file is still the right one. */
 const FULL_DISK: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EAGAIN', 'EINTR'])
 
+interface FileFacts {
+  readonly bytes: number
+  readonly id: string
+  readonly endsWithLine: boolean
+  /** Devices and pipes are not rotated. */
+  readonly isSpecial?: boolean
+}
+
 /** The file operations that the log uses. Tests inject faults here. */
 export interface LogFileSystem {
-  open(path: string): Promise<number>
+  open(path: string, mode: number): Promise<number>
   close(fd: number): Promise<void>
   write(fd: number, bytes: Uint8Array, offset: number, length: number): Promise<number>
-  /** Size and identity of an open file, and whether it ends with a whole line. */
-  describe(fd: number): Promise<{ readonly bytes: number; readonly id: string; readonly endsWithLine: boolean }>
+  describe(fd: number): Promise<FileFacts>
   /** Returns the identity of the file now at this path, or undefined if there is none. */
   identify(path: string): Promise<string | undefined>
   rename(from: string, to: string): Promise<void>
@@ -40,21 +48,14 @@ export interface LogFileOptions {
   readonly bytesMax: number
   /** Files kept, the present one included. */
   readonly filesMax: number
-  readonly log: Logger
+  /** The permissions of new files, before the umask. By default only the owner has access. */
+  readonly mode?: number
+  /** A flush starts at once when this many bytes are buffered. */
+  readonly flushBytes?: number
+  /** The request log reports failures here, and dropped lines in its file. Without a logger, neither is reported. */
+  readonly log?: Logger
   readonly nowMs: () => number
   readonly files?: LogFileSystem
-}
-
-/** Figures for `/state`. */
-export interface LogFileStats {
-  readonly path: string
-  readonly writtenLines: number
-  /** Lines dropped because the queue overflowed while the disk was full, slow or broken. */
-  readonly droppedLines: number
-  readonly queuedBytes: number
-  readonly failures: number
-  /** The error code of the current failure, or null. */
-  readonly problem: string | null
 }
 
 interface Chunk {
@@ -66,18 +67,21 @@ interface Chunk {
 }
 
 /**
- * A log file that never blocks a request: lines are buffered and written in batches in the background. If the disk is
- * slow or fails, lines are dropped. They are counted in the statistics and in the log itself.
+ * A rotating log file that never blocks a request: lines are buffered and written in batches in the background. If the disk is
+ * slow or fails, lines are dropped. The statistics count them.
  */
 export class LogFile {
   readonly #options: LogFileOptions
   readonly #files: LogFileSystem
+  readonly #flushBytes: number
   readonly #queue: Chunk[] = []
   readonly #spares: Chunk[] = []
   #chunk: Chunk = newChunk()
   #fd: number | undefined
   #fileId = ''
   #fileBytes = 0
+  #isSpecial = false
+  #isInSystemCall = false
   #checkedAtMs = 0
   #timer: NodeJS.Timeout | undefined
   #retryTimer: NodeJS.Timeout | undefined
@@ -92,6 +96,7 @@ export class LogFile {
   constructor(options: LogFileOptions) {
     this.#options = options
     this.#files = options.files ?? systemFiles
+    this.#flushBytes = options.flushBytes ?? FLUSH_BYTES
   }
 
   stats(): LogFileStats {
@@ -119,7 +124,7 @@ export class LogFile {
     bytes.copy(chunk.bytes, chunk.used, 0, length)
     chunk.used += length
     chunk.lines += 1
-    if (chunk.used >= FLUSH_BYTES) this.#flush()
+    if (chunk.used >= this.#flushBytes) this.#flush()
     else this.#timer ??= this.#startTimer()
   }
 
@@ -134,6 +139,19 @@ export class LogFile {
     this.#flush()
     await this.#writing
     await this.#closeFile()
+  }
+
+  /** Writes the buffered lines synchronously. Call it only when the process exits. */
+  flushAtExit(): void {
+    const { path, mode = FILE_MODE } = this.#options
+    // A write that has begun completes without our help.
+    const chunks = [...this.#queue.slice(this.#isInSystemCall ? 1 : 0), this.#chunk]
+    const rest = Buffer.concat(chunks.map(({ bytes, sent, used }) => bytes.subarray(sent, used)))
+    try {
+      if (rest.length > 0) writeFileSync(this.#fd ?? path, rest, { flag: 'a', mode })
+    } catch {
+      // The disk is full, or the directory is gone.
+    }
   }
 
   #startTimer(): NodeJS.Timeout {
@@ -158,6 +176,7 @@ export class LogFile {
     if (this.#queue.length === 0 && this.#chunk.used === 0) return
     this.#writing = this.#writeAll().finally(() => {
       this.#writing = undefined
+      if (this.#chunk.used > 0) this.#timer ??= this.#startTimer()
     })
   }
 
@@ -172,9 +191,8 @@ export class LogFile {
         this.#recycle(chunk)
         this.#recovered()
         // Leave a small remainder for the next batch.
-        if (this.#chunk.used < FLUSH_BYTES && this.#queue.length === 0 && !this.#isClosed) break
+        if (this.#chunk.used < this.#flushBytes && this.#queue.length === 0 && !this.#isClosed) break
       }
-      if (this.#chunk.used > 0) this.#timer ??= this.#startTimer()
     } catch (error) {
       await this.#fail(error as NodeJS.ErrnoException)
     }
@@ -183,9 +201,14 @@ export class LogFile {
   async #writeChunk(chunk: Chunk): Promise<void> {
     await this.#makeReady(chunk.used - chunk.sent)
     while (chunk.sent < chunk.used) {
-      const count = await this.#files.write(this.#fd!, chunk.bytes, chunk.sent, chunk.used - chunk.sent)
-      chunk.sent += count
-      this.#fileBytes += count
+      this.#isInSystemCall = true
+      try {
+        const count = await this.#files.write(this.#fd!, chunk.bytes, chunk.sent, chunk.used - chunk.sent)
+        chunk.sent += count
+        this.#fileBytes += count
+      } finally {
+        this.#isInSystemCall = false
+      }
     }
   }
 
@@ -197,18 +220,19 @@ export class LogFile {
       if ((await this.#files.identify(path)) !== this.#fileId) await this.#closeFile()
     }
     if (this.#fd === undefined) await this.#openFile()
-    if (this.#fileBytes === 0 || this.#fileBytes + bytes <= bytesMax) return
+    if (this.#isSpecial || this.#fileBytes === 0 || this.#fileBytes + bytes <= bytesMax) return
     await this.#closeFile()
     await this.#rotate()
     await this.#openFile()
   }
 
   async #openFile(): Promise<void> {
-    const fd = await this.#files.open(this.#options.path)
+    const fd = await this.#files.open(this.#options.path, this.#options.mode ?? FILE_MODE)
     this.#fd = fd
-    const { bytes, id, endsWithLine } = await this.#files.describe(fd)
+    const { bytes, id, endsWithLine, isSpecial = false } = await this.#files.describe(fd)
     this.#fileBytes = bytes
     this.#fileId = id
+    this.#isSpecial = isSpecial
     this.#checkedAtMs = this.#options.nowMs()
     // Terminate a partial line left by a killed process, so that it does not merge with our first line.
     if (!endsWithLine) this.#fileBytes += await this.#files.write(fd, Uint8Array.of(NEWLINE), 0, 1)
@@ -235,7 +259,7 @@ export class LogFile {
     const code = error.code ?? error.message
     this.#failures += 1
     if (this.#problem !== code)
-      this.#options.log.warn({ err: error, path: this.#options.path }, 'the request log cannot be written')
+      this.#options.log?.warn({ err: error, path: this.#options.path }, 'the request log cannot be written')
     this.#problem = code
     if (!FULL_DISK.has(code)) {
       await this.#closeFile()
@@ -257,10 +281,10 @@ export class LogFile {
   }
 
   #recovered(): void {
-    if (this.#problem !== null) this.#options.log.info({ path: this.#options.path }, 'request log writes have resumed')
+    if (this.#problem !== null) this.#options.log?.info({ path: this.#options.path }, 'request log writes have resumed')
     this.#problem = null
     const lost = this.#droppedLines - this.#reportedDrops
-    if (lost === 0 || this.#isClosed) return
+    if (lost === 0 || this.#isClosed || this.#options.log === undefined) return
     this.#reportedDrops = this.#droppedLines
     const notice = { 'request-type': 'log-lines-dropped', dropped: lost, 'dropped-total': this.#droppedLines }
     const line = Buffer.from(`${JSON.stringify(notice)}\n`)
@@ -306,16 +330,16 @@ async function makeDirectory(path: string, mayNeedParent = true): Promise<void> 
 const idOf = ({ dev, ino }: { dev: number; ino: number }): string => `${dev}:${ino}`
 
 const systemFiles: LogFileSystem = {
-  open: async path => {
+  open: async (path, mode) => {
     await makeDirectory(dirname(path))
-    return await openFile(path, 'a+', FILE_MODE)
+    return await openFile(path, 'a+', mode)
   },
   close: fd => closeFile(fd),
   write: async (fd, bytes, offset, length) => (await writeFile(fd, bytes, offset, length, null)).bytesWritten,
   describe: async fd => {
     const status = await statOpenFile(fd)
     const { size } = status
-    if (size === 0) return { bytes: 0, id: idOf(status), endsWithLine: true }
+    if (size === 0) return { bytes: 0, id: idOf(status), endsWithLine: true, isSpecial: !status.isFile() }
     const { buffer } = await readFile(fd, Buffer.alloc(1), 0, 1, size - 1)
     return { bytes: size, id: idOf(status), endsWithLine: buffer[0] === NEWLINE }
   },

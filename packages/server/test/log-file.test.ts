@@ -4,7 +4,7 @@ import { mock } from 'node:test'
 import { silentLogger } from '@waiter/base'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
-import { LogFile, type LogFileOptions, type LogFileSystem } from '../../src/access-log/log-file.ts'
+import { LogFile, type LogFileOptions, type LogFileSystem } from '../src/log-file.ts'
 
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024
 const CHUNK_BYTES = 512 * 1024
