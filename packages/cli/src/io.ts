@@ -2,6 +2,7 @@ import { fstatSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
+import { readBody } from '@waiter/base/http'
 import { cliError } from './errors.ts'
 import { printable } from './output/printable.ts'
 import { createAnswerReader } from './prompt.ts'
@@ -82,13 +83,6 @@ async function writeToFile(data: string | Uint8Array): Promise<void> {
   }
 }
 
-async function readStdin(bytesMax: number): Promise<Uint8Array> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
-    size += chunk.length
-    if (size > bytesMax) throw cliError('document', `it is larger than ${bytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks)
+function readStdin(bytesMax: number): Promise<Uint8Array> {
+  return readBody(process.stdin, bytesMax, () => cliError('document', `it is larger than ${bytesMax} bytes`))
 }

@@ -1,3 +1,5 @@
+import { readBody } from '@waiter/base/http'
+
 /** This limit fits an ID token with thousands of groups. */
 export const PROVIDER_BODY_BYTES_MAX: number = 1024 * 1024
 const SHOWN_CHARS_MAX = 200
@@ -75,12 +77,7 @@ function parseJson(text: string): unknown {
 }
 
 async function readText(response: Response): Promise<string> {
-  const pieces: Uint8Array[] = []
-  let size = 0
-  for await (const piece of response.body ?? []) {
-    size += piece.length
-    if (size > PROVIDER_BODY_BYTES_MAX) throw new Error(`its answer is longer than ${PROVIDER_BODY_BYTES_MAX} bytes`)
-    pieces.push(piece)
-  }
-  return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(pieces))
+  const tooLong = (): Error => new Error(`its answer is longer than ${PROVIDER_BODY_BYTES_MAX} bytes`)
+  const body = await readBody(response.body ?? [], PROVIDER_BODY_BYTES_MAX, tooLong)
+  return new TextDecoder('utf-8', { fatal: true }).decode(body)
 }

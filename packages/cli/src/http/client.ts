@@ -4,6 +4,7 @@ import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Readable } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
+import { readBody } from '@waiter/base/http'
 import type { Cluster, HttpSettings } from '../config/cluster.ts'
 import { VERSION } from '../version.ts'
 import { connectionProblem } from './problems.ts'
@@ -135,7 +136,7 @@ function exchange(cluster: Cluster, http: HttpSettings, request: ApiRequest, cid
   outgoing.once(
     'response',
     incoming =>
-      void readBody(incoming, request.download).then(answer => {
+      void readAnswer(incoming, request.download).then(answer => {
         resolve({ kind: 'answer', answer })
         // Stop sending the rest of an upload that the server has refused.
         outgoing.destroy()
@@ -171,17 +172,16 @@ function authorizationOf(credentials: NonNullable<Cluster['credentials']>): stri
   return `Basic ${Buffer.from(`${credentials.user}:${credentials.pass}`).toString('base64')}`
 }
 
-async function readBody(incoming: IncomingMessage, download: ApiRequest['download']): Promise<ApiAnswer> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of incoming as AsyncIterable<Buffer>) {
-    if (download !== undefined && incoming.statusCode === OK) {
-      await download(chunk)
-      continue
-    }
-    size += chunk.length
-    if (size > BODY_BYTES_MAX) throw new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`)
-    chunks.push(chunk)
+async function readAnswer(incoming: IncomingMessage, download: ApiRequest['download']): Promise<ApiAnswer> {
+  let body: Buffer = Buffer.alloc(0)
+  if (download !== undefined && incoming.statusCode === OK) {
+    for await (const chunk of incoming as AsyncIterable<Buffer>) await download(chunk)
+  } else {
+    body = await readBody(
+      incoming,
+      BODY_BYTES_MAX,
+      () => new Error(`the answer is larger than ${BODY_BYTES_MAX} bytes`),
+    )
   }
   const { headers, statusCode = 0 } = incoming
   return {
@@ -190,6 +190,6 @@ async function readBody(incoming: IncomingMessage, download: ApiRequest['downloa
       const value = headers[name]
       return Array.isArray(value) ? value.join(', ') : value
     },
-    body: Buffer.concat(chunks),
+    body,
   }
 }

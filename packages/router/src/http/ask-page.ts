@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
-import { request as httpsRequest } from 'node:https'
+import { readBody, sendRequest } from '@waiter/base/http'
 
 /** A health check page is small; more of it is not shown. */
 const BODY_BYTES_MAX = 64 * 1024
@@ -44,23 +44,18 @@ export async function askPageAt(hosts: readonly string[], page: Omit<PageRequest
   }
 }
 
-function askHttp1({ proto, host, port, path, authority, headers, timeoutMs }: PageRequest): Promise<Page> {
-  return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(Math.ceil(timeoutMs))
-    const start = proto === 'https' ? httpsRequest : process.getBuiltinModule('node:http').request
-    const sent = authority === undefined ? headers : { ...headers, host: authority }
-    const options = { host, port, path, agent: false, signal, headers: sent, rejectUnauthorized: false }
-    const request = start(options, response => {
-      const body = new BodyCollector()
-      response.on('data', (piece: Buffer) => body.add(piece))
-      response.on('end', () =>
-        resolve({ status: response.statusCode ?? 0, body: body.text(), headers: flatten(response.headers) }),
-      )
-      response.on('error', reject)
-    })
-    request.on('error', reject)
-    request.end()
+async function askHttp1({ proto, host, port, path, authority, headers, timeoutMs }: PageRequest): Promise<Page> {
+  const tls = { isSecure: proto === 'https', rejectUnauthorized: false }
+  const response = await sendRequest({
+    ...tls,
+    host,
+    port,
+    path,
+    agent: false,
+    headers: authority === undefined ? headers : { ...headers, host: authority },
+    signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
   })
+  return { status: response.statusCode ?? 0, body: await readText(response), headers: flatten(response.headers) }
 }
 
 async function askHttp2(page: PageRequest): Promise<Page> {
@@ -81,36 +76,22 @@ function askOn(session: ClientHttp2Session, { path, authority, headers, timeoutM
     const stream = session.request(fields, { signal: AbortSignal.timeout(Math.ceil(timeoutMs)) })
     let status = 0
     let received: Readonly<Record<string, string>> = {}
-    const body = new BodyCollector()
     stream.on('response', fields => {
       status = Number(fields[':status'])
       received = flatten(fields as IncomingHttpHeaders)
     })
-    stream.on('data', (piece: Buffer) => body.add(piece))
-    stream.on('end', () => {
+    readText(stream).then(body => {
       if (status === 0) reject(new Error('the stream ended without an answer'))
-      else resolve({ status, headers: received, body: body.text() })
-    })
+      else resolve({ status, headers: received, body })
+    }, reject)
     stream.on('error', reject)
     stream.end()
   })
 }
 
-class BodyCollector {
-  readonly #pieces: Buffer[] = []
-  #bytes = 0
-
-  add(piece: Buffer): void {
-    if (this.#bytes >= BODY_BYTES_MAX) return
-    const kept = piece.subarray(0, BODY_BYTES_MAX - this.#bytes)
-    this.#pieces.push(kept)
-    this.#bytes += kept.length
-  }
-
-  text(): string {
-    // The decoder holds back the bytes of a character that the cut went through.
-    return new TextDecoder().decode(Buffer.concat(this.#pieces), { stream: true })
-  }
+async function readText(stream: AsyncIterable<Uint8Array>): Promise<string> {
+  // The decoder holds back the bytes of a character that the cut went through.
+  return new TextDecoder().decode(await readBody(stream, BODY_BYTES_MAX, 'truncate'), { stream: true })
 }
 
 function flatten(headers: IncomingHttpHeaders): Record<string, string> {

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { readBody, sendRequest } from '@waiter/base/http'
 import { schedulerError, type Timers } from '@waiter/schedulers'
 import { computeRetryDelayMs, pause } from '@waiter/schedulers/driver'
 import { ApiError, readApiError } from './api-error.ts'
@@ -66,7 +67,7 @@ export class ApiClient {
     const call: Call = { method: 'GET', path, query }
     const response = await this.#send(call, 'stream', signal)
     if (response.statusCode === 200) return response
-    throw readApiError(describe(call), response.statusCode ?? 0, await readBody(response), retryAfterOf(response))
+    throw readApiError(describe(call), response.statusCode ?? 0, await readText(response), retryAfterOf(response))
   }
 
   async #call<T>(call: Call): Promise<T> {
@@ -93,7 +94,7 @@ export class ApiClient {
     this.#options.signal.addEventListener('abort', abort)
     try {
       const response = await this.#send(call, 'call', end.signal)
-      const body = await readBody(response)
+      const body = await readText(response)
       const { statusCode = 0 } = response
       if (statusCode >= 200 && statusCode < 300) return JSON.parse(body) as T
       throw readApiError(describe(call), statusCode, body, retryAfterOf(response))
@@ -108,25 +109,24 @@ export class ApiClient {
   }
 
   async #send(call: Call, kind: 'call' | 'stream', signal: AbortSignal): Promise<IncomingMessage> {
-    const { url, options, send } = this.#options.connection
+    const { url, options } = this.#options.connection
     const base = await options(kind).catch(cause => {
       // This message is shown to users. The output of a credential plugin goes only to the log.
       throw new ApiError('Waiter cannot get the credentials that its kubeconfig names', { httpStatus: 0, cause })
     })
     const text = call.body === undefined ? undefined : JSON.stringify(call.body)
-    return await new Promise((resolve, reject) => {
-      const request = send({
-        ...base,
-        hostname: url.hostname.replace(/^\[|\]$/g, ''),
-        port: url.port,
-        method: call.method,
-        path: `${url.pathname.replace(/\/$/, '')}${call.path}${renderQuery(call.query)}`,
-        headers: { ...base.headers, accept: 'application/json', 'user-agent': 'waiter', ...contentHeaders(call, text) },
-        signal,
-      })
-      request.on('response', resolve)
-      request.on('error', cause => reject(noAnswer(call, cause)))
-      request.end(text)
+    return await sendRequest({
+      ...base,
+      isSecure: url.protocol === 'https:',
+      hostname: url.hostname.replace(/^\[|\]$/g, ''),
+      port: url.port,
+      method: call.method,
+      path: `${url.pathname.replace(/\/$/, '')}${call.path}${renderQuery(call.query)}`,
+      headers: { ...base.headers, accept: 'application/json', 'user-agent': 'waiter', ...contentHeaders(call, text) },
+      body: text,
+      signal,
+    }).catch(cause => {
+      throw noAnswer(call, cause)
     })
   }
 }
@@ -158,16 +158,7 @@ function retryAfterOf({ headers }: IncomingMessage): string | undefined {
   return headers['retry-after']
 }
 
-async function readBody(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length
-    if (bytes > BODY_BYTES_MAX) {
-      response.destroy()
-      throw new Error(`the answer has more than ${BODY_BYTES_MAX} bytes`)
-    }
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString('utf8')
+async function readText(response: IncomingMessage): Promise<string> {
+  const tooLarge = (): Error => new Error(`the answer has more than ${BODY_BYTES_MAX} bytes`)
+  return (await readBody(response, BODY_BYTES_MAX, tooLarge)).toString()
 }

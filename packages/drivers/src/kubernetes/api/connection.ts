@@ -1,5 +1,4 @@
 import { readFileSync } from 'node:fs'
-import type { ClientRequest } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { dirname } from 'node:path'
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
@@ -28,7 +27,6 @@ export interface Connection {
   readonly namespace: string
   /** Returns the credentials and HTTP agent for a request. A stream gets a dedicated connection. */
   options(kind: 'call' | 'stream'): Promise<RequestOptions>
-  send(options: RequestOptions): ClientRequest
   close(): void
 }
 
@@ -81,7 +79,7 @@ function createTransport(
   server: string,
   isProxied: boolean,
 ): Omit<Connection, 'url' | 'namespace'> {
-  const { Agent, request } = server.startsWith('https:')
+  const { Agent } = server.startsWith('https:')
     ? process.getBuiltinModule('node:https')
     : process.getBuiltinModule('node:http')
   const agents = {
@@ -111,7 +109,7 @@ function createTransport(
       throw cause
     }
   }
-  return { options, send: request, close: () => agents.call.destroy() }
+  return { options, close: () => agents.call.destroy() }
 }
 
 function configError(message: string, cause?: unknown): WaiterError {

@@ -1,4 +1,6 @@
 import type { Agent, IncomingMessage } from 'node:http'
+import { urlToHttpOptions } from 'node:url'
+import { readBody, sendRequest } from '@waiter/base/http'
 
 // A static import of `node:http` would also load Node's WebSocket client, which slows startup.
 const http = process.getBuiltinModule('node:http')
@@ -55,33 +57,23 @@ export class HttpClient {
   }
 
   /** Resolves with the response headers. The caller reads the body. */
-  open(
+  async open(
     url: URL,
     body: object | undefined,
     { method = 'POST', headers, signal }: PostOptions = {},
   ): Promise<IncomingMessage> {
-    return new Promise((resolve, reject) => {
-      signal?.throwIfAborted()
-      const [protocol, agent] = url.protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
-      const request = protocol.request(url, { method, agent, headers: { ...this.#headers, ...headers } })
-      const abort = (): void => void request.destroy()
-      let timer: NodeJS.Timeout | undefined
-      signal?.addEventListener('abort', abort)
-      // Start the timeout only when a socket is assigned, so that time spent waiting for the pool does not count.
-      request.once('socket', () => {
-        timer = setTimeout(() => request.destroy(tooSlow()), ANSWER_MS_MAX)
-      })
-      request.once('response', response => {
-        clearTimeout(timer)
-        resolve(response)
-      })
-      request.once('close', () => {
-        clearTimeout(timer)
-        signal?.removeEventListener('abort', abort)
-      })
-      request.on('error', reject)
-      // The Mesos JSON parser rejects lone surrogates.
-      request.end(JSON.stringify(body, (_, value) => (typeof value === 'string' ? value.toWellFormed() : value)))
+    signal?.throwIfAborted()
+    const isSecure = url.protocol === 'https:'
+    return await sendRequest({
+      ...urlToHttpOptions(url),
+      isSecure,
+      method,
+      agent: isSecure ? this.#secure : this.#plain,
+      headers: { ...this.#headers, ...headers },
+      // The JSON parser of Mesos refuses half a surrogate pair.
+      body: JSON.stringify(body, (_, value) => (typeof value === 'string' ? value.toWellFormed() : value)),
+      signal,
+      responseTimeout: { ms: ANSWER_MS_MAX, createError: tooSlow },
     })
   }
 
@@ -97,18 +89,12 @@ export class HttpClient {
 
 export async function readAnswer(response: IncomingMessage, bytesMax: number = BODY_BYTES_MAX): Promise<HttpAnswer> {
   const timer = setTimeout(() => response.destroy(tooSlow()), ANSWER_MS_MAX)
-  const chunks: Buffer[] = []
-  let size = 0
   try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      size += chunk.length
-      if (size > bytesMax) throw new Error(`the answer is larger than ${bytesMax} bytes`)
-      chunks.push(chunk)
-    }
+    const body = await readBody(response, bytesMax, () => new Error(`the answer is larger than ${bytesMax} bytes`))
+    return { status: response.statusCode ?? 0, text: body.toString() }
   } finally {
     clearTimeout(timer)
   }
-  return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }
 }
 
 /** Describes an unexpected response in one human-readable line. */
