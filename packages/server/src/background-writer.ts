@@ -49,13 +49,13 @@ export class BackgroundWriter {
     })
   }
 
-  /** A write in progress completes without our help. */
+  /** Flushes the buffered lines at exit. A write that is already in progress completes on its own. */
   readonly #onExit = (): void => {
     const rest = this.#takeLines()
     try {
       if (rest !== undefined) writeFileSync(this.#fd, rest)
     } catch {
-      // The disk is full, or the reader is gone.
+      // Drop the lines: the disk is full, or the reader has closed the pipe.
     }
   }
 }

@@ -29,7 +29,7 @@ const REDACTED = [
   '*.cookie',
 ]
 
-/** One logger per process: JSON lines, secrets redacted, size bounded (the file and one older file). */
+/** Creates the logger of a process. It writes JSON lines, redacts secrets, and keeps at most one rotated file. */
 export function createLogger(name: string, level: string, target: LogTarget): Logger {
   const destination =
     target.kind === 'stderr' ? new BackgroundWriter(STDERR) : openLogFile(target.path, target.bytesMax)

@@ -50,7 +50,7 @@ t.test('the log keeps one older file', async t => {
   t.notOk(existsSync(`${path}.2`))
 })
 
-t.test('a full disk costs lines, and does not keep the process from ending', async t => {
+t.test('a full disk drops lines, but does not prevent the process from exiting', async t => {
   t.strictSame(await logAndExit('/dev/full'), { code: 7, stderr: '' })
 })
 

@@ -1,6 +1,6 @@
 import { readBody } from '@waiter/base/http'
 
-/** This limit fits an ID token with thousands of groups. */
+/** The size limit of a provider's response. It is large enough for an ID token with thousands of groups. */
 export const PROVIDER_BODY_BYTES_MAX: number = 1024 * 1024
 const SHOWN_CHARS_MAX = 200
 
@@ -71,7 +71,7 @@ function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    // The parser's own message quotes the text, which may contain a token.
+    // Hide the parser's error message, because it quotes the text, which may contain a token.
     throw new Error('its answer is not JSON')
   }
 }

@@ -6,9 +6,11 @@ import type { HostContext } from '../process/messages.ts'
 import type { Settings } from '../config/schema.ts'
 import { instanceNetworkOf } from '../host.ts'
 
-/** Routers attach to a new leader within a second. No instance is considered surplus during this time. */
+/** How long a new leader waits before treating any instance as surplus. Routers reattach within a second. */
 const SETTLE_MS = 5_000
-/** A new version is compared with the previous one for ten minutes. The previous one keeps its size for a minute. */
+/**
+ * A new version is compared with the previous one for ten minutes. The previous one keeps its instances for one minute.
+ */
 const SUCCESSION: SuccessionSettings = {
   takeover: DEFAULT_TAKEOVER,
   judge: DEFAULT_JUDGE,
@@ -16,7 +18,7 @@ const SUCCESSION: SuccessionSettings = {
   holdMs: 60_000,
 }
 
-/** When the leader counts a silent host as lost, and as dead. */
+/** Returns the timeouts after which the leader considers an unresponsive host lost, and then dead. */
 export function toContactLimits({ 'scheduler-config': { hosts } }: Settings): ContactLimits {
   return { lostAfterMs: hosts['lost-after-ms'], givenUpAfterMs: hosts['given-up-after-ms'] }
 }
