@@ -1,9 +1,9 @@
 /**
  * The request path: finds the service that a request names, reserves a slot, and forwards the request.
  *
- * - `pipeline/`: takes each request to the API or to a service. Start reading here.
- * - `cluster/`: draining, and the port to the control nodes.
- * - `gates/`: the checks that a request must pass. `request/`: its way through a slot.
+ * - `pipeline/`: dispatches each request to the API or to a service. Start reading here.
+ * - `cluster/`: draining, and the interface to the control nodes.
+ * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
  * - `services/`: the state of each service.
  * - `agent/`: reports load to the leader and applies its assignments. `peers/`: lends slots to other routers.
@@ -11,8 +11,8 @@
  * - `access-log/`, `client/` (the context of a request), `metrics/`, `questions/` (to other routers), `tokens/`.
  * - `http/` and `util/`: small helpers.
  *
- * Folders import only folders further down in this list. A router gets all its state from the leader and the store. Without a
- * leader it keeps using its last assignment.
+ * Folders import only folders further down in this list. A router gets all its state from the leader and the store.
+ * Without a leader it keeps using its last assignment.
  */
 export { AccessLog, type LogFileStats } from './access-log/access-log.ts'
 export { LoggedExchange } from './access-log/logged-exchange.ts'

@@ -13,7 +13,7 @@ import { field, key, redact, wireField } from './fields.ts'
 import { LineWriter, ready } from './line-writer.ts'
 import { WallClock } from './wall-clock.ts'
 
-/** Services name fields that must not be logged in this variable of their `env`, comma-separated. */
+/** The environment variable in which a service lists, comma-separated, the fields that must not be logged. */
 export const REDACTION_VARIABLE = 'WAITER_CONFIG_REDACTED_REQUEST_FIELDS'
 /** These headers hold credentials, so they are never logged, regardless of the configuration. */
 const SECRET_HEADERS: ReadonlySet<string> = new Set([
@@ -41,7 +41,7 @@ export interface LogFileStats {
 
 /** The destination of log lines. */
 export interface LineSink {
-  /** @param bytes a buffer that the next line overwrites */
+  /** Appends a line. @param bytes a buffer that is overwritten by the next line */
   append(bytes: Buffer, length: number): void
   stats(): LogFileStats
   close(): Promise<void>
@@ -168,7 +168,7 @@ export class AccessLog {
     this.#end(this.#nowMs() - exchange.arrivedAtMs, meant?.service?.redacted ?? this.#omitted)
   }
 
-  /** Logs input that the HTTP parser refused, for which few fields are known. */
+  /** Logs a request that the HTTP parser rejected. Only a few fields are known for it. */
   refused(refusal: Refusal): void {
     const line = this.#line
     line.begin()
@@ -191,7 +191,7 @@ export class AccessLog {
     line.text(cid)
     if (this.#isShort) line.raw(KEY.time)
     else {
-      // The scheme is appended to the id, in place of its closing quote.
+      // The request id is the correlation id plus the scheme, so copy it without its closing quote.
       const quoteAt = line.length - 1
       line.raw(KEY.requestId)
       line.repeat(KEY.cid.length, quoteAt)
@@ -365,7 +365,7 @@ function instancePart(
   return json
 }
 
-/** -1 unless it is a plain decimal number. A loop is cheaper than a regular expression and `Number`. */
+/** Parses a `content-length`, or returns -1 if it is not decimal. A loop is cheaper than a regular expression. */
 function parseLength(text = ''): number {
   if (text === '' || text.length > LENGTH_DIGITS_MAX) return -1
   let length = 0

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { readBody, sendRequest } from '@waiter/base/http'
 
-/** A health check page is small; more of it is not shown. */
+/** The limit on the body of a fetched page. The rest is dropped, because health check pages are small. */
 const BODY_BYTES_MAX = 64 * 1024
 
 export interface PageRequest {
@@ -19,7 +19,7 @@ export interface PageRequest {
 export interface Page {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
-  /** At most 64 KiB, cut between characters. */
+  /** The body, truncated to 64 KiB at a character boundary. */
   readonly body: string
 }
 
@@ -33,7 +33,7 @@ export function askPage(page: PageRequest): Promise<Page> {
   return page.proto === 'h2' || page.proto === 'h2c' ? askHttp2(page) : askHttp1(page)
 }
 
-/** Asks the first of these addresses that does not refuse the connection. */
+/** Fetches a page from the first of these hosts that accepts the connection. */
 export async function askPageAt(hosts: readonly string[], page: Omit<PageRequest, 'host'>): Promise<Page> {
   const [host = '', ...others] = hosts
   try {
