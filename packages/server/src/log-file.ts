@@ -259,11 +259,7 @@ export class LogFile {
     const code = error.code ?? error.message
     this.#failures += 1
     if (this.#problem !== code)
-<<<<<<< Updated upstream:packages/server/src/log-file.ts
-      this.#options.log?.warn({ err: error, path: this.#options.path }, 'the request log cannot be written')
-=======
-      this.#options.log.warn({ err: error, path: this.#options.path }, 'could not write the request log')
->>>>>>> Stashed changes:packages/router/src/access-log/log-file.ts
+      this.#options.log?.warn({ err: error, path: this.#options.path }, 'could not write the request log')
     this.#problem = code
     if (!FULL_DISK.has(code)) {
       await this.#closeFile()
