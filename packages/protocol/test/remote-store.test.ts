@@ -52,7 +52,7 @@ t.test('the contract of stores holds across the network', async t => {
     watchQueueChangesMax,
   })
   // The buffers of a connection hold more than that case writes: the test below writes more.
-  const cases = contract.filter(({ name }) => !name.includes('lags'))
+  const cases = contract.filter(({ name }) => !name.includes('lagging'))
   t.equal(cases.length, contract.length - 1)
   for (const { name, run } of cases) await t.resolves(within(run(), name, { timeoutMs: 60_000 }), name)
 })
