@@ -13,14 +13,14 @@ const FLUSH_MS = 100
 /** Limits the bytes that wait for the disk. Further lines are dropped and counted. */
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024
 const QUEUE_CHUNKS_MAX = QUEUE_BYTES_MAX / CHUNK_BYTES
-/** Chunks kept for reuse. */
+/** The limit on chunks that are kept for reuse. */
 const SPARES_MAX = 2
 /** The retry delay after a disk error. */
 const RETRY_MS = 1_000
 /** How often to check whether the file was moved away. */
 const IDENTITY_CHECK_MS = 5_000
 const NEWLINE = 0x0a
-/** Errors after which the open file is still the right one. */
+/** Transient write errors, after which the file does not have to be reopened. */
 const FULL_DISK: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EAGAIN', 'EINTR'])
 
 interface FileFacts {
@@ -44,9 +44,9 @@ export interface LogFileSystem {
 
 export interface LogFileOptions {
   readonly path: string
-  /** Beyond this size the file is renamed to `.1`, that to `.2` and so on. */
+  /** The size at which the file is rotated: it is renamed to `.1`, the previous `.1` to `.2`, and so on. */
   readonly bytesMax: number
-  /** Files kept, the present one included. */
+  /** The number of files to keep, including the current one. */
   readonly filesMax: number
   /** The permissions of new files, before the umask. By default only the owner has access. */
   readonly mode?: number
@@ -132,7 +132,7 @@ export class LogFile {
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
-    // A write that is under way may have begun before the last lines came.
+    // A write in progress may not include the last lines, so wait for it and then flush again.
     await this.#writing
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined

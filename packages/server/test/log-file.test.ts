@@ -100,7 +100,7 @@ class FakeDisk implements LogFileSystem {
   }
 }
 
-t.test('few lines go out after a moment, many at once, all at the end, in order', async t => {
+t.test('flushes few lines after a delay, many immediately, and all on close, in order', async t => {
   const { log, path } = logIn(t)
   append(log, 'first')
   t.ok(log.stats().queuedBytes > 0)
@@ -112,7 +112,7 @@ t.test('few lines go out after a moment, many at once, all at the end, in order'
   t.match(log.stats(), { path, writtenLines: 20_002, droppedLines: 0, queuedBytes: 0, failures: 0, problem: null })
 })
 
-t.test('half a line that a killed process left does not swallow the next', async t => {
+t.test('a partial line from a killed process does not merge with the next line', async t => {
   const directory = t.testdir({ 'requests.log': '{"whole":1}\n{"tor' })
   const path = join(directory, 'requests.log')
   const { log } = logIn(t, { path })
@@ -121,7 +121,7 @@ t.test('half a line that a killed process left does not swallow the next', async
   t.strictSame(linesOf(path), ['{"whole":1}', '{"tor', 'next'])
 })
 
-t.test('a file of its full size is put aside, and so many are kept', async t => {
+t.test('rotates a full file, and keeps the configured number of files', async t => {
   const { log, path } = logIn(t, { bytesMax: 600_000, filesMax: 3 })
   const line = 'x'.repeat(999)
   for (let batch = 0; batch < 30; batch++) {
@@ -138,7 +138,7 @@ t.test('a file of its full size is put aside, and so many are kept', async t => 
   )
 })
 
-t.test('a file that somebody moves away is followed by a new one', async t => {
+t.test('opens a new file after the log is moved away', async t => {
   let nowMs = 0
   const { log, path } = logIn(t, { nowMs: () => nowMs })
   append(log, 'old')
@@ -151,7 +151,7 @@ t.test('a file that somebody moves away is followed by a new one', async t => {
   t.strictSame(linesOf(path), ['new'])
 })
 
-t.test('a disk that takes a write in pieces gets every byte once', async t => {
+t.test('writes every byte once despite short writes', async t => {
   const disk = new FakeDisk()
   disk.pieceBytes = 7
   const { log, path } = logIn(t, { files: disk })
@@ -202,7 +202,7 @@ for (const [story, failure] of [
   })
 }
 
-t.test('a write that fails half way is neither lost nor torn in another file', async t => {
+t.test('a write that fails halfway is neither lost nor split across files', async t => {
   useFakeTimers(t)
   const disk = new FakeDisk()
   disk.pieceBytes = 12
@@ -241,7 +241,7 @@ t.test('a last attempt that fails does not hold up the stop', async t => {
   t.match(refused.stats(), { droppedLines: 1, problem: 'ENOENT' })
 })
 
-t.test('nothing to write makes no file', async t => {
+t.test('creates no file if there is nothing to write', async t => {
   const { log, path } = logIn(t)
   await log.close()
   t.throws(() => readFileSync(path), { code: 'ENOENT' })
