@@ -153,14 +153,14 @@ function serveWatch(
     call.on('error', end)
     call.on('close', end)
   } catch (error) {
-    log.warn({ err: error }, 'instance watch refused')
+    log.warn({ err: error }, 'refused a request to watch instances; closing its stream')
     call.emit('error', toServiceError(error))
   }
 }
 
 /**
- * Adding a service costs the leader a few milliseconds. Limiting the start requests per event loop turn lets the first
- * services of a burst start and serve before the last request has been read.
+ * How many start requests the leader reads per event loop iteration when a burst begins. Adding a service takes a few
+ * milliseconds, so this limit lets the first services start and serve before the last request has been read.
  */
 const NEEDS_PER_TURN_FIRST = 1
 

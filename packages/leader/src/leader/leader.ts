@@ -118,7 +118,8 @@ export class Leader {
 
   acknowledge(session: RouterSession, streamVersion: number, rows: readonly ServiceUseRow[]): void {
     this.#reports.takeUse(session, streamVersion, rows)
-    // Acknowledge after applying the rows, because they list the requests still running on a dead router's slots.
+    // Apply the rows before acknowledging. The acknowledgement may free a dead router's slots, and the rows list the
+    // requests that still run on those slots.
     this.#routers.acknowledged(session, streamVersion)
   }
 
@@ -200,7 +201,7 @@ export class Leader {
   async delete(serviceId: ServiceId): Promise<boolean> {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return false
-    // Override a pending idle deletion, because a new request could cancel that one.
+    // Replace a pending deletion for idleness with the user's deletion, which a new request cannot cancel.
     if (service.deletion === undefined || (service.deletion.isRevocable && !service.deletion.isStarted))
       service.deletion = {
         reason: 'A user stopped the service.',

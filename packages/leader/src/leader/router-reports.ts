@@ -55,7 +55,7 @@ export class RouterReports {
       this.#subscriptions.follow(service, session.routerId)
     service.traffic.absorb(before, row, nowMs)
     service.journal.updates += 1
-    // Detect use from the counters, because the router's clock may be set back.
+    // Detect use from changed request counts rather than timestamps, because the router's clock may be set back.
     const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
     if (isUsed) service.noteUse(nowMs)
     if (row.outstanding > 0 && !before?.outstanding) session.catchUp(service.id)

@@ -76,7 +76,7 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
     const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
-    // A running service may still use overrides that were deleted while there was no leader.
+    // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
     })
@@ -176,7 +176,10 @@ export class ServiceLifecycle implements ServiceCommands {
     return service
   }
 
-  /** Applies overrides and the detected status page to a running service. Its id and instances do not change. */
+  /**
+   * Applies overrides, and the detected presence of the default health check page, to a running service. The service's
+   * id and instances do not change.
+   */
   redefine(serviceId: ServiceId): void {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return
@@ -233,7 +236,10 @@ export class ServiceLifecycle implements ServiceCommands {
     if (service.isWantedAgain) this.#revive(service)
   }
 
-  /** Recreates a deleted service with its last known state, because routers report a value only when it changes. */
+  /**
+   * Recreates a deleted service with its former subscribers and load, because routers report a value only when it
+   * changes.
+   */
   #revive(former: ManagedService): void {
     this.#versions.needAgain(former)
     const service = this.#state.services.get(former.id)

@@ -16,7 +16,7 @@ const MS_PER_SECOND = 1_000
 const REFUSED_RETRY_MS = 5_000
 /** How long the deletion of an idle service waits for routers to acknowledge. No requests are in flight by then. */
 const COLLECT_DRAIN_MS = 60_000
-/** The scheduler is notified of ongoing use at this interval, well before it considers a service unused (30 s). */
+/** How often the leader tells the scheduler that a service is in use. The scheduler considers it unused after 30 s. */
 const USE_MS_MAX = 10_000
 /** WebSockets get a close frame this long before their instance is stopped, so that peers have time to reply. */
 const GOODBYE_MS = 3_000
@@ -146,7 +146,7 @@ export class ServiceReviewer {
 
   /** Sends a state change even to routers without requests, because they need it for pings and to choose versions. */
   #publishState(service: ManagedService): void {
-    // The state is transient if the last instances are about to stop.
+    // If all instances are about to stop, the service's state will change again soon, so idle routers can wait.
     const isPassing = service.requested > 0 && service.requested === service.pendingRemovals
     const others: RouterId[] = []
     for (const { routerId, wasSentAnything } of service.subscribers.all()) {
@@ -185,7 +185,7 @@ export class ServiceReviewer {
    */
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
-    // A decision in this review may have chosen instances to stop, so the expired ones are read again.
+    // Recompute the expired instances, because the scaling decision just made may have chosen instances to stop.
     service.shareInstances(service.expired(nowMs, settings.suspectAfterFailures).ids, nowMs)
     for (const instanceId of service.lost.takeUnreachable())
       this.#state.publishUnreachable({ serviceId: service.id, instanceId })
@@ -222,14 +222,15 @@ export class ServiceReviewer {
       scheduler.kill(request, fence).then(
         result => {
           if (result.kind === 'no-such-instance') {
-            // The instance has already exited or is unknown, so the scheduler has not lowered its requested count.
+            // The instance has exited or is unknown, so the scheduler kept its requested count. Restore the leader's
+            // copy.
             service.requested += 1
             service.endRemoval(instanceId)
           }
           this.#state.touch(service)
         },
         error => {
-          log.error({ err: error, serviceId: service.id, instanceId }, 'could not stop an instance; trying again')
+          log.error({ err: error, serviceId: service.id, instanceId }, 'could not stop an instance; retrying')
           service.requested += 1
           this.#state.clock.schedule(RETRY_MS, () => {
             removal.isStopping = false
@@ -308,7 +309,7 @@ export class ServiceReviewer {
     scheduler.delete(service.id, fence, deletion.reason).then(
       () => this.#commands.forget(service),
       error => {
-        log.error({ err: error, serviceId: service.id }, 'could not delete a service; trying again')
+        log.error({ err: error, serviceId: service.id }, 'could not delete a service; retrying')
         clock.schedule(RETRY_MS, () => {
           deletion.isStarted = false
           this.#state.touch(service)
@@ -318,7 +319,10 @@ export class ServiceReviewer {
   }
 }
 
-/** Returns the turn number for rotating scarce slots. It advances every second, with a per-service offset. */
+/**
+ * Returns the counter by which slots rotate among routers when there are too few for all. It advances every second,
+ * with a per-service offset.
+ */
 function turnOf({ hash }: ManagedService, nowMs: number): number {
   const TURNS_SPREAD_MS = SMALL_LACK_TURNS * MS_PER_SECOND
   return Math.floor((nowMs + (hash % TURNS_SPREAD_MS)) / MS_PER_SECOND)

@@ -7,8 +7,8 @@ interface Call {
 }
 
 /**
- * gRPC sends one message per turn of the event loop, and would queue sixteen. This stream is full with one, so that the
- * session merges its further changes into the next message.
+ * Wraps a gRPC stream so that it signals backpressure after one unsent message instead of sixteen. gRPC sends only one
+ * message per event loop iteration, so the session should merge further changes into the next message.
  */
 export function toSessionStream(call: Call): SessionStream {
   let unsent = 0

@@ -3,7 +3,10 @@ import type { InstanceRef } from '@waiter/schedulers'
 import type { LeaderState } from '../state/leader-state.ts'
 
 const CHECK_MS = 1_000
-/** The limit on checks. An unresponsive host is declared lost well before it is reached. */
+/**
+ * How many times the leader checks the instances that an attaching router reports. An unresponsive host is declared
+ * lost well before the last check.
+ */
 const CHECKS_MAX = 30
 
 /**

@@ -249,7 +249,7 @@ export class RouterLifecycle implements SessionSource {
     this.#subscriptions.died(routerId)
     for (const service of this.#state.services.values()) {
       if (!service.subscribers.has(routerId)) continue
-      // The router's clients will retry through another router, so the idle period starts now.
+      // The dead router's clients will retry through another router, so restart the service's idle timeout.
       if ((service.loads.of(routerId)?.outstanding ?? 0) > 0) service.lastModifiedMs = this.#state.clock.nowMs()
       service.loads.drop(routerId)
       this.#state.publishWaiting(service)

@@ -180,7 +180,7 @@ export class RouterRegistry {
   async #write(key: string): Promise<void> {
     this.#writing.add(key)
     const { log, clock } = this.#options
-    // Batch all changes to this record in the current turn into one write.
+    // Yield first, so that changes to this record that are made synchronously after this one share one write.
     await Promise.resolve()
     for (let wanted = this.#wanted.get(key); wanted !== undefined; wanted = this.#wanted.get(key)) {
       try {

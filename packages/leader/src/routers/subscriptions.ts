@@ -55,7 +55,8 @@ export class Subscriptions {
   }
 
   /**
-   * Chooses new home routers for the services of a dead router. Its slots stay reserved until `slotsFree` is called.
+   * Replaces a dead router as a home router (a permanent subscriber) of its services. Its slots stay reserved until
+   * `slotsFree` is called.
    */
   died(routerId: RouterId): void {
     const at = this.#routers.findIndex(router => router.routerId === routerId)
@@ -123,7 +124,9 @@ export class Subscriptions {
       if (!isOften || this.#isPreferred(service, router.hash)) this.#settle(service)
   }
 
-  /** Returns true if the router ranks high enough to become a home router of the service. */
+  /**
+   * Returns true if rendezvous hashing ranks the router high enough to be a home (permanent subscriber) of the service.
+   */
   #isPreferred(service: ManagedService, routerHash: number): boolean {
     const preference = preferenceOf(service.hash, routerHash)
     return service.subscribers.homes.some(home => preference >= preferenceOf(service.hash, hashText(home)))

@@ -49,7 +49,9 @@ export class Autoscaler {
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
-  /** Keeps one instance for a router that has asked for it, even if its load report arrives late or never. */
+  /**
+   * Keeps one instance after a router has asked to start the service, even if its load report arrives late or never.
+   */
   expectRequest({ scaler, definition }: ManagedService): void {
     const startMs = definition.effective['grace-period-secs'] * 1_000
     scaler.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
@@ -82,7 +84,7 @@ export class Autoscaler {
     scaler.isTakingOver = floor > 0
     const traffic = this.#measure(service, nowMs)
     const snapshot = snapshotOf(service, expired)
-    // Read this before the bounds, so that no change is missed between the two reads.
+    // Read when the scaling limits next change before reading the limits, so that no change in between is missed.
     const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
     const spec = scaleSpecFor(service, floor, clock)
     // After a leader change, a policy without history would mistake a scaled-to-zero service for a new one and start
@@ -114,8 +116,8 @@ export class Autoscaler {
   #prepareMemory(service: ManagedService, floor: number, nowMs: Millis): void {
     const { scaler } = service
     if (scaler.isBlank) scaler.restart(this.#history.find(service), nowMs)
-    // The takeover has ended, but the policy has seen no load yet. Without a reset it would stop the instances just as
-    // the traffic moves to them.
+    // The service has just taken over from an older version, but its policy has seen no load yet. Reset the policy, or
+    // it would stop the instances just as the traffic moves to them.
     else if (scaler.isTakingOver && floor === 0)
       scaler.restart({ learned: scaler.learned() ?? [], idleSeconds: 0 }, nowMs)
   }

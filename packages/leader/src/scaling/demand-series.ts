@@ -29,7 +29,7 @@ export class DemandSeries {
     if (arrivals > 0) this.#append(nowMs, arrivals, 0)
     this.#unfinishedMs += busySeconds * 1_000
     if (answers === 0) return
-    // Assume that running requests are half finished on average.
+    // Estimate the duration of one request, assuming that running requests are half finished on average.
     const eachMs = this.#unfinishedMs / (answers + (load.outstanding - load.waiting) / 2)
     this.#unfinishedMs = Math.max(0, this.#unfinishedMs - answers * eachMs)
     this.#credit(answers, eachMs, load.outstanding)
@@ -68,7 +68,8 @@ export class DemandSeries {
   }
 
   /**
-   * Attributes work to the intervals in which its requests arrived. Assumes that the newest arrivals are outstanding.
+   * Adds the durations of finished requests to the intervals in which they arrived. Assumes that the newest arrivals
+   * are the ones still outstanding.
    */
   #credit(answers: number, eachMs: number, outstanding: number): void {
     const first = Math.max(0, this.length - LOOK_BACK_MAX)

@@ -6,7 +6,7 @@ import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './share-inputs.ts'
 
-/** Freeing capacity for a service may take the drain timeout plus this long. */
+/** The timeout for freeing capacity for a service on a full platform is the drain timeout plus this long. */
 const ROUND_MS_AFTER_DRAIN = 300_000
 
 const NAMES: Readonly<Record<PlatformResource, string>> = {

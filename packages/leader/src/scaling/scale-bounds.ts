@@ -33,7 +33,7 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   const { scaler } = service
   if (scaler.isChosen && !scaler.choice.scalesToZero) return false
   if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
-  // The conditions below can keep a running instance, but must not start one.
+  // A service that is already scaling to zero may stay there: the checks below only keep instances that it has.
   if (service.requested <= service.pendingRemovals) return true
   // Let a start continue after its client disconnects. Otherwise a slow or failing service would never become healthy.
   return service.healthyCount > 0 && mayLoseLast(service, clocks)

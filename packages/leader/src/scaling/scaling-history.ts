@@ -44,7 +44,7 @@ export class ScalingHistory {
       for (const entry of entries.sort((a, b) => a.version - b.version))
         this.#stored.set(entry.key.slice(PREFIX.length), entry)
     } catch (error) {
-      log.warn({ err: error }, 'could not read the scaling history; trying again')
+      log.warn({ err: error }, 'could not read the scaling history; retrying')
       this.#state.later(RETRY_MS, () => void this.#load())
       return
     }

@@ -43,7 +43,8 @@ export function countPlaced(service: ManagedService): number {
 }
 
 /**
- * Returns the platform's capacity error, but only while instances are missing, because the scheduler's may be stale.
+ * Returns the resources that the platform lacks, but only while instances are missing, because the scheduler's report
+ * may be stale.
  */
 export function noRoomOf(service: ManagedService): NoRoom | undefined {
   return service.noRoom !== undefined && countPlaced(service) < service.requested ? service.noRoom : undefined

@@ -3,12 +3,18 @@ import { decideBusy } from '@waiter/scaling'
 import type { InstanceRecord, Scheduler } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** A busy instance is reported again when its busy time has grown by this much. */
+/**
+ * An instance that is too busy for health checks is reported to the scheduler again when the time for which it is
+ * excused has grown by this much.
+ */
 const NEWS_MS = 1_000
 /** A busy instance is also reported again after this long, because a report may be lost. */
 const AGAIN_MS = 5_000
 
-/** When an instance's requests end, its remaining busy time is capped at this, so that a hung instance is detected. */
+/**
+ * The longest time for which an instance may still miss health checks after its requests have ended. The cap ensures
+ * that a hung instance is detected.
+ */
 const LEFT_OVER_MS_MAX = 60_000
 
 interface Sent {

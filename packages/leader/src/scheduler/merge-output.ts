@@ -21,7 +21,7 @@ export function mergeOutput(answers: readonly OutputAnswer[], query: OutputQuery
     if (isTail || !hasMore(queue)) return [page.source, page.end]
     return [page.source, page.chunks.at(-rest.length - 1)?.position ?? query.after?.[page.source] ?? 0]
   })
-  // A source that did not respond keeps its previous position. Sources that responded are listed last.
+  // A log source that did not respond keeps its previous read position. Sources that responded are listed last.
   const answered = new Set(queues.map(({ page }) => page.source))
   const silent = Object.entries(query.after ?? {}).filter(([source]) => !answered.has(source))
   const positions = [...silent, ...reached].filter(([, position]) => position > 0)

@@ -3,7 +3,10 @@ import type { ExternalMetricsRow } from '@waiter/protocol'
 import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
 
-/** The maximum delay of a load report that arrives out of order. */
+/**
+ * How long an instance's load report that is dated in the future causes reports with earlier dates to be ignored. This
+ * is the longest delay expected of a report that arrives out of order.
+ */
 const FUTURE_REPORT_MS = 60_000
 
 /** Applies an instance's own load report. @returns false if the report is stale or the instance is not running */

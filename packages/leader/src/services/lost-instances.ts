@@ -3,10 +3,15 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceLoads } from './service-loads.ts'
 import { isEnded } from './tracked-instance.ts'
 
-/** Requests on a host that was declared dead get twice the slowest recent request's duration, within these bounds. */
+/**
+ * The bounds on how long an instance on a host that was declared dead may leave requests unanswered before it counts as
+ * failing. Within them, the timeout is twice the duration of the slowest recent request.
+ */
 const PATIENCE_MS_MIN = 5_000
 const PATIENCE_MS_MAX = 30_000
-/** The polling interval. It is needed because routers send no event while a request is waiting for its response. */
+/**
+ * How often instances on lost hosts are rechecked, because routers send no event while a request awaits its response.
+ */
 const REVIEW_MS = 1_000
 
 interface Lost {
@@ -65,7 +70,8 @@ export class LostInstances {
     const patienceMs = Math.min(PATIENCE_MS_MAX, Math.max(PATIENCE_MS_MIN, 2 * loads.slowestSuccessMs))
     for (const [instanceId, lost] of this.#lost) {
       const { hostContact, isStillChecked, state, healthCheckStatus } = lost.record
-      // Health checks are more reliable than requests, so requests count as evidence only if the checks have stopped.
+      // Failed or unanswered requests count against the instance only if its health checks, which are more reliable,
+      // have stopped.
       const isGivenUp = hostContact === 'given-up' && !isStillChecked
       const isSilent = isGivenUp && (loads.unansweredMs(instanceId, nowMs) ?? 0) >= patienceMs
       lost.isFailing ||= isSilent || (!isStillChecked && hasFailed(instanceId, loads))

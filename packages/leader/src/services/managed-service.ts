@@ -39,7 +39,7 @@ import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import { isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
-/** How many ended instances are kept for display. */
+/** How many ended instances are kept per service for display to users. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
 
@@ -69,7 +69,10 @@ export class ManagedService {
   #queueLengthMax: number
   /** The overrides that this leader last applied to the definition, or null before it has applied any. */
   appliedOverrides: ServiceOverrides | undefined | null = null
-  /** A review is already queued for load reports. Only a load above this value can bring that review forward. */
+  /**
+   * The number of outstanding requests above which a load report may bring the queued review of this service forward.
+   * It is -1 while no load report has queued a review.
+   */
   reviewsLoadAbove = -1
   /** `hashText` of the id. */
   readonly hash: number
@@ -161,7 +164,11 @@ export class ManagedService {
     return this.#definition
   }
 
-  /** Applies changed overrides and the detected status page. @returns false if the definition is unchanged */
+  /**
+   * Applies changed overrides, and the detected presence of the default health check page.
+   *
+   * @returns false if the definition is unchanged
+   */
   redefine(effective: EffectiveDescription, statusPage: StatusPage | undefined): boolean {
     const { id, core, ...known } = this.#definition
     const isSame = isSameDescription(effective, known.effective)
@@ -247,7 +254,8 @@ export class ManagedService {
 
   /** Starts removing an instance: it is withdrawn from the routers, then stopped. */
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
-    // Earlier failures of other instances must not count against a service that scales to zero.
+    // Record that the service was healthy until now, so that earlier failures of other instances do not make it look
+    // broken once it has scaled to zero.
     if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
     this.#removals = withEntry(this.#removals, instanceId, removal)
     this.#change()
@@ -470,7 +478,7 @@ export class ManagedService {
     const rowOf = (record: TrackedInstance): LedgerInstance =>
       ledgerInstanceOf(record, {
         slots,
-        // Routers choose an expired instance last.
+        // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
         expired: expired.has(record.instanceId) || record.hostContact !== undefined,
         isFresh: this.#fresh.has(record.instanceId),
         known: this.ledger.find(record.instanceId),

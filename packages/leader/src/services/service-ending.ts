@@ -9,11 +9,11 @@ export interface Removal {
   readonly isFinal?: boolean
   /** The deadline for in-flight requests. If absent, the configured drain timeout applies. */
   readonly drainUntilMs?: Millis
-  /** Routers were notified that its drain time is nearly over. */
+  /** True once routers were told to close the instance's WebSockets, because its drain time is nearly over. */
   isClosing?: boolean
-  /** The removal only saves cost, so requests may take as long as they need, unless capacity runs short. */
+  /** True if the removal only saves cost, so in-flight requests have no deadline unless capacity runs short. */
   isPatient?: boolean
-  /** Stopped without a grace period. */
+  /** True if the instance is killed without a grace period. */
   readonly isHard?: boolean
 }
 
@@ -24,7 +24,7 @@ export interface Deletion {
   readonly drainUntilMs: Millis
   /** True if a new request cancels the deletion. */
   readonly isRevocable: boolean
-  /** Routers were notified that its drain time is nearly over. */
+  /** True once routers were told to close the service's WebSockets, because its drain time is nearly over. */
   isClosing?: boolean
   isStarted: boolean
 }

@@ -16,8 +16,8 @@ export class ServiceReferences {
   /** True if a request has reached the service without a token. */
   isOnTheFly = false
   /**
-   * References from earlier runs and by service id, for display only. If they counted for staleness, an old version
-   * that a user starts by its id would be stopped immediately.
+   * Token references that are only displayed: those from the service's earlier runs, and requests by service id. If
+   * they were used to decide that the service is outdated, an old version that a user starts by id would stop at once.
    */
   others: TokenSets | undefined
 

@@ -6,14 +6,17 @@ export const INTEREST_MS = 300_000
 
 const RENEWAL_MS = 20_000
 
-/** Returns true for the first load report of each renewal period. Routers report several times a second. */
+/**
+ * Returns true if a load report should renew the router's subscription. Routers report several times a second, so only
+ * the first report of each renewal period does.
+ */
 export function isRenewalDue(lastReportMs: Millis, nowMs: Millis): boolean {
   return Math.floor(lastReportMs / RENEWAL_MS) !== Math.floor(nowMs / RENEWAL_MS)
 }
 
 /**
- * The routers that subscribe to one service: its home routers (`chooseHomes`), and routers with recent requests for it.
- * This class only holds state; `Subscriptions` acts on it.
+ * The routers that subscribe to one service: its home routers (permanent subscribers, see `chooseHomes`), and routers
+ * with recent requests for it. This class only holds state; `Subscriptions` acts on it.
  */
 export class Subscribers {
   /** A counter that is incremented for each new subscriber. */
@@ -62,7 +65,7 @@ export class Subscribers {
   }
 
   /**
-   * Replaces the home routers. The subscriptions of former homes expire normally.
+   * Replaces the service's home routers (permanent subscribers). The subscriptions of former homes expire normally.
    *
    * @param isHere returns whether a router is attached; an unattached home subscribes when it attaches
    * @returns the homes that are new subscribers

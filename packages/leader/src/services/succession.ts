@@ -204,7 +204,10 @@ export class Succession {
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift()
   }
 
-  /** Returns a lower bound on the long-running requests. It is a bound because routers report only counts. */
+  /**
+   * Returns how many of the new version's requests have been running unusually long. The number is a lower bound,
+   * because routers report only counts.
+   */
   #lingering(config: JudgeConfig, nowMs: Millis) {
     const afterMs = lingeringAfterMs(this.#baseline, config)
     const sample = afterMs === undefined ? undefined : this.#samples.findLast(({ atMs }) => atMs <= nowMs - afterMs)

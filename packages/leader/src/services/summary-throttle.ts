@@ -5,7 +5,10 @@ import { EVERYBODY_MAX, LARGE_CROWD } from '@waiter/slots'
 /** With many routers, changed counts are sent at most this often. Routers need exact counts only for their metrics. */
 const INTERVAL_MS_MIN = 1_000
 const INTERVAL_MS_PER_SUBSCRIBER = 150
-/** With many subscribers, a change of less than this share of the instances is delayed by this many intervals. */
+/**
+ * If a service has many subscribed routers, a change of less than `share` of its instances is sent only after
+ * `intervals` times the usual interval.
+ */
 const SMALL_CHANGE = { share: 0.1, intervals: 4 }
 
 /** `soon` means that the update may be batched with the next message to the same router. */

@@ -2,7 +2,10 @@ import type { Millis } from '@waiter/base'
 import type { Traffic } from '@waiter/scaling'
 import type { LoadFigures } from './router-load.ts'
 
-/** The usual maximum delay of a load report. It limits how much of an overestimate is deducted from later traffic. */
+/**
+ * The usual maximum delay of a load report. Traffic is extrapolated between reports, and this delay limits how much of
+ * an overestimate is deducted from later traffic.
+ */
 const REPORT_DELAY_MS = 100
 /** The latest request in a router's first report counts as an arrival if it is no older than this. */
 const RECENT_MS = 1_000

@@ -16,7 +16,7 @@ export function victimCandidatesOf(
     return {
       instanceId: record.instanceId,
       inUse,
-      // Routers do not report when requests began. Assuming the present time keeps them from being cut off.
+      // Routers do not report when requests began. Assume that they began now, so that no scale-down aborts them.
       newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
       startedAtMs: record.startedAtMs,
       health: healthOf(record),

@@ -113,8 +113,8 @@ export class LeaderState {
 }
 
 /**
- * Returns true if the router has no requests for the service. A subscriber that has not reported yet has just asked for
- * the service, unless it is a home router.
+ * Returns true if the router has no requests for the service. A router that has not reported yet counts as busy,
+ * because it has just asked for the service, unless it is a home router, which subscribes without a request.
  */
 function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
   const load = loads.of(routerId)

@@ -3,9 +3,15 @@ import { DueQueue } from './due-queue.ts'
 
 /** The limits on reviews per event loop turn. The remaining reviews wait, so that messages are handled in between. */
 const TURN = { reviews: 128, ms: 4 }
-/** The limits per turn under overload, when reviews get as much time as the preceding message handling took. */
+/**
+ * The limits on reviews per event loop iteration under overload. Within them, reviews get as much time as the preceding
+ * message handling took.
+ */
 const LONG_TURN = { reviews: 2_048, ms: 200 }
-/** A backlog counts as overload after this long. Longer turns during a mere burst would delay new assignments. */
+/**
+ * A backlog of reviews counts as overload after this long. Reviewing more per event loop iteration during a mere burst
+ * would delay new assignments.
+ */
 const OVERLOAD_AFTER_MS = 1_000
 /** Once a backlog has lasted `afterMs`, the leader postpones non-urgent work for `forMs`. */
 const STRAIN = { afterMs: 100, forMs: 1_000 }
@@ -56,7 +62,9 @@ export class ReviewQueue<Service> {
     this.touch(service)
   }
 
-  /** Schedules a review no later than `atMs`. If that time has passed, the review runs at the end of the turn. */
+  /**
+   * Schedules a review no later than `atMs`. If that time has passed, it runs at the end of this event loop iteration.
+   */
   touchBy(service: Service, atMs: Millis, nowMs: Millis = this.#clock.nowMs()): void {
     if (atMs <= nowMs) {
       this.#overdue.add(service)

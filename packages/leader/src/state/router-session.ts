@@ -48,7 +48,7 @@ function sizeOf(service: ServiceAssignment | undefined): number {
   return REST_SIZE + jsonSize + instances.length * INSTANCE_SIZE
 }
 
-/** Postponed changes are collected for one to two times this long, so that the sessions do not all send at once. */
+/** Non-urgent changes wait between one and two times this long, so that they are not sent to all routers at once. */
 const POSTPONE_MS = 250
 /** An overloaded leader postpones changes this many times as long. Further changes to the same services are merged. */
 const STRAINED_PERIODS = 8
@@ -225,7 +225,10 @@ export class RouterSession {
     this.#stream.write({ message: { $case: 'platforms', value: { platformsJson: JSON.stringify(platforms) } } })
   }
 
-  /** Closes the session after its stream has ended. A later flush would overwrite the state of the next session. */
+  /**
+   * Marks the session as closed after its stream has ended, because sending its queued changes later would overwrite
+   * the state of the router's next session.
+   */
   abandon(): void {
     this.#isClosed = true
   }
@@ -300,7 +303,8 @@ export class RouterSession {
     const isFull = this.#isFull
     if (!isFull && this.#freshPeers.size + this.#deadPeers.size === 0) return NO_ROUTERS
     this.#isFull = false
-    // An unregistered router gets no peers, so it treats all of them as dead and first closes its streams to them.
+    // An unregistered router gets an empty peer list, so that it treats all other routers as dead and closes its
+    // streams to them before it rejoins.
     const isAlone = !this.#isIntroduced
     const known = !isAlone && (isFull || this.#freshPeers.size > 0) ? this.#source.peersOf(this.routerId) : []
     const peers = known.filter(peer => isFull || this.#freshPeers.has(peer.routerId))

@@ -8,7 +8,10 @@ const PAGE_ROWS_MAX = 1_000
 export const FIGURE_ROWS_PER_SECOND = 200
 /** The lower update rate for calm services: those with steady load, no queue and no new errors. */
 export const CALM_ROWS_PER_SECOND = 20
-/** A row of this age is refreshed at the normal rate, because its statistics cover only the last minute. */
+/**
+ * A calm service's status is refreshed at the normal rate once it is this old, because its statistics cover only the
+ * last minute.
+ */
 const CALM_MS_MAX = 60_000
 const FIGURE_ROWS_MIN = 20
 /** The pause between two scans for changes grows with the number of services: one second for 10,000. */

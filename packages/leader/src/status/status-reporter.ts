@@ -104,7 +104,8 @@ export class StatusReporter {
   #describe(service: ManagedService): ServiceStatus {
     const { clock, startedAtMs, settings } = this.#state
     const { definition, journal, traffic } = service
-    // The first reports to a new leader count all requests since the routers started.
+    // A new leader cannot tell when early traffic happened, because its first reports count all requests since the
+    // routers started. So traffic is known only from the end of the settling period.
     const knownSinceMs = journal.isComplete ? Number.NEGATIVE_INFINITY : startedAtMs + settings.settleMs
     return describeStatus({
       definition,

@@ -52,12 +52,15 @@ export class ServiceVersions {
     await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
   }
 
-  /** Resolves when the status page records of earlier leaders have been loaded. */
+  /** Resolves when the stored records of which tokens serve the default health check page have been loaded. */
   get ready(): Promise<void> {
     return this.#statusPages.ready
   }
 
-  /** Returns the status page state, which decides which health check responses count as healthy. */
+  /**
+   * Returns whether the service's default health check page is untried or missing, which decides which responses count
+   * as healthy.
+   */
   statusPageOf(service: ManagedService): StatusPage | undefined {
     return this.#statusPages.find(service)
   }

@@ -85,7 +85,8 @@ export class StalenessTracker {
 export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
-  // Ignore requests that arrived just after the last check. They must not start an idle successor much later.
+  // Ignore requests that arrived just after the last check, so that they cannot restart the newer version much later,
+  // when it has become idle.
   const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
   if (isCovered) return false
   service.succeededAtMs = nowMs

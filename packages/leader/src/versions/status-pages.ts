@@ -15,7 +15,7 @@ import { changeRecord } from './change-record.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** The delay before a detection result is stored, so that the write does not slow down the first request. */
+/** The delay before storing whether an application has the page, so that the write does not slow its first request. */
 const LEARN_DELAY_MS = 1_000
 /** The limit on services whose result is kept in memory, independently of a token. */
 const SHOWN_MAX = 1_000
@@ -61,7 +61,10 @@ export class StatusPages {
     this.#mirror.stop()
   }
 
-  /** Returns the status page state, which decides which health check responses count as healthy. */
+  /**
+   * Returns whether the service's default health check page is untried or missing, which decides which responses count
+   * as healthy.
+   */
   find(service: ManagedService): StatusPage | undefined {
     const { id, definition, references } = service
     const shown = this.#shown.get(id)
@@ -89,7 +92,10 @@ export class StatusPages {
     })
   }
 
-  /** Stores the service's result for each of its tokens. Call it again when the service gains tokens. */
+  /**
+   * Stores, for each of the service's tokens, whether it serves the default health check page. Call it again when the
+   * service gains tokens.
+   */
   remember(service: ManagedService): void {
     const isFound = this.#shown.get(service.id)
     if (isFound === undefined) return

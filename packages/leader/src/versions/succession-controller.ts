@@ -7,9 +7,12 @@ import type { LeaderState } from '../state/leader-state.ts'
 import type { ServiceArchive } from './service-archive.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** The limit on versions that one service may replace at the same time. */
+/**
+ * The limit on concurrent rollouts into one service. Several can exist, for example when tokens that pointed to
+ * different services are all updated to the same description.
+ */
 const SUCCESSIONS_MAX = 16
-/** The retry delay after a withdrawal could not be stored. */
+/** The retry delay after the rollback (withdrawal) of a bad version could not be stored. */
 const RECORD_RETRY_MS = 1_000
 
 /** Scales new versions up, moves traffic to them, monitors them, and rolls back bad ones. */
@@ -33,7 +36,7 @@ export class SuccessionController {
   want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService, nowMs: Millis): number {
     const { log } = this.#state
     const known = successor.successions.get(predecessor.id)
-    // Reuse the rollout only for the same token version. A newer version retries even a withdrawn service.
+    // Reuse the rollout only for the same token version. A newer one retries even a service that was rolled back.
     if (known !== undefined && known.request.version === request.version) {
       known.restart(this.#state.settings.succession, nowMs)
       this.#state.touch(successor)
@@ -75,7 +78,7 @@ export class SuccessionController {
     succession.resume(momentOf(atMs, clock), startedAtMs + settings.settleMs)
     if (succession.isOver(settings.succession, clock.nowMs())) return
     successor.successions = withEntry(successor.successions, predecessor.id, succession)
-    // A router's report may have replaced the record meanwhile.
+    // Store the takeover again, because a router's report may have overwritten the service's record meanwhile.
     this.#archive.save(successor)
     this.#state.publish(successor)
   }
@@ -154,7 +157,7 @@ export class SuccessionController {
   #record(withdrawal: Withdrawal): void {
     const { log } = this.#state
     this.#knowledge.withdraw(withdrawal).catch(error => {
-      log.warn({ err: error, token: withdrawal.token }, 'could not record a withdrawal; trying again')
+      log.warn({ err: error, token: withdrawal.token }, 'could not record a withdrawal; retrying')
       this.#state.later(RECORD_RETRY_MS, () => this.#record(withdrawal))
     })
   }

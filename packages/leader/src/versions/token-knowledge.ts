@@ -27,7 +27,7 @@ export interface TokenKnowledgeOptions {
   readonly log: Logger
 }
 
-/** The leader's cache of token records and of their withdrawn versions. */
+/** The leader's cache of token records and of their withdrawn (rolled back) versions. */
 export class TokenKnowledge {
   readonly #options: TokenKnowledgeOptions
   readonly #tokens: StoreMirror<() => TokenRecord | undefined>
@@ -123,7 +123,7 @@ export class TokenKnowledge {
     return undefined
   }
 
-  /** Stores a withdrawal for all routers and for later leaders. */
+  /** Stores the withdrawal (rollback) of a bad version for all routers and for later leaders. */
   async withdraw(withdrawal: Withdrawal): Promise<void> {
     await this.#write(withdrawal.token, stored => addWithdrawal(stored, withdrawal))
   }
