@@ -27,7 +27,7 @@ export interface RouterOptions {
   readonly entitlements: Entitlements
   readonly authentication: AuthenticationSettings
   readonly cors: CorsSettings
-  /** How long a consent lasts. */
+  /** How long a user's consent that a service runs as that user stays valid. */
   readonly consentMaxAgeSecs: number
   /** Addresses and networks of the proxies whose `x-forwarded-proto` is trusted. */
   readonly trustedProxies: readonly string[]
@@ -36,7 +36,9 @@ export interface RouterOptions {
   /** Returns this router's HTTPS port, if it has one. */
   readonly httpsPort?: () => number | undefined
   readonly store: KeyValueStore
-  /** Holds snapshots while they are sent or checked. The default is the system's temporary directory. */
+  /**
+   * The directory for store snapshots while they are sent or checked. It defaults to the system's temporary directory.
+   */
   readonly spoolDirectory?: string
   /** The control nodes, for `/cluster/members`. */
   readonly cluster?: ClusterLink

@@ -231,7 +231,10 @@ export class AccessLog {
     this.#sink.append(kept, kept.length)
   }
 
-  /** Renders the client fields, which usually equal those of the previous request. The next two methods do likewise. */
+  /**
+   * Renders the client's address, host and port fields, and caches them because the next request usually has the same.
+   * The next two methods cache their fields in the same way.
+   */
   #clientOf({ head, remoteAddress, localPort }: Exchange): Uint8Array {
     const last = this.#lastClient
     if (last.host === head.authority && last.address === remoteAddress && last.port === localPort) return last.json

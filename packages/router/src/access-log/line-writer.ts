@@ -1,7 +1,7 @@
 /** Longer values are truncated, so that one client cannot fill the log. */
 const VALUE_CHARS_MAX = 2 * 1024
 const CUT_MARK = '...'
-/** Escaped, a character takes up to six bytes (`\u00fc`). */
+/** The largest size of an encoded value, including quotes. An escaped character takes up to six bytes (`\u00fc`). */
 const VALUE_BYTES_MAX = (VALUE_CHARS_MAX + CUT_MARK.length) * 6 + 2
 const LINE_BYTES_MAX = 128 * 1024
 /** Buffer space that values may not use, reserved for the log's own text. */

@@ -100,7 +100,7 @@ export class LeaderCalls implements LeaderApi {
   }
 
   async deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }> {
-    // Stopping instances takes their termination grace period: up to 300 s, then SIGKILL.
+    // The timeout covers the longest termination grace period (300 s), after which instances get SIGKILL.
     const DELETE_TIMEOUT_MS = 330_000
     const response = await this.#call<DeleteServiceResponse>(
       (client, ...rest) => client.deleteService({ serviceId }, ...rest),

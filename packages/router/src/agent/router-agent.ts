@@ -63,7 +63,9 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #isClosed = false
   #leaderId: string | null = null
   #term: Term = 0
-  /** The most recent restore of the cluster that has been applied to `#term`. */
+  /**
+   * The last cluster restore for which `#term` was reset. It is kept so that each restore resets the term only once.
+   */
   #restored: object | undefined
   /** Undefined until a leader has accepted this router. Start requests and loads are collected anew for each leader. */
   #uplink: RouterUplink | undefined
@@ -259,7 +261,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink?.acknowledge(assignment.version, serviceIds)
   }
 
-  /** Responds to a query from the leader. On a failure, the caller waits until its timeout. */
+  /** Responds to a query from the leader. On a failure it sends nothing, so the leader waits until its timeout. */
   async #answer(stream: AttachStream, question: RouterQuestion): Promise<void> {
     const { answer, log } = this.#options
     try {

@@ -11,7 +11,7 @@ import type { InstancePlace } from './instance-addresses.ts'
 /** Limits the retries after a pooled connection turns out to be dead. */
 const UNSENT_ATTEMPTS_MAX = 3
 
-/** The parts of an instance's response that show the state of the work. */
+/** The parts of an instance's response that show whether an asynchronous request is still running or has ended. */
 export interface CallAnswer {
   readonly status: number
   readonly location: LocationKind

@@ -30,7 +30,7 @@ export class AsyncFollowUp {
   /** Handles the end of an asynchronous request: the router that holds its slot releases it. */
   onOver({ requestId }: AsyncTicket): void {
     if (this.#options.requests().complete(requestId)) return
-    // If that router is unreachable, it notices the end at its next status check.
+    // A failure is only logged, because the router that holds the slot also notices the end at its next status check.
     this.#ask('async-complete', requestId).catch(error =>
       this.#options.log.info(
         { err: error, requestId },
@@ -61,7 +61,7 @@ export class AsyncFollowUp {
     const { answers, silentRouterIds } = await askRouters(link, topic, { requestId }, ASK_TIMEOUT_MS)
     const all = [...answers.values()]
     if (all.includes(true)) return true
-    // A router that does not support the query may still hold the slot.
+    // The result is unknown if a router is silent or does not support the query, because it may hold the slot.
     return silentRouterIds.length > 0 || all.some(answer => answer !== false) ? undefined : false
   }
 }

@@ -37,7 +37,7 @@ export interface AnsweredRequest {
 export interface AsyncWork {
   /** The URL at which clients poll the status. */
   readonly url: string
-  /** Takes over the slot once the response has ended. Returns false if the limit is reached. */
+  /** Keeps the request's slot after its 202 response has ended. Returns false if the router already holds too many. */
   begin(): boolean
 }
 

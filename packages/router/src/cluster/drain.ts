@@ -46,7 +46,7 @@ export class Drain {
     this.#isCrash = isCrash
     clearTimeout(this.#timer)
     this.#onChange(true)
-    // A router that exits is replaced at once, so its node does not count as draining.
+    // With `isCrash` the router exits and is replaced at once, so its node does not count as draining.
     this.#options.onDrain?.(!isCrash)
     this.#options.log.warn({ timeoutMs, isCrash }, 'draining: load balancers should send requests elsewhere')
     if (!isCrash) return

@@ -14,7 +14,7 @@ export interface ErrorContext {
   readonly query: string | null
   readonly accept: string | undefined
   readonly contentType: string | undefined
-  /** True for a gRPC call, which gets its error in trailers unless it accepts a page. */
+  /** True for a gRPC call, which gets its error in trailers unless its `accept` header names JSON, HTML or text. */
   readonly isGrpc?: boolean
   readonly principal: string | null
   readonly serviceId: string | null
@@ -66,7 +66,10 @@ function headersOf({ status, headers = [] }: RequestError): NonNullable<RequestE
   return isChallenged ? headers : [...headers, OTHER_CHALLENGE]
 }
 
-/** A 401 must name an authentication scheme (RFC 9110 §15.5.2). This is the fallback, as used behind a login proxy. */
+/**
+ * The `www-authenticate` header for a 401 that has no other, for example behind a login proxy. A 401 must name an
+ * authentication scheme (RFC 9110 §15.5.2).
+ */
 const OTHER_CHALLENGE = ['www-authenticate', 'Waiter realm="waiter"'] as const
 
 /** Picks JSON, HTML or text: by the weights in `accept`, then by the request's content type, else text. */

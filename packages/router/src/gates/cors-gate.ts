@@ -61,7 +61,8 @@ export class CorsGate {
   ): { readonly answerHeaders: readonly HeaderPair[] } | RequestError {
     const rules = discovery?.metadata['cors-rules']
     const verdict = this.judge(exchange, origin, rules)
-    // Any page can have the origin `null`, so a cached response must not allow it.
+    // Omit the CORS headers for a same-origin request with `origin: null`. Any page can have that origin, so a cached
+    // response must not allow it.
     const isNamed = origin !== 'null' || exchange.head.get('sec-fetch-site') !== 'same-origin'
     if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false) : [] }
     const request = this.#requestOf(exchange, origin, rules)

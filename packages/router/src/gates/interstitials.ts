@@ -8,7 +8,9 @@ export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
 /** Limits the tracked service starts. The oldest are evicted, and their users wait without a page. */
 const SERVICES_MAX = 10_000
-/** This long after its interstitial page has timed out, a service is shown as starting again. */
+/**
+ * A service's start is forgotten this long after its interstitial page has timed out, so the page can be shown again.
+ */
 const FORGET_MS = 600_000
 const MS_PER_S = 1_000
 const SEE_OTHER = 303

@@ -87,7 +87,7 @@ const LOOP_STEPS_MS = [0, 10, 20, 50, 100, 200, 500, 1_000] as const
 /** Rounds the delay up, so that the published value is stable on an idle router. */
 export function roundLoopDelay(delayMs: number): number {
   const last = LOOP_STEPS_MS[LOOP_STEPS_MS.length - 1] as number
-  // Timers have millisecond resolution, so they fire about 1 ms late even when idle.
+  // Delays up to this are reported as 0, because timers fire about 1 ms late even on an idle router.
   const JITTER_MS = 2
   if (delayMs <= JITTER_MS) return 0
   return LOOP_STEPS_MS.find(step => delayMs <= step) ?? Math.ceil(delayMs / last) * last

@@ -90,7 +90,7 @@ function askOn(session: ClientHttp2Session, { path, authority, headers, timeoutM
 }
 
 async function readText(stream: AsyncIterable<Uint8Array>): Promise<string> {
-  // The decoder holds back the bytes of a character that the cut went through.
+  // With `stream: true`, the decoder drops a last character that the truncation has cut in half.
   return new TextDecoder().decode(await readBody(stream, BODY_BYTES_MAX, 'truncate'), { stream: true })
 }
 

@@ -7,7 +7,10 @@ export const ISOLATED_AFTER_MS = 10_000
 const PING_PAUSE_MS = 2_000
 const PING_TIMEOUT_MS = 2_000
 const PINGS_PER_ROUND = 8
-/** A rejection of the leader expires after this long. It is repeated twice a second while that leader exists. */
+/**
+ * How long a router reports that it refuses a leader with an outdated term. The refusal recurs twice a second while
+ * that leader exists.
+ */
 const REFUSAL_MS_MAX = 3_000
 
 /** A state change of a router's stream to the leader. */

@@ -33,13 +33,16 @@ export function toNeed(message: proto.SlotNeed): SlotNeed {
   }
 }
 
-/** On the wire, 0 means no deadline. Routers without deadline support also send 0. */
+/**
+ * Encodes the time left until a request's deadline. 0 means no deadline, which routers without deadline support also
+ * send.
+ */
 function fromLeft(leftMs: number): number {
   const LEFT_MS_MIN = 0.001
   return leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(LEFT_MS_MIN, leftMs)
 }
 
-/** On the wire, 0 means an unknown latency. Older routers send that. */
+/** Encodes a slot that is returned to its lender. A latency of 0 means unknown, which older routers also send. */
 export function fromReturn(slot: SlotReturn): proto.SlotReturn {
   return { ...slot, latencyMs: Math.max(0, slot.latencyMs) }
 }

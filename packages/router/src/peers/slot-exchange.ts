@@ -104,8 +104,8 @@ export class SlotExchange {
   }
 
   /**
-   * Registers a new service. Until the leader lists its lenders, the router borrows from the service's home routers
-   * (rule H2), which saves one message and works without a leader.
+   * Registers a new service. Until the leader lists its lenders, the router borrows from the service's home routers,
+   * which every router can compute by hashing (rule H2). This saves one message and works without a leader.
    */
   serviceOpened(serviceId: ServiceId): void {
     this.#lender.serviceOpened(serviceId)
@@ -125,7 +125,10 @@ export class SlotExchange {
     return this.#borrower.refuseSlotsOf(instanceIds)
   }
 
-  /** Also counts all requests on borrowed slots locally, for a new leader that has no state yet. */
+  /**
+   * Counts requests on borrowed slots as this router's own too, so that a new leader learns that those slots are in
+   * use.
+   */
   adoptAll(): void {
     this.#borrower.adoptAll()
   }
@@ -147,7 +150,8 @@ export class SlotExchange {
     for (const { routerId, address } of peers) {
       this.#addresses.set(routerId, address)
       const isBack = this.#dead.delete(routerId)
-      // The lender may still count slots that we dropped or never received, so it needs our list.
+      // Reconnect to send the lender the slots that we hold, because it may still count some that we dropped or never
+      // received.
       if ((isBack || this.#retries.has(routerId)) && !this.#lines.has(routerId)) this.#open(routerId)
       this.#borrower.retry(routerId)
     }
@@ -300,7 +304,8 @@ export class SlotExchange {
   #greet(call: BorrowCall, { borrowerId, lenderId, heldGrantIds }: NonNullable<BorrowRequest['hello']>): RouterId {
     if (lenderId !== this.#options.routerId)
       throw new WaiterError(`router ${borrowerId} looks for ${lenderId} here`, { code: 'WTR_OTHER_ROUTER' })
-    // The borrower may be alive. But if it has exited, we would never learn that its slots are free.
+    // Refuse a borrower that was declared dead, although it may be alive: if it later exited, the leader would not
+    // report that again, and the slots lent to it would never be freed.
     if (this.#dead.has(borrowerId))
       throw new WaiterError(`router ${borrowerId} was given up by the leader`, { code: 'WTR_ROUTER_GIVEN_UP' })
     const former = this.#borrowers.get(borrowerId)

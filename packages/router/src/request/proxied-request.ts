@@ -69,7 +69,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
   #problem: string | undefined
-  /** The request's entry in the runtime's `allowedSilences`, or 0 if it has none. */
+  /**
+   * How long this request lets its instance send nothing, as registered in `allowedSilences`, or 0 if not registered.
+   */
   #allowedSilenceMs = 0
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
@@ -356,7 +358,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#slot = undefined
     const { runtime } = this.parts
     if (status === 'unused') {
-      // The instance is healthy. Queue first, so that this request gets the slot that it releases.
+      // The instance is healthy, so queue the retry before releasing the slot. The retry can then get that same slot.
       this.#wait(RETRY_PRIORITY)
       runtime.release(slot, 'unused')
       return
@@ -366,8 +368,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   /**
-   * Returns true if a refused connection may be retried beyond the limit. An instance with a separate health check port
-   * may be healthy before it accepts requests, so it gets its grace period.
+   * Returns true if a refused connection may be retried beyond the retry limit. An instance with a separate health
+   * check port may be healthy before it accepts requests, so retries continue for `grace-period-secs`.
    */
   #mayOpenPort({ reason }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
     const { runtime, exchange } = this.parts

@@ -3,7 +3,7 @@ import { renderGrpcTimeout, type RequestTimeouts } from '@waiter/services'
 import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 
-/** A request that was queued for less than this long counts as not having waited. */
+/** A request that was queued for less than this long keeps its `grpc-timeout` header unchanged. */
 const WAITED_MS_MIN = 1
 
 /** The bounds on how long an abandoned request keeps its slot while the instance is still working on it. */

@@ -1,7 +1,9 @@
 import type { InstanceId } from '@waiter/base'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 
-/** After an asynchronous request has freed its slot, its client may still poll and download the result. */
+/**
+ * How long an instance is kept after an asynchronous request ends, so that the client can still download the result.
+ */
 const RESULT_KEPT_MS = 300_000
 
 /** Tracks the instances of one service that have asynchronous work or recent results, which a scale-down would lose. */

@@ -1,4 +1,6 @@
-/** The minimum retry budget. Even a quiet service loses an instance now and then. */
+/**
+ * The number of retries to which the budget refills by itself, because even a quiet service loses an instance at times.
+ */
 const FLOOR = 20
 /** The rate at which the budget refills to the minimum without requests. */
 const FLOOR_PER_SECOND = 2

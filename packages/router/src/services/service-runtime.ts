@@ -23,7 +23,7 @@ import { RetryBudget } from './retry-budget.ts'
 const SLOWEST_KEPT_MS = 3_600_000
 /** The leader tolerates an unresponsive instance for this multiple of the slowest reported request duration. */
 const SLOWEST_FACTOR = 2
-/** Progress on a body expires after this long, because the instance may have hung since. */
+/** How long the transfer of part of a body counts as a sign that the instance is alive. It may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
 
 /** The events that a runtime sends to its table. */
@@ -181,7 +181,7 @@ export class ServiceRuntime implements SharedService {
     this.#asyncHolds ??= new AsyncHolds()
     this.#asyncHolds.count(slot.instanceId, 1, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
-    // A borrowed slot needs no action: it stays here until it is returned.
+    // Mark only a local slot as asynchronous. A borrowed slot stays in use anyway until it is returned to its lender.
     if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#clock.nowMs())
   }
 
@@ -386,7 +386,8 @@ export class ServiceRuntime implements SharedService {
       failed: this.#failed,
       refused: this.refused,
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      // Explicit timeouts are sent in this field, so that leaders of earlier releases honour them too.
+      // The leader tolerates a silent instance for a multiple of this value. Fold the timeouts that requests set into
+      // it, so that leaders of earlier releases honour them too.
       slowestSuccessMs: Math.ceil(
         Math.max(this.#slowestSuccess.read(nowMs), this.allowedSilences.longestMs / SLOWEST_FACTOR),
       ),

@@ -68,7 +68,10 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #assignmentListeners = new Set<() => void>()
   /** The services with requests on instances whose slots were revoked or reduced. */
   readonly #reduced = new Set<ServiceRuntime>()
-  /** The services that were in `#reduced` when a full assignment arrived. Other routers may have those slots by now. */
+  /**
+   * The services that still had requests on revoked slots when a full assignment arrived. Other routers may hold those
+   * slots by now, so this router does not reuse them when it loses the leader.
+   */
   readonly #doubted = new Set<ServiceRuntime>()
   readonly #announcedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
   #isInformed = false
@@ -149,7 +152,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const nowMs = this.#clock.nowMs()
     if (runtime.sourceTokens === sourceTokens && nowMs < runtime.neededAtMs + NEED_REPEAT_MS) return
     runtime.sourceTokens = sourceTokens
-    // The request will borrow a slot, and the next load report informs the leader.
+    // No start request is needed: the request will borrow a slot, and the next load report informs the leader.
     if (runtime.hasLenders) return
     runtime.neededAtMs = nowMs
     this.#link?.needService(runtime.definition, sourceTokens)
@@ -414,7 +417,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.#runtimes.delete(runtime.id)
     this.#dirty.delete(runtime)
     this.#forgetReduced(runtime)
-    // The removal may be outdated: the leader may have started the service since, and counted these requests.
+    // Send a final load report, because the leader may have restarted the service since removing it, and may still
+    // count this router's requests.
     if (this.#reportedInUse.delete(runtime)) {
       this.#finalLoads.set(runtime.id, runtime.loadRow())
       this.#link?.noteLoadChange()

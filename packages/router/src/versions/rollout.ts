@@ -63,7 +63,7 @@ export class Rollout {
     if (updatedMs === undefined) return undefined
     const isSplit = splitOf(latest) !== undefined
     const periodSecs = fallbackPeriodSecs(latest, input)
-    // While a token splits traffic, two versions may serve.
+    // While a token splits traffic between two versions, the older one may serve without a time limit.
     const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     if (nowMs >= untilMs && !facts.isWithdrawn(latest)) return undefined
     const history = [...formerVersions(latest, input)]

@@ -107,7 +107,7 @@ export class VersionChooser implements VersionFacts {
 
   isWithdrawn(version: Descriptor): boolean {
     if (findWithdrawal(version, this.#options.findWithdrawals) !== undefined) return true
-    // The leader reports a withdrawal a few milliseconds before the store does.
+    // Also check the leader's summary, which shows a withdrawal (rollback) a few milliseconds before the store does.
     return this.#summaryOf(version.serviceId)?.successions.some(isWithdrawalOf(version)) ?? false
   }
 
@@ -138,7 +138,7 @@ export class VersionChooser implements VersionFacts {
     const wallMs = clocks.wallMs()
     const before = rollout.choose(this, wallMs)
     this.#announce(followed, before)
-    // Choose again, because the announcement above now awaits the leader's response.
+    // Choose again, because a rollout that was just requested from the leader can change which version serves.
     const state = rollout.choose(this, wallMs)
     const { chosen, newest, partner } = state
     const isFallback = chosen !== rollout.versions[0]
