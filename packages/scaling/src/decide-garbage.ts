@@ -68,7 +68,10 @@ export interface BrokenServiceConfig {
   readonly minHosts: number
 }
 
-/** Failures on one host are enough by default. Otherwise services on a single machine would restart forever. */
+/**
+ * The default thresholds for deleting a broken service. Failures on one host are enough, because otherwise services on
+ * a single machine would restart forever.
+ */
 export const DEFAULT_BROKEN_SERVICE: BrokenServiceConfig = { timeoutMins: 30, minHosts: 1 }
 
 export interface DecideBrokenInput {

@@ -49,7 +49,10 @@ export interface DeploymentErrorConfig {
   readonly minHosts: number
 }
 
-/** Failures on one host are enough by default, because a single-machine cluster has no other. */
+/**
+ * The default thresholds for reporting a deployment error. Failures on one host are enough, because a cluster may have
+ * only one.
+ */
 export const DEFAULT_DEPLOYMENT_ERROR: DeploymentErrorConfig = { minFailedInstances: 2, minHosts: 1 }
 
 export interface DecideDeploymentErrorInput {
@@ -132,7 +135,7 @@ function isEvidenceEnough(input: DecideDeploymentErrorInput, cause?: StartCause)
 function isOutliving({ startedAtMs }: InstanceFacts, failure: InstanceFacts | undefined): boolean {
   if (failure === undefined) return false
   const isOfItsTime = startedAtMs <= failure.startedAtMs + TOGETHER_MS
-  // An instance that started after the failure is only a replacement.
+  // An instance that started after the failed one had ended is its replacement, so it does not count.
   return isOfItsTime && startedAtMs < (failure.endedAtMs ?? Number.POSITIVE_INFINITY)
 }
 

@@ -154,7 +154,8 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   const check = lastCheckOf(instance, definition)
   const otherPorts = findings?.otherPorts ?? []
   if (check.problem !== 'refused') return explainCheck(check, definition)
-  // With a separate health check port, the check reaches the service port only after the health check has responded.
+  // With a separate health check port, the service port is probed only after the health check has responded. So a
+  // refusal on the service port means that the health check page works.
   const { portIndex } = computeHealthCheckTarget(definition.effective)
   const hasPageAnswered = portIndex !== 0 && check.port === instance.port
   const wanted = { port: check.port, variable: `$PORT${hasPageAnswered ? 0 : portIndex}` }

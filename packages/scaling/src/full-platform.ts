@@ -22,7 +22,10 @@ export const FULL_PLATFORM_TIMES = {
    * A service takes part in sharing for this long after a rejection, because the next rejection takes a few seconds.
    */
   competeMs: 30_000,
-  /** A resource counts as scarce for this long. Otherwise the shares would change with the wording of each refusal. */
+  /**
+   * How long a resource counts as scarce after a rejection names it. Without this memory, the shares would change
+   * whenever a rejection names a different resource.
+   */
   scarceMs: 600_000,
   /** How long the platform may take to use freed capacity. The Kubernetes scheduler backs off for up to ten seconds. */
   placeMs: 10_000,
@@ -148,7 +151,10 @@ export class FullPlatform<Key, Resource extends string> {
     for (const [resource, atMs] of this.#scarce) if (nowMs >= atMs + scarceMs) this.#scarce.delete(resource)
   }
 
-  /** `shareCapacity` divides two resources, so the first two scarce ones take the places of CPUs and memory. */
+  /**
+   * Computes each service's share. `shareCapacity` divides only CPUs and memory, so the first two scarce resources are
+   * passed in their places.
+   */
   #share(members: readonly Member[], totals: Amounts, nowMs: Millis): void {
     const [first, second = first] = this.scarce.filter(resource => totals[resource]! > 0)
     if (first === undefined || second === undefined) {

@@ -42,7 +42,7 @@ export interface PolicyOutcome<Memory> {
 
 /** The parameters of a service that matter for scaling. */
 export interface ScaleSpec {
-  /** The minimum number of instances. For a stale service, it has already been set to 1. */
+  /** The minimum number of instances. For a service that no current token version refers to, it is already set to 1. */
   readonly minInstances: number
   readonly maxInstances: number
   readonly concurrencyLevel: number

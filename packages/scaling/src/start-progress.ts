@@ -6,7 +6,7 @@ import { tellingLineOf } from './last-output.ts'
 
 /** Progress is reported only for starts that take longer than this. Most services start faster. */
 const QUIET_MS = 1_000
-/** A failure is no longer reported after this long. The progress message adds the grace period. */
+/** How long an instance's failure is shown to users. For failing starts, the service's grace period is added. */
 const FORGOTTEN_AFTER_MS = 300_000
 /** The number of failed starts before they are reported. One may be a fluke while other instances are running. */
 const VAIN_STARTS_MIN = 2

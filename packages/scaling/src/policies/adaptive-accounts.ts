@@ -59,8 +59,8 @@ function trim(accounts: number[]): void {
 }
 
 /**
- * Caps the accounts of instances beyond the first `lasting`, which are needed only for a backlog. Each may keep its
- * previous balance, or earn the cost of its start if it has not started yet.
+ * Caps the credit of instances beyond the first `lasting`, which are needed only until the queue is gone. Each may keep
+ * its previous balance, or earn the cost of its start if it has not started yet.
  */
 export function limitEarnings(
   accounts: number[],
@@ -76,7 +76,8 @@ export function limitEarnings(
 }
 
 /**
- * Accounts for a start. An instance needed beyond the backlog gets credit for at least one start; others pay for it.
+ * Updates an instance's balance when it starts. An instance that is still needed once the queue is gone keeps at least
+ * the cost of one start as credit; any other is charged that cost.
  */
 export function bookStart(accounts: number[], instance: number, isLasting: boolean, costs: Costs): void {
   while (accounts.length < instance - 1) accounts.push(0)

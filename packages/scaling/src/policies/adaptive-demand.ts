@@ -6,17 +6,20 @@ import type { Costs } from './adaptive-accounts.ts'
 import { clamp } from './decision.ts'
 
 export interface Demand {
-  /** Arrivals per second, as moving averages. Each averages the one before it, so it lags by one more `lagSeconds`. */
+  /**
+   * Three moving averages of arrivals per second. `earlier` smooths `recent` and `earliest` smooths `earlier`, so each
+   * lags by one more `lagSeconds`.
+   */
   readonly recent: number
   readonly earlier: number
   readonly earliest: number
   readonly lagSeconds: number
   /** The mean service time, which converts arrival rates into in-flight requests. */
   readonly serviceSeconds: number
-  /** The mean of the outstanding requests over one lag. The variance covers the same time. */
+  /** The mean and the variance of the outstanding requests over about the last `lagSeconds`. */
   readonly mean: number
   readonly variance: number
-  /** The highest average load between two decisions. It decays over one lag. */
+  /** The highest average load between two decisions. It decays over `lagSeconds`. */
   readonly peak: number
 }
 
@@ -27,7 +30,10 @@ const LAG_SECONDS_MAX = 60
 const LAG_SERVICE_TIMES = 6
 /** A rise of up to this many standard deviations is treated as noise. */
 const CHANCE_DEVIATIONS = 1.5
-/** The measured variance is rough. The load counts as random unless it is this many times smaller than that of random load. */
+/**
+ * The measured variance of the load is rough, so the variance of random (Poisson) arrivals is assumed unless the
+ * measured one is this many times smaller.
+ */
 const VARIANCE_TOLERANCE = 2
 
 /** Returns the state of a random demand that has kept `load` requests in flight for a long time. */
@@ -74,7 +80,9 @@ export function usualLoadOf(demand: Demand): number {
   return Math.min(demand.mean, demand.earlier * demand.serviceSeconds)
 }
 
-/** Forecasts the in-flight requests after `seconds` if the demand has been rising for two lags. Otherwise returns 0. */
+/**
+ * Forecasts the in-flight requests after `seconds` if arrivals have been rising for twice `lagSeconds`; otherwise 0.
+ */
 export function forecastRise(
   { recent, earlier, earliest, lagSeconds, serviceSeconds }: Demand,
   seconds: number,

@@ -33,7 +33,7 @@ const NEW_START_WEIGHT = 0.2
 const MEAN_SECONDS = 10
 /** The service time is averaged over this many responses, or over `MEAN_SECONDS` if that period has more. */
 const ANSWERS_REMEMBERED = 100
-/** An arrival causes a decision within this time, so the arrivals since the last decision are no older. */
+/** The assumed maximum age of a new request at a scaling decision, because each arrival causes a decision this soon. */
 const ARRIVAL_SECONDS = 0.1
 
 type Times = Pick<Estimates, 'startSeconds' | 'coldSeconds' | 'busySeconds' | 'answers'>
@@ -101,7 +101,7 @@ export function restoreEstimates({ restored, snapshot, spec, traffic }: PolicyIn
     coldSeconds: 0,
     busySeconds,
     answers,
-    // Requests that arrived before the first report count as new arrivals.
+    // Leave out the arrivals in the first traffic report, because they are counted as new arrivals afterwards.
     offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
     meanLoad: 0,
     // Assume a steady load. Otherwise a new leader would mistake the existing load for a rise.

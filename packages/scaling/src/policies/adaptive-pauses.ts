@@ -16,7 +16,10 @@ const FADING = 31 / 32
 /** Pauses shorter than this cause less decay. Otherwise the gaps within a burst would erase those between bursts. */
 const FULL_FADING_SECONDS = 30
 const FADING_SHARE_MIN = 0.01
-/** The prior consists of two assumed pauses: one shorter and one longer than this share of a cold start's cost. */
+/**
+ * Before any idle periods are recorded, the policy assumes two: one shorter and one longer than this fraction of a cold
+ * start's cost in seconds.
+ */
 const PRIOR_SHARE = 1 / 8
 
 function binOf(seconds: number): number {
@@ -84,7 +87,10 @@ function computeAdvantages(pauses: Pauses, costs: Costs): readonly number[] {
   return advantages
 }
 
-/** Returns how many of the prior's pauses last this long. The prior alone keeps an instance for a cold start's cost. */
+/**
+ * Returns how many of the two idle periods that are assumed in advance (the prior) last at least this long. With no
+ * recorded ones, they keep an idle instance running for as long as a cold start costs.
+ */
 function imaginedReaching(relativeAge: number): number {
   return relativeAge < 1 ? 2 - relativeAge : 1 / relativeAge
 }

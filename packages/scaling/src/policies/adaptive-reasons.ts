@@ -15,7 +15,7 @@ export interface LoadFacts {
   readonly startCost: number
   /** The account balance of the last wanted instance. */
   readonly balance: number
-  /** The forecast of a rising load, if it needs the last instance. */
+  /** The forecast load, if the last wanted instance is needed only because the load is rising. */
   readonly forecast: number | undefined
   /** The usual load, if the last instance is kept for its peaks. */
   readonly usualLoad: number | undefined

@@ -36,7 +36,9 @@ export const DEFAULT_PRICE = 15
 export const DEFAULT_WEAR = 10
 /** Instances beyond this multiple of the offered load only work off a backlog, and will not be needed after it. */
 const LASTING_LOAD_FACTOR = 1.5
-/** Only this share of the ideal size for a backlog is started, because the backlog may be gone when they are ready. */
+/**
+ * The fraction of the ideal number of instances for a queue that is started. The queue may be gone when they are ready.
+ */
 const BACKLOG_SHARE = 0.5
 /** Some starts are slower than the mean, so a forecast looks this many start times ahead. */
 const FORECAST_START_TIMES = 1.5
@@ -95,13 +97,16 @@ function costsFor(spec: ScaleSpec, estimates: Estimates): Costs {
   return costsOf(spec.price ?? DEFAULT_PRICE, spec.wear ?? DEFAULT_WEAR, startSecondsOf(estimates))
 }
 
-/** Returns how many instances will be needed after the backlog. Before the first response the load is unknown: 1. */
+/** Returns how many instances will be needed once the queue is gone, or 1 before the first response shows the load. */
 function countLasting(before: Estimates, estimates: Estimates, slots: number): number {
   if (before.answers < 1) return 1
   return Math.ceil((LASTING_LOAD_FACTOR * Math.max(1, before.offered, estimates.offered)) / slots) + 1
 }
 
-/** A new leader does not know what the running instances have earned, so it gives them full accounts. */
+/**
+ * Creates the policy's initial state. A new leader does not know how much waiting the running instances have prevented,
+ * so it gives each the maximum credit.
+ */
 function firstMemory(input: Input): AdaptiveMemory {
   const estimates = restoreEstimates(input)
   const wanted = Math.min(INSTANCES_MAX, input.snapshot.requested)
@@ -132,7 +137,7 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
   // not rising demand.
   const isAhead = hasArrivals && wanted < coming && outstanding >= before.estimates.demand.peak + 1
   while (isAhead && wanted < coming) bookStart(accounts, ++wanted, true, costs)
-  // If the needed instances are full and the average load is higher still, a queue would grow without one more.
+  // Keep one more instance if the needed ones are full and the average load is higher still, or a queue would grow.
   const { meanLoad } = estimates
   const forMean = outstanding === needed * slots && meanLoad > outstanding + LOAD_TOLERANCE ? needed + 1 : needed
   const mayStop = wanted > forMean && balanceOf(accounts, wanted) === 0

@@ -21,7 +21,8 @@ const NEWEST_WEIGHT_MIN = 0.2
 const WEIGHT_BEYOND = 0.0001
 
 /**
- * Advances the window, and spreads `amount` evenly over `seconds`. After a long idle time, it all counts at the end.
+ * Advances the window, and spreads `amount` evenly over `seconds`. After a long idle time, all of `amount` is counted
+ * at the end of that time instead.
  */
 export function advance(
   window: MetricWindow,

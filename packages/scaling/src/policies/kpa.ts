@@ -24,7 +24,9 @@ export const DEFAULT_KPA: KpaSettings = {
 const TICK_SECONDS = 2
 const DEFAULT_RPS_TARGET = 200
 const TARGET_MIN = 0.01
-/** Keeps 2.1 / 0.7 from being rounded up to 4. */
+/**
+ * A factor that absorbs floating-point errors before rounding up, so that 2.1 / 0.7 gives 3 instances rather than 4.
+ */
 const ROUNDING_TOLERANCE = 1 - 1e-9
 
 /** The rules that can override the instance count from the stable window, with their wording in reasons. */
@@ -92,7 +94,8 @@ export const kpaPolicy: ScalingPolicy<KpaMemory> = {
     } else if (window.now >= tick.at + TICK_SECONDS) {
       tick = runTick(input, settings, tick, window, hasReachedInitialScale)
     }
-    // Keep one instance, because the leader's own minimum may end with the request, before a tick has seen the load.
+    // Keep one instance for a used service. The leader keeps one only while a request is outstanding, and that request
+    // may end before the policy's next periodic evaluation (tick) has seen it.
     if (isUsed && tick.wanted === 0) tick = { ...tick, wanted: 1, override: 'retention', inactiveAt: undefined }
     const memory = { window, tick, outstanding, hasReachedInitialScale }
     return {

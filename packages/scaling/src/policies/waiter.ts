@@ -9,7 +9,10 @@ const TARGET_TOLERANCE = 0.01
 const ARITHMETIC_NOISE = 1e-9
 /** A target that changes by less than this many instances per second counts as settled. */
 const TARGET_STILLNESS_PER_SECOND = 1e-6
-/** The next decision is due when the target will have moved about this far, within the following bounds. */
+/**
+ * The next decision is due when the target will have moved by about this many instances, but within `NEXT_SECONDS_MIN`
+ * to `NEXT_SECONDS_MAX`.
+ */
 const TARGET_STEP = 0.05
 const NEXT_SECONDS_MIN = 1
 const NEXT_SECONDS_MAX = 5
