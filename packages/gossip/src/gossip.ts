@@ -49,16 +49,22 @@ export interface GossipStatus {
 
 /** The interval at which a member without peers retries the seeds. */
 const JOIN_RETRY_MS = 1_000
-/** D7: the minimum interval between the full state exchanges that a view hash mismatch triggers. */
+/**
+ * D7: the minimum interval between the full state exchanges that start because a peer's hash of the membership differs
+ * from ours.
+ */
 const MISMATCH_SYNC_GAP_MS = 2_000
 /**
- * S3: the delay before a second exchange with a dead member that has responded. By then the members on its side of the
- * partition have refuted their deaths.
+ * S3: when a member that was declared dead responds, it is contacted again after this delay. The delay lets the members
+ * on its side of a partition refute the claims that they are dead.
  */
 const HEAL_FOLLOW_UP_MS = 1_000
 /** S2: about this many members of the group try to reach a seed or a dead member in each heal interval. */
 const HEALERS_WANTED = 3
-/** The number of dead members to try per attempt. It is above one, because many never return. */
+/**
+ * The number of dead members to contact in each attempt to heal a partition. Several are tried, because many never
+ * return.
+ */
 const HEAL_TARGETS = 3
 const REAP_CHECK_MS = 5_000
 /** M8: the maximum number of gossip rounds that announce a departure. A small group needs fewer. */
@@ -412,7 +418,10 @@ export class Gossip {
     for (const effect of effects) this.#emit(effect)
   }
 
-  /** D1: sends our row to a new member. D8: requests its row if that arrived too early and was refused. */
+  /**
+   * Handles a new member: sends it our row of state (D1), and requests its row if we refused that while the member was
+   * still unknown (D8).
+   */
   #greet(id: MemberId): void {
     this.#spreader.isDirty = true
     const message = this.#spreader.wantRefused(id)

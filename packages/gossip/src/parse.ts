@@ -3,7 +3,10 @@ import type { Address, Claim, MemberId, MemberState } from './member.ts'
 const ID = /^[\x21-\x7e]{1,128}$/
 const ADDRESS = /^(?:\[[0-9A-Fa-f:.%\w]{2,64}\]|[\w.-]{1,253}):\d{1,5}$/
 const PORT_MAX = 65_535
-/** The limit is below the largest safe integer, so a member can always raise its incarnation. */
+/**
+ * The highest incarnation number that a message may carry. It is below the largest safe integer, so a member can always
+ * raise its own incarnation above a received one.
+ */
 const INCARNATION_MAX = 2 ** 52
 
 const LETTERS: Readonly<Record<MemberState, string>> = { alive: 'a', suspect: 's', dead: 'd', left: 'l' }

@@ -25,8 +25,8 @@ interface Relay {
 /** The limit on concurrent indirect probes. Further requests are ignored; the requester also asks two other members. */
 const RELAYS_MAX = 64
 /**
- * An indirect prober sends a nack after this fraction of the probe timeout, so that it arrives before the requester's
- * deadline.
+ * A member that probes on behalf of another sends it a nack (no answer yet) after this fraction of the probe timeout,
+ * so that the nack arrives before the requester's deadline.
  */
 const NACK_SHARE = 0.8
 
@@ -186,7 +186,7 @@ export class Prober {
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return
     this.#membership.suspect(member, nowMs)
-    // P6: UDP does not seem to reach the member, so try a full exchange over a stream.
+    // P6: UDP does not seem to reach the suspect, so tell it of the suspicion by a full state exchange over a stream.
     this.#sync(member.address)
   }
 

@@ -39,7 +39,7 @@ export class Envelope {
   readonly #setClock: SetClock
   #seen = new Set<string>()
   #seenBefore = new Set<string>()
-  /** The latest packet timestamp in each set of nonces. */
+  /** The latest packet timestamp in the current set of seen nonces. `#latestBeforeMs` is the same for the older set. */
   #latestMs = 0
   #latestBeforeMs = 0
   /** Packets with a timestamp up to this time are rejected, because their nonces may have been evicted. */

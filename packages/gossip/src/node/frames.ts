@@ -1,6 +1,9 @@
 const HEAD_BYTES = 4
 
-/** The maximum frame size. Longer frames close the connection. Two full rows fit, even with multi-byte characters. */
+/**
+ * The maximum frame size in bytes. A longer frame closes the connection. The limit fits the whole state (row) of two
+ * members, even with multi-byte characters.
+ */
 export const FRAME_BYTES_MAX = 4_194_304
 
 /** Encodes a frame as `[length u32][UTF-8 text]`. TLS provides ordering and integrity. */

@@ -153,8 +153,8 @@ export class GossipNode implements AsyncDisposable {
     this.#gossip = new Gossip({
       id: options.id,
       address: this.address,
-      // The wall clock makes this incarnation higher than the previous one. If the clock was set back, this member
-      // learns the old incarnation from other members' claims and raises its own above it.
+      // The start time is the incarnation number, so a restarted member supersedes its earlier process. If the clock
+      // was set back, this member learns the old incarnation from other members and raises its own above it.
       incarnation: Date.now(),
       random: createPrng(randomBytes(4).readUInt32LE()),
       nowMs: nowMs(),
@@ -164,7 +164,7 @@ export class GossipNode implements AsyncDisposable {
     this.#udp.on('message', (packet, from) => this.#receive(packet, from))
     // Send errors are only logged, because the probes detect unreachable hosts.
     this.#udp.on('error', error =>
-      this.#options.log.warn({ error: error.message }, 'gossip: failed to send a UDP packet'),
+      this.#options.log.warn({ error: error.message }, 'gossip: could not send a UDP packet'),
     )
     this.#settle()
   }

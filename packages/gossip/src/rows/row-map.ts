@@ -142,7 +142,8 @@ export class RowMap {
     const { limits } = this.#options
     if (row === undefined && this.#rows.size >= limits.membersMax) return false
     const isWhole = delta.base === 0
-    // The limit is doubled, because a replaced entry is counted twice and tombstones take space until they expire.
+    // The merged row may reach twice the row limits, because this sum counts a replaced entry twice, and tombstones
+    // take space until they expire.
     const bytes = deltaBytes(delta) + (isWhole ? 0 : (row?.bytes ?? 0))
     const entries = delta.entries.length + (isWhole ? 0 : (row?.size ?? 0))
     return bytes <= 2 * limits.rowBytesMax && entries <= 2 * limits.rowEntriesMax

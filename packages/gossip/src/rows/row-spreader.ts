@@ -10,7 +10,10 @@ import type { Digest, RowDelta, RowPosition } from './row-types.ts'
 /** The target size of a row message. Further rows go into the next message. */
 const MESSAGE_BYTES_WANTED = 262_144
 const ROW_OVERHEAD_BYTES = 128
-/** The limit on tracked unknown members, whose rows may arrive first when many members join at once. */
+/**
+ * The maximum number of unknown members that are remembered, so that their refused rows can be requested later. A row
+ * may arrive before the news of its owner when many members join at once.
+ */
 const STRANGERS_MAX = 1_024
 
 /** D1–D5, D8: sends rows to peers that lack them, and requests missing versions after a gap. */
@@ -20,9 +23,12 @@ export class RowSpreader {
   readonly #settings: GossipSettings
   readonly #random: Prng
   readonly #onRow: (id: MemberId) => void
-  /** The last known position of each peer in each row. */
+  /** For each peer, the generation and version of every member's row that the peer is known to have. */
   readonly #knownBy = new Map<MemberId, Map<MemberId, RowPosition>>()
-  /** Unknown members whose rows were refused. */
+  /**
+   * The members whose rows were refused because the member was still unknown. Each row is requested once its owner is
+   * known.
+   */
   readonly #strangers = new Set<MemberId>()
   isDirty = false
   #nextAtMs = 0

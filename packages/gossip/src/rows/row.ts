@@ -58,7 +58,7 @@ export class Row {
     return entry === undefined || entry.expiresAtMs <= nowMs ? undefined : entry.value
   }
 
-  /** Whether the key has a value, even an expired one, which a member with a slow clock may still read. */
+  /** Whether the key has a value. An expired value counts, because a member with a slow clock may still read it. */
   has(key: string): boolean {
     return this.#entries.get(key)?.value !== undefined
   }
@@ -125,7 +125,8 @@ export class Row {
       if (entry.value !== undefined && entry.expiresAtMs <= nowMs) {
         if (terms.isOwn) this.write(key, undefined, { nowMs })
         else this.#bytes -= entry.value.length
-        // Keep the expiry time, so that a peer with a slow clock cannot resurrect the entry (R7).
+        // Drop only the value and keep its expiry time, so that a peer with a slow clock cannot resurrect the entry
+        // (R7).
         if (!terms.isOwn) entry.value = undefined
       } else if (entry.absentSinceMs !== undefined && entry.absentSinceMs + terms.tombstoneMs <= nowMs) {
         this.#floor = Math.max(this.#floor, entry.version)
