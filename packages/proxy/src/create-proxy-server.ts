@@ -29,8 +29,9 @@ import { UpstreamPool } from './upstream/upstream-pool.ts'
 const LISTEN_BACKLOG = 4096
 
 /**
- * The number of listening sockets on a shared port. libuv accepts one connection per socket and event loop turn. With
- * one socket, a busy process whose turns take milliseconds would keep new clients waiting for seconds.
+ * The number of listening sockets on a shared port. libuv accepts one connection per socket in each event loop
+ * iteration. With one socket, a busy process whose iterations take milliseconds would keep new clients waiting for
+ * seconds.
  */
 const ACCEPTORS = 8
 const LINGER_CHECK_MS = 100

@@ -13,10 +13,16 @@ import type { ExchangeSide } from './exchange-side.ts'
 import { type ChunkWriter, CONTINUE, HalfCloseProbe } from './half-close-probe.ts'
 import { RequestBody } from './request-body.ts'
 
-/** The maximum number of 2 s linger periods. The total matches nginx's `lingering_time`. */
+/**
+ * How often the linger timeout (2 s by default) may be extended while a closing connection still receives input. The
+ * total matches nginx's `lingering_time`.
+ */
 const LINGER_ROUNDS_MAX = 15
 
-/** A FIN within this time of the request counts as a half-close. A later FIN suggests that the client has left. */
+/**
+ * Applies when a client that sent FIN cannot be probed. A FIN within this time of the request's start means that the
+ * client has only finished sending. A later FIN means that it has left.
+ */
 const FINISHING_MS_MAX = 1_000
 
 /** An HTTP/1.1 client connection. It parses request heads and serves one request at a time, in pipeline order. */
@@ -33,7 +39,7 @@ export class ClientConnection implements SocketListener {
   #isPumping = false
   #isTunnel = false
   #isLingering = false
-  /** How often the linger timeout was extended, and whether input has arrived since. */
+  /** How often the linger timeout of a closing connection has been extended. */
   #lingerRounds = 0
   #hasSwallowed = false
   #isClosed = false
@@ -73,7 +79,7 @@ export class ClientConnection implements SocketListener {
     return this.#socket.isSecure
   }
 
-  /** The scanner of the current head. It is borrowed from a pool, because an idle connection needs none. */
+  /** The parser of the current request head. It is borrowed from a pool, because an idle connection needs none. */
   get scanner(): HeadScanner {
     this.#scanner ??= this.context.takeScanner()
     return this.#scanner
@@ -119,7 +125,10 @@ export class ClientConnection implements SocketListener {
     this.#socket.writePair(this.#probe === null ? text : this.#withoutLetters(text), bytes, onSent)
   }
 
-  /** Strips the leading characters of the status line that were already sent as half-close probes. */
+  /**
+   * Strips the leading characters of the status line that were sent early to test whether a half-closed client is still
+   * there.
+   */
   #withoutLetters(text: string): string {
     const { letters } = this.#probe!
     if (letters === 0) return text
@@ -436,7 +445,8 @@ export class ClientConnection implements SocketListener {
 
   onEndOfInput(): void {
     this.#hasHalfClosed = true
-    // From now on the timer only checks whether all input has been read.
+    // The client has sent FIN, so shorten the body's idle timeout. The timer then only checks whether all input has
+    // been read.
     this.body.patienceMs = this.context.limits.halfCloseProbeMs
     if (this.#isTunnel) {
       this.#side?.onTunnelEnd()
@@ -473,11 +483,12 @@ export class ClientConnection implements SocketListener {
 
   #onTimer(): void {
     const pending = this.#socket.writableLength
-    // A client that is still reading its last response is slow, not idle.
+    // A client that is still reading its last response is slow, not idle, so its timeout is extended.
     const isTaking = this.#side === null && pending > 0 && pending !== this.#lastWritableLength
     this.#lastWritableLength = pending
     if (this.#isLingering) {
-      // Most clients read the response only after they have finished sending.
+      // Keep lingering while the client sends, because most clients read the response only after they have finished
+      // sending.
       const isSending = this.#hasSwallowed && this.#lingerRounds < LINGER_ROUNDS_MAX
       this.#lingerRounds += 1
       this.#hasSwallowed = false
@@ -508,7 +519,8 @@ export class ClientConnection implements SocketListener {
       else this.#sendProbe()
       return
     }
-    // Once the response has begun, the stream idle timeout covers both directions.
+    // The body timeout does not apply once the response has begun, because the stream idle timeout then covers both
+    // directions.
     if (sink === null || body.isComplete || this.hasResponseStarted) return
     if (body.isHeld || body.awaitsContinue) body.noteLife()
     else sink.onRequestStalled()

@@ -1,12 +1,18 @@
-/** A safe probe, because clients must ignore this interim response (RFC 9110 §15.2). */
+/**
+ * The bytes that test whether a half-closed client is still connected. They are harmless, because clients must ignore
+ * an unexpected interim response (RFC 9110 §15.2).
+ */
 export const CONTINUE = 'HTTP/1.1 100 Continue\r\n\r\n'
 
-/** The prefix of every response. */
+/**
+ * The first characters of every response. They can be sent early, one at a time, to probe a half-closed HTTP/1.0
+ * client.
+ */
 const RESPONSE_START = 'HTTP/1.1 '
 const INTERVAL_MS_MAX = 8_000
 /**
- * The number of leading zeros sent as probes. The first makes a closed peer send RST, and the second write detects it.
- * Clients limit the digits of a chunk size, so no more are sent.
+ * How many leading zeros of a chunk size are sent to probe a half-closed client. The first makes a closed peer send
+ * RST, and the second write detects that. No more are sent, because clients limit the digits of a chunk size.
  */
 const ZEROS_MAX = 2
 

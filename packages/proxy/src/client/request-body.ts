@@ -171,7 +171,8 @@ export class RequestBody implements WatchedBody {
   /** Whether the rest of this body could be discarded, so that a response that starts now may keep the connection. */
   canBeSkipped(): boolean {
     if (this.isComplete) return true
-    // The client may or may not send the announced body, so it could be confused with the next request.
+    // A client that waits for `100 Continue` may or may not send its body, so the connection cannot be reused: the body
+    // could be confused with the next request.
     return !this.awaitsContinue && this.decoder.remaining <= this.#limits.discardBytesMax
   }
 

@@ -71,9 +71,9 @@ export interface ForwardTarget {
   /** The idle timeout of an upgraded connection. Defaults to `streamIdleTimeoutMs`. */
   readonly tunnelIdleTimeoutMs?: number
   /**
-   * The longest wait for `onBackendFree`. If set, the engine also waits after its own timeouts, and for HTTP/2
-   * backends. If absent, it waits only for HTTP/1.1 backends after the client or the caller cancelled the request, for
-   * at most `responseTimeoutMs`.
+   * The longest wait for a backend to finish a request whose response is no longer needed (see `onBackendFree`). If
+   * set, the engine also waits after its own timeouts, and for HTTP/2 backends. If absent, it waits only for HTTP/1.1
+   * backends after the client or the application cancelled the request, for at most `responseTimeoutMs`.
    */
   readonly abandonedTimeoutMs?: number
   /**
@@ -105,8 +105,8 @@ export interface ForwardTarget {
   onOutcome(outcome: Outcome): void
   /**
    * Called after an outcome with `isBackendBusy`, once the backend has responded or closed its side of the connection,
-   * and at the latest after `abandonedTimeoutMs`. Without this method the connection is closed immediately, and the
-   * owner cannot know how long the backend stays busy.
+   * and at the latest after `abandonedTimeoutMs`. If a target omits this callback, the backend connection is closed
+   * immediately, and the application cannot know how long the backend stays busy.
    */
   onBackendFree?(): void
 }

@@ -4,7 +4,7 @@ export interface HeaderPolicy {
   readonly dropRequest: { readonly names: readonly string[]; readonly prefixes: readonly string[] }
   /**
    * Lower-case names of request fields that the engine does not forward. `Exchange.hasWithheldFields` shows that a
-   * request has some. The owner adds the allowed ones to `extraRequestHead`.
+   * request has some, so that the application can check them and add the allowed ones to `extraRequestHead`.
    */
   readonly withholdRequest?: readonly string[]
   /**

@@ -89,13 +89,15 @@ const KIB = 1024
 export const DEFAULT_LIMITS: ProxyLimits = {
   headBytesMax: 64 * KIB,
   headFieldsMax: 100,
-  // nginx has no such limit. The total header size is already limited; this bounds the cost of a header lookup.
+  // nginx does not limit the number of response headers. This limit only bounds the cost of a header lookup, because
+  // their total size is already limited.
   responseFieldsMax: 1_000,
   targetBytesMax: 8 * KIB,
   trailerBytesMax: 8 * KIB,
   headTimeoutMs: 10_000,
   clientIdleTimeoutMs: 60_000,
-  // The same as nginx's client_body_timeout. Real uploads have shorter pauses, and applications expect this value.
+  // 60 s between two reads of a body, like nginx's client_body_timeout. Real uploads have shorter pauses, and
+  // applications expect this value.
   bodyIdleTimeoutMs: 60_000,
   grpcBodyIdleTimeoutMs: 900_000,
   bodyBytesPerSecondMin: 16,
@@ -118,8 +120,8 @@ export const DEFAULT_LIMITS: ProxyLimits = {
   webSocketCloseTimeoutMs: 2_000,
   interimResponsesMax: 64,
   halfCloseProbeMs: 250,
-  // In the worst case a heartbeat is sent just before the last keep-alive probe, so detecting a dead client takes the
-  // sum of both timeouts: 55 s + 45 s.
+  // TCP keep-alive detects a dead client after 55 s, and the check for unacknowledged data after 45 s. The worst case
+  // is their sum, when a response sends a heartbeat just before the last keep-alive probe.
   clientKeepAliveMs: 15_000,
   clientAckCheckMs: 15_000,
 }

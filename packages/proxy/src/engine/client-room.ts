@@ -3,10 +3,14 @@ import type { Logger } from '@waiter/base'
 import type { ClientPeer } from '../client/connection-owner.ts'
 import type { Clock } from '../time/clock.ts'
 
-/** Idle connections are closed in batches of this size, so that the limit is not reached again immediately. */
+/**
+ * At the connection limit, this many idle clients are closed at once, so that the limit is not reached again
+ * immediately.
+ */
 const CLOSED_AT_ONCE = 64
 /**
- * The pause after a scan that found no idle client. Scanning thousands of clients takes a fraction of a millisecond.
+ * After a search for idle clients to close has found none, the next search waits this long. Searching thousands of
+ * clients takes a fraction of a millisecond.
  */
 const LOOK_PAUSE_MS = 100
 const LOG_PAUSE_MS = 60_000

@@ -2,7 +2,10 @@ import { supportsStaticReads } from '../sockets/static-reads.ts'
 import { WheelTimer } from '../time/timer-wheel.ts'
 import type { EngineContext } from './engine-context.ts'
 
-/** The delay before the first retry. It doubles, so that the retries cover about 40 minutes. */
+/**
+ * The delay before the self-test of shared-buffer reads is repeated after a timeout. The delay doubles each time, so
+ * that the retries cover about 40 minutes.
+ */
 const RETRY_FIRST_MS = 5_000
 const RETRIES_MAX = 9
 

@@ -7,7 +7,7 @@ import { renderStatusLine } from '../h1/status-line.ts'
 /** The framing and connection headers, which only the engine may set. */
 const ENGINE_FIELDS = new Set(['content-length', 'transfer-encoding', 'connection', 'date', 'keep-alive', 'upgrade'])
 
-/** True for a field that the owner of an exchange may not set. */
+/** True for a framing or connection header, which only the engine may set on a response. */
 export function isEngineField(lowerName: string): boolean {
   return ENGINE_FIELDS.has(lowerName)
 }

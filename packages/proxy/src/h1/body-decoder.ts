@@ -14,7 +14,7 @@ const DATA = 4
 const DATA_CR = 5
 const DATA_LF = 6
 const TRAILERS = 7
-/** Whitespace after the chunk size, which only responses may have. */
+/** The parser state for whitespace after a chunk size, which is accepted only in responses. */
 const BLANKS = 8
 
 const CR = 0x0d

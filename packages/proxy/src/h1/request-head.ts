@@ -44,7 +44,7 @@ export class H1RequestHead implements RequestHead {
   hasWithheldFields = false
   /** Whether the client wants to keep the connection open. */
   keepAlive: boolean
-  /** Whether Content-Length must be rewritten because its text is not canonical. */
+  /** Whether Content-Length must be rewritten for the backend, because the client did not send it in canonical form. */
   rendersLength = false
   readonly minorVersion: number
   readonly #scanner: HeadScanner

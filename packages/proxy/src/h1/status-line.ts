@@ -1,4 +1,7 @@
-/** Importing `node:http` would also load its WebSocket client, which takes 40 ms. */
+/**
+ * The reason phrases by status code. `getBuiltinModule` is used because an `import` of `node:http` would also load its
+ * WebSocket client, which takes 40 ms.
+ */
 const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
 export function renderStatusLine(status: number): string {

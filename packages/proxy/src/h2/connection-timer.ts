@@ -13,7 +13,7 @@ export interface ConnectionTimerOwner {
 
 const Phase = { NEW: 0, HANDSHAKE: 1, BLOCK: 2, IDLE: 3, BUSY: 4, DRAIN_GRACE: 5, FAREWELL: 6 } as const
 
-/** The only timer of a connection. One is enough, because a connection waits for one thing at a time. */
+/** The only timer of an HTTP/2 connection. One is enough, because only one of its timeouts applies at a time. */
 export class ConnectionTimer {
   readonly #limits: Http2Limits
   readonly #owner: ConnectionTimerOwner
@@ -34,7 +34,10 @@ export class ConnectionTimer {
     if (this.#phase === Phase.HANDSHAKE) this.#rest(streamCount)
   }
 
-  /** Requests may arrive before the handshake ends. The handshake timer keeps running. */
+  /**
+   * Switches between the idle and busy phases when the number of streams changes. Streams that open before the
+   * handshake ends leave the handshake timer running.
+   */
   onStreamsChanged(streamCount: number): void {
     if (this.#phase === Phase.IDLE ? streamCount > 0 : this.#phase === Phase.BUSY && streamCount === 0) {
       this.#rest(streamCount)

@@ -64,7 +64,7 @@ export interface Http2ConnectionOptions {
 const LAST_STREAM_ID = 0x7fffffff
 /** The stream limit that is assumed before a server's SETTINGS: the minimum that RFC 9113 §6.5.2 recommends. */
 const STREAMS_BEFORE_SETTINGS_MAX = 100
-/** Payload of the PING between the two GOAWAY frames. */
+/** The payload of the PING that a graceful shutdown sends between its two GOAWAY frames. */
 const DRAIN_PING = Buffer.from('wtrdrain', 'latin1')
 const NO_PAGE: RefusalPage = { fields: [], body: Buffer.alloc(0) }
 const NO_HANDLER: Http2StreamHandler = {
@@ -502,7 +502,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
 
   #addPeerStream(streamId: number, head: Http2RequestHead, isEnd: boolean): Http2Stream {
     const stream = new Http2Stream(this, streamId, head, NO_HANDLER)
-    // Set this first, so that a response from within `onRequest` ends the stream instead of resetting it.
+    // Record the end of the request before `onRequest` runs, so that a response from within that callback ends the
+    // stream instead of resetting it.
     stream.isRemoteEnded = isEnd
     this.#streams.add(stream)
     this.#timer.onStreamsChanged(this.#streams.size)

@@ -5,7 +5,7 @@ import { FieldKind, type FieldName, fieldNameOf, Indexing } from './field-name.t
 
 /** The overhead of each field in addition to its octets (RFC 7541 §4.1). */
 export const FIELD_OVERHEAD_BYTES = 32
-/** A longer Content-Length cannot be represented exactly as a number. */
+/** The maximum number of digits in a Content-Length. A longer value may not be represented exactly as a number. */
 const CONTENT_LENGTH_DIGITS_MAX = 15
 
 /**

@@ -52,7 +52,7 @@ export class Inbound implements FrameHandler {
   #continuations = 0
   /** The stream of the current DATA frame, or null if its bytes are discarded. */
   #dataStream: Http2Stream | null = null
-  /** The octets of that frame that have been delivered. The rest is padding. */
+  /** The octets of the current DATA frame that have been delivered. The rest of its payload is padding. */
   #dataBytes = 0
 
   constructor(owner: InboundOwner) {

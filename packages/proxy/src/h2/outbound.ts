@@ -42,7 +42,10 @@ export class Outbound implements Flushable {
   window: number = INITIAL_WINDOW_BYTES
   /** Acknowledgements and resets that have not been sent yet. */
   readonly unsentControlFrames: UnsentAnswers = new UnsentAnswers()
-  /** Streams that have ended locally, but whose end the peer cannot have seen yet. */
+  /**
+   * Counts the streams that have ended here, but whose last frame is still buffered, so that the peer cannot have seen
+   * the end.
+   */
   readonly unsentEnds: UnsentAnswers = new UnsentAnswers()
 
   constructor(options: OutboundOptions) {

@@ -2,7 +2,10 @@ import type { Http2Clock } from './io.ts'
 import type { Outbound } from './outbound.ts'
 import { TokenBucket } from './token-bucket.ts'
 
-/** The rate limit for the empty SETTINGS frames that we send. It is well below what servers treat as a flood. */
+/**
+ * The burst limit for the empty SETTINGS frames that we send to learn when the peer has read our output. It is well
+ * below what servers treat as a flood.
+ */
 const SYNCS_BURST = 20
 const SYNCS_PER_SECOND = 2
 
@@ -14,10 +17,13 @@ const SYNCS_PER_SECOND = 2
 export class SettingsAcks {
   readonly #outbound: Outbound
   readonly #clock: Http2Clock
-  /** At most one frame is unacknowledged at a time. */
+  /** Whether a SETTINGS frame of ours awaits its acknowledgement. At most one does at a time. */
   #isPending = false
   #isClosed = false
-  /** The waiters and the rate limiter are created on first use. */
+  /**
+   * The callbacks that wait for the next SETTINGS acknowledgement. The set and the rate limiter are created on first
+   * use.
+   */
   #waiters: Set<() => void> | null = null
   #syncs: TokenBucket | null = null
 

@@ -18,12 +18,12 @@ export class TurnScheduler {
   #isScheduled = false
   readonly #spareSlabs: Buffer[] = []
 
-  /** @param defer runs a function once the present turn's input is handled (`setImmediate`) */
+  /** @param defer runs a function once the input of this event loop iteration is handled (`setImmediate`) */
   constructor(defer: (run: () => void) => void = run => void setImmediate(run)) {
     this.#defer = defer
   }
 
-  /** Flushes `flushable` at the end of the turn. The caller must add it only once per turn. */
+  /** Flushes `flushable` at the end of this event loop iteration. Add each object only once per iteration. */
   add(flushable: Flushable): void {
     this.#waiting.push(flushable)
     if (this.#isScheduled) return

@@ -43,8 +43,8 @@ export class AbandonedRequest implements UpstreamHandler {
   }
 
   /**
-   * A 100 here is the half-close probe of another proxy, so stop waiting. After 102 or 103 the backend is still
-   * working.
+   * Handles a 1xx response. A 100 means that the backend is itself a proxy that is probing our half-close, so the wait
+   * ends. After 102 or 103 the backend is still working.
    */
   onInterim({ status }: ResponseHead): void {
     if (status === 100) this.#finish()

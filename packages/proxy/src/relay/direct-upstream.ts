@@ -33,7 +33,7 @@ export class DirectUpstream extends Http1UpstreamSide<string> implements DirectB
   protected writeHead(): void {
     const { host, port, requestTarget, extraRequestHead } = this.target
     const { client, head } = this.#front
-    // Only an HTTP/1.0 request may come without a host.
+    // An HTTP/1.0 request may come without a Host header, so use the backend's address in that case.
     const authority = head.authority === '' ? renderAuthority(host, port) : head.authority
     const { policy } = this.context
     this.text = renderRequestHead(head, client.scanner, policy, extraRequestHead, authority, requestTarget)

@@ -11,7 +11,7 @@ const LINES_MAX = 1024
 const LINE_LENGTH_MAX = 256
 const STATUS_MAX = 999
 
-/** The size limit of the cache of line groups. Each service has a few of them. */
+/** The size limit of the cache of parsed blocks of extra header lines. Each service has a few such blocks. */
 const COMMON_LINES_MAX = 512
 
 interface CommonLines {
@@ -21,7 +21,10 @@ interface CommonLines {
 
 const lines = new Map<string, HeaderField>()
 const commonLines = new Map<string, CommonLines>()
-/** The most recent group for each text length, modulo the array size. Comparing a text is cheaper than hashing it. */
+/**
+ * The most recently used block of header lines for each text length, modulo the array size. It is checked before the
+ * cache, because comparing a text is cheaper than hashing it.
+ */
 const recentLines = new Array<CommonLines | undefined>(251).fill(undefined)
 const statuses: (HeaderField | undefined)[] = new Array<HeaderField | undefined>(STATUS_MAX + 1).fill(undefined)
 
@@ -63,7 +66,7 @@ export function statusField(status: number): HeaderField {
 export function pushLines(fields: HeaderField[], text: string): void {
   if (text === '') return
   const lastStart = text.lastIndexOf('\r\n', text.length - 3) + 2
-  // If there is only one line, `lastIndexOf` returns -1 and `lastStart` is 1.
+  // Test for several lines. With only one, `lastIndexOf` returns -1 and `lastStart` is 1.
   if (lastStart > 1) {
     const known = findCommon(text.slice(0, lastStart))
     for (let i = 0; i < known.length; i++) fields.push(known[i]!)

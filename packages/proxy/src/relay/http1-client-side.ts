@@ -4,7 +4,10 @@ import type { H1RequestHead } from '../h1/request-head.ts'
 import type { HeaderField } from '../h2/index.ts'
 import type { RelayBodySink, RelayClient, RelayResponse } from './sides.ts'
 
-/** Up to this size, one Latin-1 write of head and body is faster than buffers. Node uses the stack for up to 16 KiB. */
+/**
+ * Up to this many bytes, a response head and body are written as one Latin-1 string, which is faster than writing
+ * buffers. Node copies strings of up to 16 KiB on the stack.
+ */
 export const TEXT_WRITE_BYTES_MAX: number = 15 * 1024
 
 /** The base class for HTTP/1.x clients, with any backend protocol. */

@@ -22,7 +22,7 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   connection: UpstreamConnection | null = null
   /** Buffered text, so that the head and the first body bytes are sent in one write. */
   protected text = ''
-  /** The text of the only write so far. It is kept for a retry on a new connection. */
+  /** The request's text, as long as it was sent in a single write. It is kept for a retry on a new connection. */
   #replayText: string | null = null
   #writes = 0
   #responseBytes = 0
@@ -118,7 +118,8 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   }
 
   abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
-    // If the head is still buffered until the body starts, the backend has received nothing.
+    // Nothing has been written, so the backend has no request to finish. The head may be buffered until the body
+    // starts.
     if (this.#writes === 0) return false
     const connection = this.#detach()
     if (connection === null) return false

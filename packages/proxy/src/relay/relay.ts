@@ -33,7 +33,7 @@ function isEventStream(contentType: string | undefined): boolean {
  */
 const CONTINUE_PATIENCE_MS = 300
 
-/** The interval at which the owner is notified that a body is making progress. */
+/** The interval at which `ForwardTarget.onProgress` is called while a body is flowing. */
 const PROGRESS_MS = 10_000
 
 /** How often to check whether an upload without a time limit has ended, so that the response timeout can start. */
@@ -72,15 +72,15 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   #upstream!: RelayUpstream
   #stage: number = Stage.CONNECTING
   #status = 0
-  /** Whether a dead connection has been replaced, which is allowed once. */
+  /** Whether the request was already resent because its backend connection was dead. That is allowed only once. */
   #hasReplaced = false
-  /** Whether the request may have reached the backend over the replaced connection. */
+  /** Whether the request may have reached the backend over a connection that then died and was replaced. */
   #mayHaveArrived = false
   /** Whether the request was retried after it may have reached a backend, which is also allowed once. */
   #isRepeated: boolean
   #hasSent = false
   #lastPendingBytes = 0
-  /** The tick from which the next progress notification to the owner is measured. */
+  /** The timer wheel's tick from which the interval until the next `onProgress` call is measured. */
   #untoldSinceTick: number
   /** Whether the timer is waiting for the backend to read pending body bytes. */
   #isUploadWatched = false
@@ -198,7 +198,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     try {
       this.#upstream.sendHead()
     } catch (error) {
-      // The request head is valid in the client's protocol, but not in the backend's.
+      // The head could not be sent: it is valid in the client's protocol but not in the backend's, so reject the
+      // request.
       this.onRequestMalformed((error as Error).message)
       return
     }
@@ -385,8 +386,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
       return
     }
     if (this.#isUploadWatched || !this.#client.isRequestComplete) {
-      // The backend is not at fault: the upload has just finished, the client is slow (another timer handles that), or
-      // the client is waiting for `100 Continue`.
+      // Restart the response timeout, because the backend is not at fault: the upload has just finished, the client is
+      // slow (another timer handles that), or the client is waiting for `100 Continue`.
       this.#client.sendContinue()
       this.#isUploadWatched = false
       this.#upstream.arm(responseTimeoutMs)
@@ -401,7 +402,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     if (!this.#upstream.isPaused) {
       const { eventStreamIdleTimeoutMs = 0 } = this.#target
       if (eventStreamIdleTimeoutMs > silentMs && isEventStream(this.#upstream.get('content-type'))) {
-        // The content type is checked only once a response has gone idle.
+        // Switch to the longer idle timeout of event streams. The content type is checked only now that the response is
+        // idle.
         this.#streamIdleTimeoutMs = eventStreamIdleTimeoutMs
         this.#upstream.arm(eventStreamIdleTimeoutMs - silentMs)
         return

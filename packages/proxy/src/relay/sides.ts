@@ -20,7 +20,7 @@ export interface RelayResponse {
   readonly isEnd: boolean
   /** Whether trailers may follow a body of declared length, as HTTP/2 allows. */
   readonly mayEndInTrailers: boolean
-  /** Names in lower case, without pseudo-header fields. */
+  /** The header fields, with lower-case names and without pseudo-header fields. */
   readonly fields: readonly HeaderField[]
 }
 

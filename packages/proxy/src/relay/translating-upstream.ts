@@ -104,7 +104,7 @@ export class TranslatingUpstream extends Http1UpstreamSide {
       const field = fieldOfLine(text.slice(start, fields[i * 4 + 3]!), fields[i * 4 + 1]! - start)
       if (code === FieldCode.SET_COOKIE && isDroppedCookie(field.value)) continue
       if (this.#webSocketKey !== null && field.name === 'sec-websocket-accept') continue
-      // Fields that HTTP/2 forbids or restricts, such as `te` and `host`, have no meaning in a response.
+      // Drop fields that HTTP/2 forbids or restricts, such as `te` and `host`. They have no meaning in a response.
       if (field.fault === '') kept.push(field)
     }
     return kept

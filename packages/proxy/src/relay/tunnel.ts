@@ -2,7 +2,7 @@ import type { EngineContext } from '../engine/engine-context.ts'
 import { type WebSocketEnd, WebSocketWatch } from '../websocket/web-socket-watch.ts'
 import type { RelayClient, RelayUpstream } from './sides.ts'
 
-/** How often the owner is notified of traffic. */
+/** The minimum interval between two `onTunnelTraffic` calls while data flows through a tunnel. */
 const TRAFFIC_MS = 1_000
 
 /** The reason why a tunnel ended. */

@@ -1,5 +1,7 @@
 const BUFFER_BYTES = 128 * 1024
-/** The spare buffers total 8 MiB, enough for as many streams as one core can serve. */
+/**
+ * The number of free buffers that the pool keeps. They total 8 MiB, enough for as many streams as one core can serve.
+ */
 const SPARES_MAX = 64
 
 /**

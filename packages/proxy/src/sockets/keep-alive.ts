@@ -1,8 +1,9 @@
 import type { Server } from 'node:net'
 
 /**
- * The probes span 35 s, so a silent client survives a network gap of 30 s. It is disconnected 40 s after the first
- * probe. Node's default of ten probes, one second apart, would disconnect it after a gap of 10 s.
+ * The interval between TCP keep-alive probes. The eight probes span 35 s, so a silent client survives a network gap of
+ * 30 s, and is disconnected 40 s after the first probe. Node's default of ten probes, one second apart, would
+ * disconnect it after a gap of 10 s.
  */
 const PROBE_INTERVAL_SECS = 5
 const PROBES_MAX = 8

@@ -2,7 +2,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { withStaticReads } from './client-socket.ts'
 import { cacheAnswer } from './feature-probe.ts'
 
-/** The timeout of the probe. A loopback connection normally takes a millisecond. */
+/** The timeout of the self-test of shared-buffer reads. Its loopback connection normally takes a millisecond. */
 const PROBE_MS_MAX = 2_000
 const PROBE_BUFFER_BYTES = 64
 const PING = 'ping'

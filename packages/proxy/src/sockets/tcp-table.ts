@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises'
 
 /** The read limit for `/proc/net/tcp`. A line has 150 to 180 bytes, so this covers about 400,000 sockets. */
 const TABLE_BYTES_MAX = 64 * 1024 * 1024
-/** The kernel returns about one page per read. */
+/** The size of the buffer for reading `/proc/net/tcp`. The kernel returns only about one page per read. */
 const READ_BYTES = 16 * 1024
 
 /**

@@ -98,7 +98,10 @@ export class TextWriter {
     this.#socket.destroySoon()
   }
 
-  /** Node emits `drain` only after its own high-water mark was reached, and `writeBufferBytesMax` may be lower. */
+  /**
+   * Detects with an empty write when the socket's buffer has been sent. Node's `drain` event is not enough, because it
+   * fires only after Node's own high-water mark was reached, and `writeBufferBytesMax` may be lower.
+   */
   #watchDrain(): void {
     if (this.#isWatching || !this.#socket.writable) return
     this.#isWatching = true
@@ -112,8 +115,8 @@ export class TextWriter {
 }
 
 /**
- * Node destroys a socket after a failed write, which loses the peer's unread data. If the write's callback is never
- * called, the stream stays intact: writing stops and reading continues.
+ * Keeps a socket readable after a failed write. Node would destroy the socket, which loses the peer's unread data. So
+ * the write's callback is never called: writing stops and reading continues.
  */
 function surviveFailedWrites(socket: Socket, onFailed: (error: NodeJS.ErrnoException) => boolean): void {
   const { _write, _writev } = socket

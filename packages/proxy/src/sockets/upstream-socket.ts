@@ -30,7 +30,8 @@ export interface UpstreamSocketOptions {
 /** Opens a socket to a backend. It is ready after the event that `connectEventOf` names. */
 export function openUpstreamSocket(options: UpstreamSocketOptions): Socket {
   const { host, port, tls, onread } = options
-  // A half-closed tunnel must still carry the other direction; outside tunnels the owner closes on 'end'.
+  // Allow half-open sockets, because a half-closed tunnel must still carry the other direction. Outside tunnels, the
+  // code that uses the socket closes it on 'end'.
   if (tls === undefined) return connect({ host, port, noDelay: true, allowHalfOpen: true, onread })
   const { verify = false, ca, cert, key, servername = isIP(host) === 0 ? host : undefined } = tls
   const socket = connectTls({

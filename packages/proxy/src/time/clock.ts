@@ -6,7 +6,7 @@ export interface Clock {
   every(periodMs: number, tick: () => void): () => void
 }
 
-/** Cached, because the global getter costs as much as reading the time. */
+/** A cached reference to `performance`, because the global getter costs as much as reading the time. */
 const { performance } = globalThis
 
 /** The process's own monotonic clock. */

@@ -1,6 +1,6 @@
 import { hkdfSync } from 'node:crypto'
 
-/** Node expects a name, an HMAC key and an AES key of 16 bytes each. */
+/** The size of the TLS session ticket keys: Node expects a name, an HMAC key and an AES key of 16 bytes each. */
 const TICKET_KEYS_BYTES = 48
 /**
  * The rotation period of ticket keys. A stolen key can decrypt the TLS 1.2 sessions of one period. TLS 1.3 always

@@ -15,7 +15,9 @@ export class IdleConnections {
   readonly #resting: UpstreamConnection[] = []
   /** The timeout that the backend announced, as in `Keep-Alive: timeout=5`. */
   #promisedMs = Number.POSITIVE_INFINITY
-  /** The timeout that was last observed. */
+  /**
+   * The backend's keep-alive timeout as last observed from the closing of idle connections, or NaN if it is unknown.
+   */
   #keptMs = Number.NaN
 
   get count(): number {

@@ -86,7 +86,7 @@ class Suspect {
       isConnected = true
       probe.end()
     })
-    // The close event follows every error.
+    // Ignore errors, because the close event follows each of them and handles the failure.
     probe.on('error', () => undefined)
     probe.on('close', () => {
       if (this.#probe !== probe) return

@@ -213,7 +213,10 @@ export class UpstreamConnection {
     return this.#isPaused
   }
 
-  /** True if a range of `bytes` may be passed to a write without a copy; if the write stays pending, `giveBulkAway` must follow. */
+  /**
+   * Whether `bytes` is this connection's own read buffer, so that a range of it may be written without a copy. If that
+   * write stays pending, call `giveBulkAway`.
+   */
   isBulk(bytes: Buffer): boolean {
     return bytes === this.#bulkBuffer
   }
@@ -271,7 +274,8 @@ export class UpstreamConnection {
     socket.on('error', error => {
       if (this.#state === State.CONNECTING)
         this.#context.clientRoom.noteError((error as NodeJS.ErrnoException).code ?? '')
-      // A server that closes without reading the whole request sends RST after its complete response.
+      // If the body is delimited by the close, treat the error as its end: a server that closes without reading the
+      // whole request sends RST after its complete response.
       const isEnd = this.#hasRequestBody && this.#state === State.BODY && this.decoder.framing === Framing.UNTIL_CLOSE
       if (isEnd) this.#onEndOfInput()
       else this.#break(failureOf(error))
@@ -284,7 +288,7 @@ export class UpstreamConnection {
       // Unsolicited data must not become the response to the next request.
       this.#context.log.debug(
         { host: this.host, port: this.port, length },
-        'unexpected data on an idle upstream connection',
+        'a backend sent data on an idle connection; closing the connection',
       )
       this.#break({ kind: 'malformed', detail: 'bytes on an idle connection', syscall: '' })
       return
@@ -374,7 +378,8 @@ export class UpstreamConnection {
 
   #onWriteFailed(error: NodeJS.ErrnoException): boolean {
     if (this.#state !== State.HEAD && this.#state !== State.BODY) return false
-    // No byte of this request reached the backend, so any readable data is not its response.
+    // The first write on a reused connection failed, so the backend has none of this request. Stop reading, because no
+    // readable data can be its response.
     if (this.isReused && this.#writeCount === 1) return false
     this.#writeFailure ??= failureOf(error)
     this.arm(this.#context.limits.lingerTimeoutMs)

@@ -6,7 +6,10 @@ import { UpstreamConnection, type UpstreamConnectionOwner, type UpstreamHandler 
 /** The number of tracked backends. Above it, those without an idle connection are evicted. */
 const TARGETS_MAX = 4096
 
-/** Abandoned requests delay the stop of an instance by at most this time. */
+/**
+ * When an instance is retired, its requests whose response is no longer needed get this long to finish, so that they
+ * delay the instance's stop by at most this time.
+ */
 const RETIRED_ABANDONED_MS = 30_000
 
 /**

@@ -1,4 +1,7 @@
-/** No accepted length or index is larger, so a larger integer is an attack or an error. */
+/**
+ * The largest HPACK integer that is decoded. No accepted length or index is larger, so a larger one is an attack or an
+ * error.
+ */
 const INTEGER_MAX = 2 ** 28
 /** The maximum number of octets after the prefix. RFC 7541 §5.1 allows this limit. */
 const CONTINUATIONS_MAX = 5
