@@ -11,7 +11,8 @@ import type { LogIndex, NodeId } from './types.ts'
 export function onAppend(machine: Machine, message: MsgApp): void {
   const { log, rules } = machine
   if (message.index < log.committed) {
-    // The entries up to the commit index match those of every future leader.
+    // The append starts below the commit index, so acknowledge that index: committed entries match those of every
+    // future leader.
     accept(machine, message.from, log.committed)
     return
   }

@@ -107,7 +107,7 @@ export function onGone(machine: Machine, { from }: MsgGone): void {
     .filter(voter => voter !== from)
     .indexOf(id)
   if (turn === 0) startElection(machine, rules.asksBeforeHastenedElection() ? 'preElection' : 'election')
-  // The current tick may be about to end, so the second voter waits at least two ticks.
+  // The other voters campaign in order, one tick apart. One tick is added, because the current one may be about to end.
   else if (turn > 0) machine.hastenedTicks = turn + 1
 }
 

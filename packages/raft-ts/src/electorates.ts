@@ -9,7 +9,7 @@ export function computeElectorates(conf: ConfState, changes: readonly ConfChange
   const confs = [conf]
   for (const change of changes) {
     const next = applyConfChange(confs.at(-1) ?? conf, change)
-    // A change that cannot be applied here will be overwritten before it is committed.
+    // Skip a change that cannot be applied here, because its entry will be overwritten before it is committed.
     if (next.ok) confs.push(next.value)
   }
   return confs

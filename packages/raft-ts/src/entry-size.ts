@@ -1,6 +1,9 @@
 import type { Entry, ProposedEntry } from './types.ts'
 
-/** The size of one change, and of the framing of several, in etcd's protobuf encoding. */
+/**
+ * The size in bytes of one step of a membership change in etcd's protobuf encoding. A list of steps adds
+ * `CHANGES_FRAME_BYTES`.
+ */
 const CHANGE_BYTES = 6
 const CHANGES_FRAME_BYTES = 2
 

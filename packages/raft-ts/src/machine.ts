@@ -137,7 +137,7 @@ export class Machine {
     assert(own !== undefined, 'a leader is a member')
     own.becomeReplicate()
     own.isRecentlyActive = true
-    // The log may contain an unapplied membership change. The last index is a safe upper bound for its position.
+    // The log may contain an unapplied membership change, so allow no new one until the whole current log is applied.
     this.pendingConfIndex = this.log.lastIndex()
     this.#setRole('leader')
   }

@@ -107,7 +107,7 @@ function confChangeRefusal(machine: Machine, { change }: ProposedEntry & { kind:
     wantsLeave: isLeaveJoint(change) || change.changes.length === 0,
   })
   if (reason !== undefined) return { reason }
-  // No other change is pending. So a change that is valid now is still valid when it is committed.
+  // Validate the change now. No other change is pending, so it will still be valid when it is committed.
   const next = applyConfChange(conf, change)
   return next.ok ? undefined : { reason: next.error, isImpossible: true }
 }

@@ -80,7 +80,8 @@ export function collectReady(machine: Machine, baseline: ReadyBaseline): Ready {
     hardState: isHardStateChanged(machine, baseline.hardState) || isChangeWaiting ? machine.hardState : undefined,
     entries,
     snapshot,
-    // No message may carry a term that is not durable yet (rule D2).
+    // If term or vote changed, hold all messages until the write is done: none may carry a term that is not durable
+    // (rule D2).
     messages: isPromiseChanged ? [] : machine.messages,
     messagesAfterAppend: isPromiseChanged ? [...machine.messages, ...toOthers] : toOthers,
     committed,
@@ -101,7 +102,8 @@ export function acceptReady(machine: Machine, ready: Ready): readonly Message[] 
   if (!machine.settings.asyncStorageWrites) {
     steps.push(...machine.messagesAfterAppend.filter(message => message.to === machine.id))
     steps.push(...appendResponses(machine, { snapshot: ready.snapshot }), ...applyResponses(machine, ready.committed))
-    // The caller writes the hard state before it applies any entry.
+    // The commit index counts as durable already, because the user of a Ready writes its hard state before applying any
+    // entry.
     if (ready.mustSync && ready.hardState !== undefined) log.commitIsDurable(ready.hardState.commit)
   } else log.holdWaitingChange()
   log.unstable.accept()

@@ -67,7 +67,8 @@ function tickLeader(machine: Machine): void {
   if (machine.electionElapsed >= machine.settings.electionTicks) {
     machine.electionElapsed = 0
     if (machine.settings.checkQuorum) onCheckQuorum(machine)
-    // Abort a transfer that has timed out (rule T3). It may have delayed leaving a joint configuration.
+    // Abort a leadership transfer that has timed out (rule T3). Then leave a joint configuration, if the transfer
+    // delayed that.
     if (machine.role === 'leader') {
       machine.abortTransfer()
       maybeLeaveJoint(machine)
@@ -189,7 +190,7 @@ function stepFollower(machine: Machine, message: Message): StepAnswer {
       followerOnTransfer(machine, message)
       return undefined
     case 'MsgForgetLeader':
-      // With lease-based reads, the leader must not be replaced before its lease ends.
+      // Keep the leader if reads are lease-based, because it must not be replaced before its lease ends.
       if (machine.settings.readOnly === 'safe') machine.leader = NONE
       return undefined
     case 'MsgGone':

@@ -66,7 +66,8 @@ export class ByteWriter {
   #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#buffer.length) return
-    // Grow to at least the exact size. A long value is often the last one, and then `finish` needs no copy.
+    // Double the buffer, or grow it to the exact size if that is larger. A long value is often the last one, and an
+    // exactly full buffer saves `finish` a copy.
     const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2))
     larger.set(this.#buffer.subarray(0, this.#length))
     this.#buffer = larger

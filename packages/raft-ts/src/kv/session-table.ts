@@ -92,7 +92,7 @@ export class SessionTable {
     writer.varint(this.#sessions.size)
     for (const [id, { lastUsed, firstPending, results }] of this.#sessions) {
       writer.varint(id).varint(lastUsed).varint(firstPending).varint(results.size)
-      // 0 encodes a conflict, because versions start at 1.
+      // Write each cached result as the version that it wrote, or as 0 for a conflict, because versions start at 1.
       for (const [sequence, result] of results)
         writer.varint(sequence).varint(result.kind === 'written' ? result.version : 0)
     }

@@ -130,7 +130,8 @@ export class AppliedMachine<R> {
     // Wait until the log has grown by the size of a snapshot, so that the cost per write does not grow with the state.
     const bytesMax = Math.max(limits.snapshotEveryBytes, this.#snapshotBytes * (1 + spread))
     const isLong = entries >= limits.snapshotEveryEntries || bytes >= bytesMax
-    // A new member can only be sent a snapshot whose configuration includes it (rule S6).
+    // Take a snapshot if the newest one lacks a member, because a member can only be sent a snapshot whose
+    // configuration includes it (rule S6).
     const newest = storage.snapshot
     const hasNewcomer = newest !== undefined && memberIds(this.#conf).some(id => !isMember(newest.conf, id))
     if (!isLong && !hasNewcomer && !this.#isSnapshotWanted) return false

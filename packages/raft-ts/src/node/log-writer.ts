@@ -29,7 +29,8 @@ export class LogWriter {
   async write(ready: Ready): Promise<void> {
     const { storage, metrics, tickMs, tell } = this.#options
     const { snapshot, entries } = ready
-    // Entries that follow a membership change must not be durable without the commit index of the change (rule D6).
+    // Include a deferred commit index, because entries that follow a membership change must not be durable without the
+    // commit index of the change (rule D6).
     const hardState = ready.hardState ?? this.#unwritten
     this.#unwritten = undefined
     this.#sinceTick = metrics.ticks

@@ -58,7 +58,8 @@ export class MemoryDisk {
     const torn = pending[whole]
     if (torn === undefined || torn.snapshot !== undefined || random.next() < 0.5) return
     const entries = torn.entries.slice(0, random.below(torn.entries.length + 1))
-    // Entries before the last surviving entry may be known to be committed (rule D6).
+    // Limit the surviving commit index to the entries before the last surviving one, as in a torn write to disk (rule
+    // D6).
     const last = entries.at(-1) ?? torn.entries[0]
     const commit = Math.min(torn.hardState?.commit ?? 0, (last?.index ?? Number.POSITIVE_INFINITY) - 1)
     const hardState = torn.hardState && { ...torn.hardState, commit: Math.max(commit, this.#hardState.commit) }

@@ -65,7 +65,7 @@ export class LogMirror {
   /** Records that a snapshot of this node's own state has become durable. */
   saved(id: SnapshotId): void {
     if (this.#snapshot !== undefined && id.index <= this.#snapshot.index) return
-    // The bootstrap snapshot of a new group precedes all entries.
+    // The first snapshot of a new group arrives while the log is empty, so the log starts from that snapshot.
     if (this.lastIndex === 0) this.#log.restore(withoutData(id))
     else this.#log.saveSnapshot(id.index, id.conf, NO_DATA)
     this.#snapshot = id

@@ -77,17 +77,17 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   maxQueuedBytes: 64 * MEBIBYTE,
   maxProposalBytes: 16 * MEBIBYTE,
   maxBatchBytes: MEBIBYTE,
-  // This is long enough for several elections.
+  // Ten seconds let a request outlast several elections.
   requestTimeoutMs: 10_000,
   snapshotEveryBytes: 64 * MEBIBYTE,
   snapshotEveryEntries: 200_000,
   trailingEntries: 10_000,
   maxSnapshotBytes: 4096 * MEBIBYTE,
-  // Transferring 4 GiB at 10 MB/s takes seven minutes.
+  // Ten minutes cover the largest snapshot: transferring 4 GiB at 10 MB/s takes seven minutes.
   snapshotTimeoutMs: 600_000,
-  // A chunk is only 256 KiB, but the final sync of a large snapshot can be slow.
+  // A transfer may pause for 30 s, because the final sync of a large snapshot can be slow. A chunk is only 256 KiB.
   snapshotStallTimeoutMs: 30_000,
-  // A disk that has not responded by then is assumed to be stuck.
+  // A stopping node waits five seconds for a pending write, and then assumes that the disk is stuck.
   stopTimeoutMs: 5000,
 }
 

@@ -252,7 +252,8 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#send(ready.messages)
     const writing = ready.mustSync ? this.#writer.write(ready) : undefined
     if (writing === undefined && ready.hardState !== undefined) this.#writer.noteLater(ready.hardState)
-    // Entries that are already durable here need not wait for the current write.
+    // Apply the committed entries that are already durable here at once, because they need not wait for the current
+    // write.
     const early = ready.snapshot === undefined ? this.#applyDurable(ready.committed) : 0
     await writing
     this.#send(ready.messagesAfterAppend)
@@ -323,7 +324,7 @@ export class RaftNode<R> implements AsyncDisposable {
       return
     }
     const received = await this.#snapshots.receive(message, chunks).catch(error => {
-      // The sender may retry, but a disk failure is fatal (rule D8).
+      // The sender may retry a failed snapshot transfer, but a failure of our disk stops this node (rule D8).
       if (error instanceof RaftNodeError && error.code === 'RAFT_LOG_FAILED') this.#fail(error)
       throw error
     })

@@ -2,7 +2,10 @@ import { connect, type Socket } from 'node:net'
 import type { NodeId } from '../../index.ts'
 import type { PeerAddress } from './tcp-options.ts'
 
-/** The maximum number of probes. An exiting process may still hold its port when its connections close. */
+/**
+ * How often a peer's port is probed to learn whether its process has exited. One probe is not enough, because an
+ * exiting process may still hold its port when its connections close.
+ */
 const ASKED_MAX = 3
 /** The delay between two probes. */
 const ASK_AGAIN_MS = 30

@@ -53,7 +53,7 @@ export function receiveSnapshot(
 ): (frame: Frame) => void {
   const pieces = new PieceQueue(socket)
   let isBegun = false
-  // A snapshot transfer may be slow. The sender enforces the deadline.
+  // Disable the socket's idle timeout, because a snapshot transfer may be slow. The sender enforces the deadline.
   socket.setTimeout(0)
   socket.on('close', () => pieces.end(new RaftNodeError('The sender went away.', { code: 'RAFT_SNAPSHOT_FAILED' })))
   const begin = (payload: Buffer): void => {

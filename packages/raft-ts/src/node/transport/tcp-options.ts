@@ -47,12 +47,13 @@ export const DEFAULT_TCP_LIMITS: TcpTransportLimits = {
   maxQueuedBytes: 32 * MEBIBYTE,
   maxFrameBytes: 64 * MEBIBYTE,
   maxConnections: 1024,
-  // This is ample, because a group has few members and each opens at most two connections.
+  // 64 unauthenticated connections are ample, because a group has few members and each opens at most two.
   maxPendingConnections: 64,
-  // A reachable host accepts a connection well within this time.
+  // A reachable host accepts a connection well within two seconds.
   connectTimeoutMs: 2000,
-  // The delay is shorter than any sensible election timeout, but long enough to avoid a busy loop.
+  // The reconnect delay is shorter than any sensible election timeout, but long enough to avoid a busy loop.
   reconnectMs: 100,
-  // Without this timeout, TCP's retransmission backoff could stall a connection for minutes after a partition heals.
+  // Reconnect if sent data gets no response for three seconds. Otherwise TCP's retransmission backoff could stall the
+  // connection for minutes after a partition heals.
   silentMsMax: 3000,
 }

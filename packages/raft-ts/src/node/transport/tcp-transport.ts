@@ -16,7 +16,10 @@ import {
   type TcpTransportOptions,
 } from './tcp-options.ts'
 
-/** The frame size limit until the hello is accepted. A hello contains only a group name and two node ids. */
+/**
+ * The frame size limit until a connection's first frame (the hello) is accepted. A hello contains only a group name and
+ * two node ids.
+ */
 const HELLO_BYTES_MAX = 4096
 /** Messages that a node may send on behalf of another: forwarded requests, and requests for a leadership transfer. */
 const PASSED_ON: ReadonlySet<Message['type']> = new Set(['MsgProp', 'MsgReadIndex', 'MsgTransferLeader'])

@@ -5,7 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import type { AppendFile, FileSystem, LockOutcome, ReadFile } from './file-system.ts'
 
 const FLAGS = { append: 'a', create: 'w', exclusive: 'wx' } as const
-/** The log is private, so only its owner has access. */
+/** The permissions of log files. The log is private, so only the user who owns the files has access. */
 const FILE_MODE = 0o600
 const DIRECTORY_MODE = 0o700
 

@@ -18,7 +18,10 @@ import { readEntry, writeEntry } from '../wire/entry-codec.ts'
 
 /** The size of a record's header. */
 export const RECORD_HEAD_BYTES = 9
-/** A longer payload means corruption, because a payload is only one entry or one piece of a snapshot. */
+/**
+ * The size limit of a record's payload. A longer one means corruption, because a payload is only one entry or one piece
+ * of a snapshot.
+ */
 export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024
 
 /** The record types. Their numbers must never change. */

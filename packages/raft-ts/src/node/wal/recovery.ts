@@ -27,7 +27,10 @@ import { openSnapshotFile, parseSnapshotName } from './snapshot-file.ts'
 
 const SEGMENT_NAME = /^([0-9]{16})\.wal$/
 
-/** A state record holds only a few varints, so a search for one can skip longer payloads. */
+/**
+ * The size limit of a state record's payload (term, vote, commit index and durable offset, as varints). A search for
+ * such a record can skip longer payloads.
+ */
 const STATE_BYTES_MAX = 64
 
 /** Returns the file name of a segment. The names sort by sequence number. */
@@ -190,7 +193,8 @@ class Replay {
     const lastIndex = base.index + entries.length
     const { term, vote, commit } = this.#hardState
     if (commit > lastIndex) throw logTooShort(directory, { commit, lastIndex })
-    // A snapshot proves its term and that its entries are committed, even if the record that refers to it is missing.
+    // Raise the term and the commit index to those of the snapshot. The snapshot proves both, even if the log record
+    // that refers to it is missing.
     const isSnapshotNewer = base.term > term
     const hardState = {
       term: isSnapshotNewer ? base.term : term,

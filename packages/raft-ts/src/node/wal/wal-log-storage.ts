@@ -226,7 +226,8 @@ export class WalLogStorage implements LogStorage {
   async #append({ hardState, snapshot, entries }: LogBatch): Promise<void> {
     const writer = new RecordWriter(this.#segments.salt)
     const state = hardState ?? { ...this.#writtenState, commit: this.#mirror.hardState.commit }
-    // The commit index must not exceed the preceding entries, because only the start of a torn batch survives.
+    // Adds a state record whose commit index covers only the entries written before it, because a crash may keep only
+    // the start of a batch.
     const addState = (before: LogIndex): void => {
       const commit = Math.max(this.#writtenState.commit, Math.min(state.commit, before))
       this.#writtenState = { term: state.term, vote: state.vote, commit }

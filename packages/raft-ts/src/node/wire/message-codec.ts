@@ -89,7 +89,7 @@ function writeBody(writer: ByteWriter, message: WireMessage): void {
       return
     case 'MsgVoteResp':
     case 'MsgPreVoteResp':
-      // Indexes start at 1, so 0 means that the voter reports no commit (rule E9).
+      // A voter that reports no commit index (rule E9) is encoded as 0, because indexes start at 1.
       writer
         .varint(message.reject ? 1 : 0)
         .varint(message.knownCommit?.index ?? 0)
