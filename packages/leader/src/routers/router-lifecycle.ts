@@ -269,6 +269,6 @@ export class RouterLifecycle implements SessionSource {
 }
 
 function deathIsPending(routerId: RouterId): WaiterError {
-  const message = `router ${routerId} was given up, and not all routers have acknowledge of it: it may attach when they have`
+  const message = `router ${routerId} was given up, and not all routers have acknowledged that: it may attach when they have`
   return new WaiterError(message, { code: 'WTR_ROUTER_GIVEN_UP', status: 503, retryable: true })
 }
