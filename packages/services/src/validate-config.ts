@@ -37,7 +37,8 @@ function findDefaultsProblems(config: ServicesConfig): string[] {
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
     missingRequiredAllowed: true,
-    // The defaults name every parameter, including those that would select `waiter` in a token.
+    // Name the policy, because the defaults include the tuning parameters that would otherwise select the policy
+    // `waiter`.
     defaultPolicy: 'adaptive',
   })
   return validated.ok ? [] : validated.error.problems.map(({ message }) => `defaults: ${message}`)

@@ -103,7 +103,10 @@ function judgeByRules({ origin, path, method, rules }: CorsRequest): CorsVerdict
   return { isAllowed: false, reason: 'none of the token’s cors-rules allows origin, path and method' }
 }
 
-/** Rules were validated when they were written. An invalid pattern matches nothing. */
+/**
+ * Returns true if the text fully matches a CORS pattern. Patterns are validated on write; an invalid one matches
+ * nothing.
+ */
 function matches(pattern: string, text: string): boolean {
   const compiled = compilePattern(pattern)
   return compiled.ok && compiled.value.matches(text)

@@ -14,7 +14,10 @@ export interface Entitlements {
   mayAdminister(subject: string): boolean
 }
 
-/** Anyone could have a principal such as `root@example.com`, but on a host this account has every privilege. */
+/**
+ * The account with every privilege on a host. A principal such as `root@example.com`, which anyone could have, must not
+ * get this name merely by losing its domain.
+ */
 const SUPERUSER = 'root'
 /** In descriptions, `*` means every user. It must never become the name of a principal such as `*@example.com`. */
 const EVERY_USER = '*'

@@ -11,7 +11,10 @@ export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /** The parameters that determine which program runs, and in which environment. */
 const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
-/** Parameters that give a pod credentials. They follow the same rule as `env`. */
+/**
+ * Parameters that give a pod credentials. Like `env`, they are withheld from a service that may not get the token's
+ * secrets.
+ */
 const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-account'] as const
 /** The parameters that change a pod's program or node. Even an empty value counts, as it replaces the token's value. */
 const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
@@ -132,7 +135,8 @@ function isOverridden(
   entitlements: Entitlements,
 ): boolean {
   if (decides(headers.parameters)) return true
-  // Parameters that the owner allows are part of the owner's program.
+  // A header that sets a variable from `allowed-params` does not count as changing the program, since the owner allows
+  // it.
   const allowed = source.description['allowed-params'] ?? []
   if (Object.keys(headers.params).some(name => !allowed.includes(name))) return true
   return sources.some(other => decides(other.description as JsonObject) && !hasSameAuthor(source, other, entitlements))

@@ -40,7 +40,7 @@ export interface Sender {
 
 export type HostVerdict = 'allowed' | 'page-of-a-token' | 'foreign-name'
 
-/** Nobody can register these names on the Internet. Clusters and private networks use them. */
+/** Matches host names of clusters and private networks. An attacker cannot register them on the Internet. */
 const PRIVATE_NAME = /\.(?:svc|local|internal|localhost)\.?$/
 
 /** Decides whether a request may name something other than the token of its host. */
@@ -74,6 +74,7 @@ export function isFromBrowser(head: { get(name: string): string | undefined }): 
   const has = (name: string): boolean => head.get(name) !== undefined
   if (has('sec-fetch-site') || has('origin') || has('referer')) return true
   if (BROWSER_AGENT.test(head.get('user-agent') ?? '')) return true
-  // Node's fetch sends both, and also `sec-fetch-mode`. Browsers send that only with `sec-fetch-site`, and scripts cannot set it.
+  // Node's fetch also sends both `accept-` headers, but adds `sec-fetch-mode`. Browsers send that header only with
+  // `sec-fetch-site`, and scripts cannot set it.
   return has('accept-language') && has('accept-encoding') && !has('sec-fetch-mode')
 }

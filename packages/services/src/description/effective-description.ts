@@ -72,6 +72,6 @@ export function profileParameters(name: string | undefined, config: ServicesConf
   for (const { name: parameter } of PARAMETERS) {
     if (Object.hasOwn(defaults, parameter)) parameters[parameter] = defaults[parameter]
   }
-  // `validateServicesConfig` has checked the profile's values.
+  // The cast is safe, because `validateServicesConfig` has checked the profile's values.
   return parameters as ServiceDescription
 }

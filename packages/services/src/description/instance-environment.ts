@@ -6,7 +6,7 @@ import { CONFIG_TOKEN_VARIABLE } from '../request/resolve-descriptor.ts'
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition
   readonly clusterName: string
-  /** The password with which Waiter authenticates to this service's instances. The composition root derives it. */
+  /** The password with which Waiter authenticates to this service's instances. */
   readonly password: string
   /** The home directory. Undefined if the container image defines it. */
   readonly home: string | undefined

@@ -32,7 +32,7 @@ export const checkMetricGroup: ValueCheck = (value, name) => {
 const HOST_CHARS_MAX = 255
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9_.-]*[a-z0-9_])?|\[[0-9a-f:.]+\])(?::\d{1,5})?$/i
 
-/** The value is sent unchanged as a `Host` header. */
+/** Accepts a host name or address with an optional port, because the value is sent unchanged as a `Host` header. */
 export const checkHost: ValueCheck = (value, name) => {
   if (typeof value === 'string' && value.length <= HOST_CHARS_MAX && HOST.test(value)) return undefined
   return `${name} must be a host name or an address of at most ${HOST_CHARS_MAX} characters, and may have a port: localhost:8080.`
@@ -40,7 +40,7 @@ export const checkHost: ValueCheck = (value, name) => {
 
 const URL_CHARS_MAX = 2048
 
-/** The value becomes the target of a request line, so it must not contain characters that end that line. */
+/** Accepts a URL path. It goes into an HTTP request line, so it must not contain characters that end that line. */
 export const checkUrlPath: ValueCheck = (value, name) => {
   const isValid = typeof value === 'string' && value.length <= URL_CHARS_MAX && /^\/[\x21-\x7e]*$/.test(value)
   if (isValid) return undefined

@@ -305,7 +305,7 @@ const DECLARATIONS: Declarations = {
   },
   'min-instances': {
     ...OVERRIDABLE,
-    // `validateDescription` checks that the scaling policy allows 0.
+    // Accept 0 here. `validateDescription` checks separately that the scaling policy allows it.
     check: integerBetween(0, 2000),
     default: 1,
     about:

@@ -7,7 +7,9 @@ import type { ServiceDefinition, ServiceDescription } from './description.ts'
 import { profileParameters, type ServiceOverrides } from './effective-description.ts'
 import type { DefaultedParameters, ScalingPolicyName } from './parameters.ts'
 
-/** A service that sets one of these was tuned for the policy `waiter`. */
+/**
+ * The tuning parameters of the scaling policy `waiter`. A service that sets one of them was written for that policy.
+ */
 const WAITER_SETTINGS = ['scale-factor', 'scale-up-factor', 'scale-down-factor', 'idle-timeout-mins'] as const
 
 /** How a service is scaled. This is not part of its description, so it changes no id, etag or response. */
@@ -16,7 +18,8 @@ export interface ScalingChoice {
   /** The policy may stop the last instance. */
   readonly scalesToZero: boolean
   /**
-   * True if `idle-timeout-mins` was set explicitly. It then also stops a service for which the policy plans a start.
+   * True if `idle-timeout-mins` was set explicitly. That timeout then stops an idle service even if the scaling policy
+   * plans to start an instance for it.
    */
   readonly hasIdleTimeout: boolean
   /** The wall-clock time until which one instance is kept, because requests would otherwise go to another version. */
@@ -64,7 +67,7 @@ export function chooseScaling({ definition, overrides, tokens, config }: Scaling
   const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
   return {
     policy,
-    // Clients of a bypass service connect to its instances, so their requests cannot start one.
+    // Keep one instance if clients bypass the routers, because their requests could not start one.
     scalesToZero: !hasMinimum && effective['idle-timeout-mins'] !== 0 && !isBypassService(effective),
     hasIdleTimeout: isSet('idle-timeout-mins'),
     keepsOneUntilMs: Math.max(0, ...tokens.map(token => rolloutEndOf(token, config))),

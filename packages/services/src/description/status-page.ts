@@ -17,7 +17,7 @@ export interface StatusPageRecord {
   readonly without: readonly ServiceId[]
 }
 
-/** The limit on services in a record. Rollbacks do not reach older versions. */
+/** The most services without a status page that are recorded per token. Rollbacks do not reach older versions. */
 const SERVICES_MAX = 8
 
 /**
@@ -42,7 +42,10 @@ export interface StatusPageInput {
   readonly records: readonly StatusPageRecord[]
 }
 
-/** Returns undefined if the page was configured or is known to exist. Only 2xx counts as healthy then (rule M6). */
+/**
+ * Returns whether a service's default status page is `untried` or `missing`. Returns undefined if the page was
+ * configured or is known to exist; only 2xx counts as healthy then (rule M6).
+ */
 export function findStatusPage({ serviceId, core, config, records }: StatusPageInput): StatusPage | undefined {
   if (isHealthCheckUrlChosen(core, config)) return undefined
   if (records.some(({ without }) => without.includes(serviceId))) return 'missing'

@@ -26,7 +26,7 @@ export interface ValidationOptions {
   readonly config: ServicesConfig
   /** True for tokens, which may omit required parameters and may set `run-as-user: "*"`. */
   readonly missingRequiredAllowed: boolean
-  /** Another token or a header may still set `ports`, so port indexes are not compared with its default. */
+  /** True if another token or a header may still set `ports`. Port indexes are then not checked against its default. */
   readonly isPartial?: boolean
   /** The policy that applies if `scaling-policy` is not set. Defaults to the policy that a new token would get. */
   readonly defaultPolicy?: ScalingPolicyName | undefined
@@ -106,7 +106,7 @@ function findMissing(input: JsonObject, merged: ServiceDescription): Description
     }))
 }
 
-/** The policy `waiter` always keeps one instance, so it cannot honour a minimum of 0. */
+/** Reports `min-instances: 0` as a problem under the scaling policy `waiter`, which always keeps one instance. */
 function findZeroMinimum(
   description: ServiceDescription,
   merged: ServiceDescription,

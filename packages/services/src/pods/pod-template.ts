@@ -88,7 +88,10 @@ const valueFrom = fields({
   fieldRef,
   secretKeyRef: reference('secrets', { key: text }),
 })
-/** HTTP and TCP hooks are left out: the kubelet would call any host from the node's network. */
+/**
+ * A container's lifecycle hook. HTTP and TCP hooks are refused, as the kubelet would call any host from the node's
+ * network.
+ */
 const hook = fields({ exec: fields({ command: texts }), sleep: fields({ seconds: count }) })
 const resources = (amounts: Readonly<Record<string, Shape>>): Shape =>
   fields({ requests: fields(amounts), limits: fields(amounts) })
@@ -117,7 +120,10 @@ const otherContainer = fields(
   },
   ['name', 'image'],
 )
-/** The image, CPUs, memory and ports of the service's own container come from its parameters. */
+/**
+ * Checks a container of a pod template. The service's own container allows fewer fields, because its image, CPUs,
+ * memory and ports come from the service's parameters.
+ */
 const container: Shape = (value, path, found) =>
   (isJsonObject(value) && value.name === APP_CONTAINER ? appContainer : otherContainer)(value, path, found)
 

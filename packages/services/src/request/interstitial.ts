@@ -1,5 +1,5 @@
 const BYPASS = 'x-waiter-bypass-interstitial='
-/** How long the bypass parameter of an interstitial page stays valid. */
+/** How long the query parameter that skips the "service is starting" (interstitial) page stays valid. */
 const BYPASS_MS = 10_000
 
 /** The result of looking for the interstitial page's bypass parameter in a query. */

@@ -72,12 +72,13 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     const value = headers.get(name)
     return value === undefined ? fallbackMs : readTimeout({ name, value, fallbackMs, maxMs, warnings: toWarnings })
   }
-  // A header cannot remove the cap, so the value 0 means the longest time that the cap or the token allows.
+  // A timeout header cannot disable the timeout, so 0 means the maximum for headers, or the token's timeout if longer.
   const readLimit = (name: string, fallbackMs: number, toWarnings = warnings): number =>
     isZero(headers.get(name))
       ? Math.max(fallbackMs, limits.headerTimeoutMsMax)
       : read(name, fallbackMs, limits.headerTimeoutMsMax, toWarnings)
-  // A `queue-timeout-ms` of 0 is different: it refuses requests that would have to wait, which sheds load.
+  // A token's socket or streaming timeout of 0 means no limit. A `queue-timeout-ms` of 0 is different: it refuses
+  // requests that would have to wait, which sheds load.
   const tokenSocketMs = timeouts.socketTimeoutMs || Number.POSITIVE_INFINITY
   const tokenStreamingMs = timeouts.streamingTimeoutMs || Number.POSITIVE_INFINITY
   const eventFallbackMs = timeouts.isStreamingTimeoutSet

@@ -93,7 +93,7 @@ function joinVersions({ versions, services, withdrawals }: StandingInput): reado
     const succession = service?.successions.findLast(one => one.version === etag)
     const withdrawal =
       withdrawals.find(one => one.version === etag && one.serviceId === serviceId)?.reason ??
-      // The leader reports a withdrawal slightly before the store has it.
+      // Also use the leader's rollout state, because it shows a withdrawal slightly before the store does.
       (succession?.kind === 'withdrawn' ? succession.reason : undefined) ??
       // An earlier write that describes the same service counts as withdrawn, too.
       joined.findLast(newer => newer.serviceId === serviceId)?.withdrawal

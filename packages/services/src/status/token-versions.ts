@@ -75,7 +75,9 @@ export interface RollbackInput {
   readonly viewer: TokenViewer
 }
 
-/** A rollback does not change who controls the token, and neither begins nor ends maintenance. */
+/**
+ * The keys that a rollback leaves as they are, so that it changes neither who controls the token nor its maintenance.
+ */
 const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
 
 /**
@@ -89,7 +91,7 @@ export function planRollback({
   to,
   viewer,
 }: RollbackInput): Result<JsonObject, TokenError> {
-  // The variables of a former owner may be that user's secrets.
+  // Do not roll back to a former owner's version, because its variables may be that user's secrets.
   const earlier = writesOf(latest.previous).filter(
     record => record.owner === latest.owner && mayReadVersion(latest, record, viewer),
   )
@@ -99,7 +101,7 @@ export function planRollback({
     const what = to === undefined ? 'to go back to' : JSON.stringify(to)
     return err(tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${token}`, { token }))
   }
-  // A split would send a share of the requests to the version that the user wants to leave.
+  // Drop `traffic-split`, because it would send a share of the requests to the version that the user is rolling back.
   const restored = Object.entries(editableOf(target)).filter(([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split')
   const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
   return ok(Object.fromEntries([...restored, ...kept]))

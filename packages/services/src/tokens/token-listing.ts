@@ -201,7 +201,9 @@ function showPaths(record: TokenRecord, paths: readonly string[]): JsonObject {
   return shown
 }
 
-/** Copies the maps along the path, because they may belong to a stored token. */
+/**
+ * Returns `parent` with a value set at a path. The maps on the path are copied, as they may belong to a stored token.
+ */
 function withValue(parent: unknown, [key, ...rest]: readonly string[], value: unknown): unknown {
   if (key === undefined) return value
   const map = isJsonObject(parent) ? parent : {}

@@ -103,7 +103,8 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   const record = {
     ...edited,
     cluster,
-    // A copy from another cluster or a backup keeps its `deleted` field, which shows which release wrote it.
+    // Write `deleted: false`, whose absence marks a token of release 0.1.0. A copy from another cluster or a backup
+    // keeps the field as it is.
     ...(isCopy(input.body, isAdminMode) ? {} : { deleted: false }),
     'last-update-time': input.nowMs,
     'last-update-user': user,

@@ -80,7 +80,10 @@ function readOne(key: string, value: unknown): Result<unknown, TokenError> {
     : err(tokenError(400, `${key} must be a non-empty string of at most ${TEXT_CHARS_MAX} characters`))
 }
 
-/** Former versions were valid when they were made, so only their shape is checked; unknown keys are dropped. */
+/**
+ * Parses a token's history. Former versions were valid when written, so only their shape is checked. Unknown keys are
+ * dropped.
+ */
 function readPrevious(value: unknown, historyLengthMax: number): Result<PreviousToken | undefined, TokenError> {
   if (!isJsonObject(value)) return err(tokenError(400, 'previous must be a map'))
   if (Object.keys(value).length === 0 || historyLengthMax === 0) return ok(undefined)

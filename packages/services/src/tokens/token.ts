@@ -40,8 +40,9 @@ export interface TokenUserMetadata {
 export interface TokenSystemMetadata {
   readonly cluster: string
   /**
-   * Release 0.1.0 omits this field unless it is true (see `isOfFirstRelease`). Unlike a new field, it is accepted by
-   * all releases, is carried by backups and the syncer, and gives the same etag everywhere.
+   * True if the token is deleted. Release 0.1.0 omits the field otherwise, so its absence identifies that release (see
+   * `isOfFirstRelease`). Unlike a new marker field, it is accepted by all releases, is carried by backups and the token
+   * syncer, and gives the same etag everywhere.
    */
   readonly deleted?: boolean
   readonly 'last-update-time': Millis

@@ -12,7 +12,10 @@ interface Part {
   readonly re2: string
   /** The size of the part as an automaton, with repetitions expanded. */
   readonly states: number
-  /** The number of states at the part's end. They do not count towards the limit if the pattern ends there. */
+  /**
+   * The number of automaton states at the part's end. They do not count towards the size limit if the pattern ends
+   * there.
+   */
   readonly closingStates: number
 }
 
@@ -142,7 +145,7 @@ function readRepeat(reader: Reader, item: Part): Part {
   else if (char === '{') range = readBraces(reader)
   else return item
   reader.index++
-  // A lazy repetition matches the same whole texts as a greedy one.
+  // Skip the `?` of a lazy repetition, because it matches the same whole texts as a greedy one.
   if (reader.source[reader.index] === '?') reader.index++
   if ('*+?{'.includes(reader.source[reader.index] ?? ' ')) throw new PatternProblem('repeats a repetition.')
   return repeat(item, ...range)
@@ -151,7 +154,7 @@ function readRepeat(reader: Reader, item: Part): Part {
 function repeat(item: Part, min: number, max: number): Part {
   const isOpen = max === Number.POSITIVE_INFINITY
   const states = min * item.states + (isOpen ? item.states + 2 : (max - min) * (item.states + 1))
-  // RE2 limits the product of nested repetitions, even if they repeat nothing.
+  // Drop a repetition of nothing, because RE2 would still count it towards its limit on nested repetitions.
   if (states === 0) return EMPTY
   return {
     re2: `(?:${item.re2}){${min},${isOpen ? '' : max}}`,

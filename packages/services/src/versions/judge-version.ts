@@ -40,7 +40,10 @@ export interface JudgeConfig {
   /** The median latency must exceed the predecessor's by both this margin and `latencyFactor`. */
   readonly latencyMarginMs: number
   readonly latencyFactor: number
-  /** The margin and factor when most requests have not ended. They are higher, because the outcome is unknown. */
+  /**
+   * The latency margin and factor that apply while most of the new version's requests are still running. They are
+   * higher than the usual ones, because the outcome of those requests is unknown.
+   */
   readonly lingeringMarginMs: number
   readonly lingeringFactor: number
 }

@@ -125,7 +125,10 @@ function describe(record: TokenRecord | PreviousToken): string {
   return canonicalJson([pickParameters(record), record['service-mapping'] ?? null])
 }
 
-/** Uses the tokens' current metadata. No request can name a deleted token, so nothing falls back to its versions. */
+/**
+ * Returns how long a stale service is kept for fallback, by its tokens' current metadata. The result is 0 for a deleted
+ * token, because no request can name it.
+ */
 function computeKeepMs({ sources }: ServiceReference, { findToken, config }: StalenessInput): Millis {
   if (sources.some(({ token }) => findToken(token)?.deleted === true)) return 0
   const merged = Object.assign({}, ...sources.map(({ token }) => findToken(token) ?? {})) as PreviousToken

@@ -22,7 +22,10 @@ export interface WithdrawalRecord {
   readonly withdrawals: readonly Withdrawal[]
 }
 
-/** This limit exceeds the length of a token's history, because one version may describe one service per requester. */
+/**
+ * The most withdrawals that are stored per token. It exceeds the length of a token's history, because a version that
+ * runs as the requester has one service, and one withdrawal, per user.
+ */
 export const WITHDRAWALS_PER_TOKEN_MAX = 32
 
 /** Adds a withdrawal to the record. A version of a service is withdrawn only once, so later reasons are ignored. */
