@@ -5,12 +5,15 @@ import type { Picker } from './picker.ts'
 
 /** The weight of the newest response in an instance's moving average of latency. */
 const NEWEST_WEIGHT = 1 / 8
-/** There are two latency classes per doubling. Smaller differences are noise. */
+/** Instances are grouped into classes of similar latency, this many per doubling. Smaller differences are noise. */
 const CLASSES_PER_DOUBLING = 2
 /** A failure counts as a latency of at least this many times the usual one. */
 const FAILURE_FACTOR = 2
 const LATENCY_MS_MAX = 60_000
-/** The lower bound of each latency class. A comparison costs a tenth of a logarithm, and the class rarely changes. */
+/**
+ * The lower bound of each latency class. Checking the bounds costs a tenth of computing the class with a logarithm, and
+ * an instance's class rarely changes.
+ */
 const BOUNDS_MS: Float64Array = Float64Array.from(
   { length: classOf(LATENCY_MS_MAX) + 2 },
   (_, latencyClass) => 2 ** (latencyClass / CLASSES_PER_DOUBLING) - 1,

@@ -105,7 +105,7 @@ export class LoadBuckets {
     let bucket = 0
     for (let left = this.#used; left !== 0; left &= left - 1) {
       bucket = lowestBit(left)
-      // The buckets between the last one seen and the limit are empty, so all buckets up to the limit are cold.
+      // The buckets between the last one seen and the limit are empty, so all up to the limit count as lightly loaded.
       if (seen > 0 && bucket > limit) return limit
       seen += this.#heaps[bucket]!.length
       if (seen >= wanted || bucket >= limit) return bucket

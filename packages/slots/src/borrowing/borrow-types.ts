@@ -39,7 +39,8 @@ export interface SlotGrant {
   readonly serviceId: ServiceId
   readonly instance: BorrowedInstance
   /**
-   * The borrower may reuse the slot for requests that have waited longer than this, because no other request is older.
+   * The borrower may reuse the slot for requests that have waited longer than this, because no request at another
+   * router has waited as long.
    */
   readonly keepAgeMs: number
 }

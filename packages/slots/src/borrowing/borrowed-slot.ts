@@ -18,7 +18,7 @@ export class BorrowedSlot implements Slot {
   readonly isRetired = false
   /** The slot may be reused for requests that began to wait before this time. */
   readonly keepBeforeMs: number
-  /** The local slot that also counts this request, once the router's own reservation machine has adopted it. */
+  /** The local slot that counts this request too, once the lender may no longer do so (`ReservationMachine.adopt`). */
   adopted: Slot | undefined
   /** How many times the slot was reused for another request. */
   keeps = 0

@@ -17,7 +17,10 @@ import { BorrowedSlot } from './borrowed-slot.ts'
 export interface SlotBorrowerOptions {
   readonly find: FindService
   readonly nowMs: () => number
-  /** Called once when messages are pending. The caller must call `collect` at the end of the turn. */
+  /**
+   * Called once when messages for lenders are pending. It must schedule `collect` for the end of this event loop
+   * iteration.
+   */
   readonly onNews: () => void
 }
 
@@ -35,7 +38,7 @@ interface Lender {
   /** The id of the last grant received on the current stream. */
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
-  /** The queue tickets of the requests that were sent to the lender, by service. */
+  /** The ids (queue tickets) of the waiting requests that were reported to the lender, by service. */
   readonly sent: Map<ServiceId, number[]>
   returns: SlotReturn[]
 }
@@ -132,7 +135,8 @@ export class SlotBorrower {
     const isRefused = (this.#refused.get(slot.instanceId) ?? Number.NEGATIVE_INFINITY) > this.#options.nowMs()
     if (!isRefused && this.#bind(slot)) return
     this.borrowedUnused += 1
-    // The failure makes the lender eject the instance, and lend a slot of another one.
+    // Return an unreachable instance's slot as `connect-failed`, so that the lender ejects it and lends another one's
+    // slot.
     this.#giveBack(slot, isRefused ? 'connect-failed' : 'unused')
     if (isRefused) this.noteQueue(slot.serviceId)
   }
@@ -283,7 +287,8 @@ export class SlotBorrower {
   #mayKeep(slot: BorrowedSlot, status: ReleaseStatus): boolean {
     if (slot.adopted !== undefined || slot.keeps >= KEEPS_MAX || !this.#lenders.get(slot.lenderId)?.isConnected)
       return false
-    // Only a response proves that the instance is still reachable. The lender may have lost it meanwhile.
+    // Reuse the slot only after a success, because nothing else proves that the instance is still reachable. The lender
+    // may have lost it meanwhile.
     if (status !== 'success') return false
     const [next] = this.#options.find(slot.serviceId)?.machine.nextRequests(1) ?? []
     return next !== undefined && next.link.sinceMs <= slot.keepBeforeMs + AGE_SLACK_MS

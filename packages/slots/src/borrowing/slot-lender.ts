@@ -16,7 +16,7 @@ const NEEDS_MAX = 10_000
 
 export interface SlotLenderOptions {
   readonly find: FindService
-  /** Sends a grant. The caller batches the grants of one turn. */
+  /** Sends a slot grant to a borrower. The implementation batches the grants of one event loop iteration. */
   readonly send: (borrowerId: RouterId, grant: SlotGrant) => void
   readonly nowMs: () => number
 }

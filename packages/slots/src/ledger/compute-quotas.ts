@@ -1,8 +1,8 @@
 /** The fraction of all slots that is split evenly among routers with demand. The rest is split by demand. */
 const EVEN_SHARE = 0.2
 /**
- * Scarce slots are concentrated on a few routers, because a waiting request registers with each holder and may cause
- * unused loans. A single holder is too few: if it dies, no slot is usable until its death is detected.
+ * The fewest routers on which scarce slots are concentrated. Few holders are better, because a waiting request asks
+ * each holder and may cause unused loans. One is too few: if it dies, no slot is usable until its death is detected.
  */
 const FEW_HOLDERS_MIN = 2
 const FEW_SLOTS_PER_HOLDER = 4

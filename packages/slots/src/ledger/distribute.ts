@@ -146,8 +146,8 @@ function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceI
 }
 
 /**
- * Returns the smallest shortfall worth a move. Scarce slots are all busy, so a move waits for a request and two
- * messages.
+ * Returns how many slots a router must lack before slots are moved to it. The threshold is higher if slots are scarce:
+ * all are busy then, so a move must wait for a request to end and for two messages.
  */
 function worthMoving({ total }: Party, isScarce: boolean): number {
   return isScarce && total > 0 ? 1 + total / 4 : 1

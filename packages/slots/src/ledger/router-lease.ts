@@ -26,7 +26,10 @@ export class RouterLease {
   /** The router's recent peak demand. Shares follow this value, so that they do not change with every request. */
   lastingDemand = 0
   #peakDemand = 0
-  /** True if the router had waiting requests for the whole last round, but had no slot and could not borrow one. */
+  /**
+   * True if the router had waiting requests for a whole round (`TURNS_PER_ROUND`), but could neither use nor borrow a
+   * slot.
+   */
   isStarved = false
   #begun = 0
   #begunBefore = 0
@@ -64,19 +67,22 @@ export class RouterLease {
     this.lastingDemand = Math.max(this.lastingDemand, demand)
   }
 
-  /** Counts one request whose load report has not arrived yet. It counts until the end of the next turn. */
+  /** Counts one request whose load report has not arrived yet. It counts until the end of the next rebalancing turn. */
   expectDemand(): void {
     this.#peakDemand = Math.max(this.#peakDemand, 1)
     this.lastingDemand = Math.max(this.lastingDemand, 1)
   }
 
-  /** Ends a turn, and halves the demand from earlier turns. */
+  /** Ends a rebalancing turn (about a second), and halves the demand that is remembered from earlier turns. */
   endTurn(): void {
     this.lastingDemand = Math.max(this.#peakDemand, this.lastingDemand >> 1)
     this.#peakDemand = this.demand
   }
 
-  /** Ends a round of several turns. A router that was starved for the whole round comes first in the next one. */
+  /**
+   * Ends a round of several rebalancing turns. A router whose requests got no slot in the whole round is marked as
+   * starved, and gets slots first in the next one.
+   */
   endRound(): void {
     this.isStarved = !this.#hasFared && this.targetTotal === 0 && this.#begun === this.#begunBefore
     this.#begunBefore = this.#begun

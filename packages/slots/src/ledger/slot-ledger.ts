@@ -21,7 +21,10 @@ import { RouterLease } from './router-lease.ts'
 import { areSameInstances, isSameInstance } from './same-instances.ts'
 import { covers, NOTHING, only, type Shares } from './shares.ts'
 
-/** A router that has demand but starts no request for this many turns cannot borrow, so it gets its own slot. */
+/**
+ * A router that has demand but starts no request for this many rebalancing turns (about a second each) evidently cannot
+ * borrow, so it gets its own slot.
+ */
 const TURNS_PER_ROUND = 10
 
 const NO_INSTANCES: readonly LedgerInstance[] = []
@@ -66,7 +69,7 @@ export class SlotLedger {
   #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
   /** True if routers that are short of slots may be able to get them now. */
   #isSendDue = true
-  /** True if another router has gained a pending assignment. */
+  /** True if a router was newly added to those with a pending assignment (`#lacking`). */
   #isAnyNew = false
   #wasWaiting = false
   #holdersRevision = 0
@@ -137,7 +140,8 @@ export class SlotLedger {
   }
 
   /**
-   * Counts one request for a router that has asked for the service, in case the instance is ready before its report.
+   * Counts one request for a router that has asked for the service, so that it gets a slot even if an instance is ready
+   * before the router's first load report arrives.
    */
   expectDemand(routerId: RouterId): void {
     this.#leases.get(routerId)?.expectDemand()
@@ -170,8 +174,8 @@ export class SlotLedger {
   }
 
   /**
-   * Starts removing a router (rule L12). It gets an empty assignment, and `takeUnsubscribed` returns it once it has
-   * acknowledged that and uses no slot.
+   * Starts removing a router from this service (rule L12). The router gets an empty assignment. Once it has
+   * acknowledged that assignment and uses no slot, `takeUnsubscribed` returns its id.
    */
   routerLeaving(routerId: RouterId): void {
     const lease = this.#leases.get(routerId)
@@ -238,7 +242,8 @@ export class SlotLedger {
     if (!lease.acknowledge(version, inUseByInstance)) return false
     this.#held.recount(held, lease.held)
     if (unackedCount >= UNACKED_VERSIONS_MAX) this.#isSendDue = true
-    // Other routers can gain only if this one released slots. This router can gain only if it had fallen behind.
+    // An acknowledgement can lead to new assignments only if the router has released slots that others want, or if its
+    // own assignments were held back for lack of acknowledgements.
     return this.#isSendDue || lease.isLeaving || (!covers(lease.held, held) && this.#isFreedWanted())
   }
 
@@ -297,7 +302,7 @@ export class SlotLedger {
     return changed
   }
 
-  /** False if further turns move no slot until something else changes (rule L15). */
+  /** False if periodic calls of `rebalance` would move no slot until something else changes (rule L15). */
   get needsTurns(): boolean {
     if (this.#isTargetStale || this.#added.length > 0) return true
     let isAnyFull = false
@@ -357,7 +362,7 @@ export class SlotLedger {
     }))
   }
 
-  /** Ends a turn. @returns true if slots may now be moved to follow demand */
+  /** Ends a rebalancing turn. @returns true if slots may now be moved to follow demand */
   #endTurn(turn: number): boolean {
     const lastTurn = this.#turn
     this.#turn = turn
@@ -420,7 +425,8 @@ export class SlotLedger {
   }
 
   #dealOutAdded(): void {
-    // A router that was too far from its share is checked in the next turn.
+    // Only the new slots are assigned here, so let the next rebalancing turn check for routers that are far from their
+    // share.
     this.#isAtRest = false
     for (const [lease, target] of dealOut(this.#added, this.#staying())) this.#aim(lease, target)
     this.#added = NO_INSTANCES
@@ -453,8 +459,9 @@ export class SlotLedger {
   }
 
   /**
-   * Returns the slots of an instance that no router may consider its own. While an expected router is missing, none are
-   * spare, because others may be using slots that it lent. Instances started under this leader are exempt.
+   * Returns the slots of an instance that no router may consider its own. Until every live router has attached to this
+   * leader, none are spare, because others may be using slots that a missing router lent. Instances started under this
+   * leader are exempt.
    */
   #spareOf({ instanceId, slots, isFresh = false }: LedgerInstance): number {
     if (this.#expected.isWaiting && !isFresh) return Number.NEGATIVE_INFINITY

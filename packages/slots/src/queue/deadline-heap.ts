@@ -32,7 +32,10 @@ export class DeadlineHeap {
     this.#siftUp(at)
   }
 
-  /** Call this after a request's ticket has become invalid. `liveCount` is the number of remaining requests. */
+  /**
+   * Notes that a request has left the queue, so its heap entry is stale. `liveCount` is the number of remaining
+   * requests.
+   */
   forgetOne(liveCount: number): void {
     if (this.#requests.length > 2 * liveCount + STALE_ENTRIES_SLACK) this.#rebuild()
   }

@@ -1,7 +1,9 @@
 import { QueueFlow } from './queue-flow.ts'
 import type { QueuedRequest } from './queued-request.ts'
 
-/** The limit on separate flows per priority. All further flows share a single one. */
+/**
+ * The limit on separate flows (fair-queuing groups, one per token) per priority. All further flows share a single one.
+ */
 const FLOWS_MAX = 256
 const SHARED_FLOW = 0xffffffff
 

@@ -6,7 +6,7 @@ export interface EjectionReport {
   readonly instanceId: InstanceId
   /** Identifies the sender. Routers of one node share this id, because they have the same view of the network. */
   readonly reporter: string
-  /** When this router received it. A later ejection by the same reporter is another report. */
+  /** When this router received the report. A later ejection by the same reporter counts as a new report. */
   readonly receivedAtMs: Millis
   readonly untilMs: Millis
 }
@@ -21,7 +21,7 @@ export class Advice {
   /** The instances with an active report. */
   readonly doubted: Set<InstanceEntry> = new Set()
 
-  /** @param maxMs the maximum lifetime of an report, whatever it asks for */
+  /** @param maxMs the maximum lifetime of an ejection report, whatever period it asks for */
   constructor(maxMs: number) {
     this.#maxMs = maxMs
   }

@@ -33,7 +33,10 @@ export class InstanceEntry implements Slot {
   /** Until when any other router reports the instance as failing, and until when enough do (rules V1, V2), or 0. */
   doubtedUntilMs = 0
   advisedUntilMs = 0
-  /** Ejection reports received until then are dismissed, because a request succeeded. */
+  /**
+   * When a request last succeeded although other routers reported the instance as failing. Reports received until then
+   * are ignored.
+   */
   acquittedAtMs: number = Number.NEGATIVE_INFINITY
 
   /** The instance's rank in the order of preference, and its position in the picker (-1 if it is not listed). */

@@ -41,7 +41,7 @@ export class InstancePool {
   #soundCount = 0
   /** The ejected instance that stays usable because no other one is (rule E3). */
   #floor: InstanceEntry | undefined
-  /** Changes whenever the suspicions of assigned instances may have changed. */
+  /** A counter that changes whenever this router's ejections of assigned instances may have changed. */
   suspicionVersion = 0
   slotsAssigned = 0
   slotsInUse = 0

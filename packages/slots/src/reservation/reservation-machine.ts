@@ -268,7 +268,7 @@ export class ReservationMachine {
     const due = this.#queue.due(nowMs)
     const tickets = due.map(request => request.link.ticket)
     due.forEach((request, index) => {
-      // An earlier callback may have completed this request, and may even have queued it again.
+      // Check the ticket, because an earlier callback may have completed this request, or even queued it again.
       if (request.link.ticket === tickets[index] && this.#queue.remove(request)) request.failed(QUEUE_TIMEOUT)
     })
     this.#queue.settleDeadlines()
@@ -432,7 +432,8 @@ export class ReservationMachine {
     try {
       while (!this.#queue.isEmpty) {
         if (this.#failure !== undefined) {
-          // Other routers know of the failure too. Their requests stay queued in case the failure ends.
+          // Fail only local requests. Other routers know of the service's failure too, and their requests stay queued
+          // in case it ends.
           if (this.#queue.length === 0) return
           this.#queue.shiftOwn()?.failed(this.#failure)
           continue
