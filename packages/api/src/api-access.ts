@@ -15,7 +15,7 @@ type Access =
   | 'open'
   /** Any authenticated user. */
   | 'user'
-  /** Any user, or any client whose ticket belongs to a token that disables authentication. */
+  /** Any user, or any client whose async request URL (its ticket) belongs to a token that disables authentication. */
   | 'ticket'
   /** Any authenticated user, or any client if the request's token disables authentication. */
   | 'token'
@@ -29,7 +29,7 @@ const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
 const PING_PATH = '/waiter-ping'
 /** The consent page is served on the token's own host, and does its own origin check (`findConsentProblem`). */
 const CONSENT_PATH = '/waiter-consent'
-/** Paths that contain a ticket. Only a client that was given such a URL knows it. */
+/** Matches the URLs of async requests. Each contains a ticket, which only the client that was given the URL knows. */
 const BY_TICKET = /^\/waiter-async\/v2\//
 
 export function accessOf(path: string): Access {
@@ -46,7 +46,10 @@ export type Entry =
       readonly answerHeaders: readonly HeaderPair[]
     }
 
-/** Runs the checks that precede every handler: it refuses foreign pages, and authenticates the user where required. */
+/**
+ * Runs the checks that precede every handler: refuses calls from untrusted web pages, and authenticates the user where
+ * required.
+ */
 export async function enterApi(
   parts: AccessParts,
   exchange: Exchange,
@@ -61,7 +64,7 @@ export async function enterApi(
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   const entry = await identify(parts, exchange, headers)
-  // This check follows authentication, because some clients send their key only after a 401.
+  // Check the Waiter headers after authentication, because some clients send their API key only after a 401.
   const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers)
   if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
@@ -71,10 +74,10 @@ async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterH
   const { path } = exchange.head
   const discovery = BY_TOKEN.has(path) ? await parts.finder.discover(exchange, headers) : undefined
   const early = discovery && parts.admission.refuseEarly(exchange, discovery)
-  // A ping reports maintenance and redirects in its own body.
+  // Do not refuse a ping here, because it reports maintenance and redirects in its own response body.
   if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
   if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
-  // In a request for a service id, `x-waiter-authentication` is an ordinary parameter.
+  // In a request for a service id, `x-waiter-authentication` only describes the service, so authentication ignores it.
   const relevant = ID_PATHS.includes(path)
     ? new Map([...headers].filter(([name]) => name !== 'authentication'))
     : headers
@@ -93,8 +96,8 @@ function refuseForeignCall(parts: AccessParts, exchange: Exchange, headers: Wait
   const { cors, foreignPages } = parts
   const origin = head.get('origin')
   const mayStart = head.path === PING_PATH && headers.size > 0
-  // A cross-origin page knows a ticket URL only if a service allowed its request. The token's CORS rules limit what the
-  // page can read.
+  // Allow cross-origin calls to an async request's URL, because a page knows that URL only if a service accepted its
+  // request. The token's CORS rules limit what the page can read.
   if (accessOf(head.path) === 'ticket') return undefined
   const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
   const isChange = head.method !== 'GET' && head.method !== 'HEAD'
@@ -109,7 +112,7 @@ async function refuseHeaders(
 ): Promise<RequestError | undefined> {
   const refuse = () => parts.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
   if (refuse() === undefined) return undefined
-  // The host may be a token that was written through another router a moment ago.
+  // Look the host up before refusing, because it may be a token that another router wrote a moment ago.
   await parts.finder.discover(exchange, NO_HEADERS)
   return refuse()
 }

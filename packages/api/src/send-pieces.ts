@@ -18,7 +18,7 @@ export async function sendPieces(writer: StreamWriter, pieces: AsyncIterable<Uin
   writer.onDrain = () => wake()
   for await (const piece of pieces) {
     if (isClosed) return false
-    // Either listener may be called synchronously.
+    // Create the promise before the write, because the write may call the drain or close listener synchronously.
     const news = new Promise<void>(resolve => {
       wake = resolve
     })

@@ -139,7 +139,8 @@ async function stream(
         })
     }
   } finally {
-    // The response has begun, so it can only be ended. The client detects missing bytes from `content-range`.
+    // The headers are already sent, so a read error can only end the response. The client detects missing bytes from
+    // `content-range`.
     writer.end()
   }
 }

@@ -95,7 +95,8 @@ async function serveCall(
   const { backendFields } = parts
   const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
   const authorization = await backendFields.authorizationIn(mode, exchange)
-  // With a tracer, the proxy drops this header. These calls have no span, so forward the client's value unchanged.
+  // With tracing on, the proxy drops the client's `traceparent`. Calls about async requests have no span of their own,
+  // so add the client's value back.
   const traceparent = options.tracer && head.get('traceparent')
   const requestLines =
     backendFields.linesOf({ exchange, runtime, identity, authorization }) +

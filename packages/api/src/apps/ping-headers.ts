@@ -43,7 +43,9 @@ export function pingHeaders({ head, cid, added, privateHeaders }: PingHeaderSour
   }
 }
 
-/** CGI and WSGI applications read `x_waiter_token` as `x-waiter-token`. */
+/**
+ * Normalizes a header name for comparison, because CGI and WSGI applications read `x_waiter_token` as `x-waiter-token`.
+ */
 function withHyphens(name: string): string {
   return name.replaceAll('_', '-')
 }

@@ -90,10 +90,11 @@ function headersFor(
 ): Record<string, string> {
   const { exchange, identity, context } = call.env
   const { backendFields, authentication } = parts
-  // A ping is an API call, so its `authorization` header is meant for Waiter or for a proxy in front of it.
+  // Do not forward the caller's `authorization` header. A ping is an API call, so that header is meant for Waiter or
+  // for a proxy in front of it.
   const authorization = WITHOUT_CLIENT[backendFields.modeOf(descriptor)]
   const lines = backendFields.linesOf({ exchange, runtime, identity, authorization })
-  // The caller's web token is valid for the API. A service that saw it could act as the caller.
+  // Drop the caller's JWT, because it is valid for Waiter's API. A service that saw it could act as the caller.
   const { 'x-waiter-jwt': _, ...added } = fieldsOfLines(lines)
   return pingHeaders({ head: exchange.head, cid: context.cid, added, privateHeaders: authentication.privateHeaders })
 }

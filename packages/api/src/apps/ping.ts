@@ -73,7 +73,8 @@ async function ping(
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
   const result = await pingService(parts, call, runtime, descriptor)
-  // A page written by the current owner must not use a former owner's login to read that owner's version.
+  // A page on the token's host is written by the current owner. If a former owner visits it, the page must not use that
+  // login to read the output of the former owner's version.
   const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
   const isInsider =
     mayLookInside(call, parts, descriptor.effective) && !(isInherited && parts.foreignPages.isPageOfToken(exchange))

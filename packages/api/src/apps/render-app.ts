@@ -111,7 +111,10 @@ function commonFields(service: ServiceView, context: RenderAppContext): Json {
   }
 }
 
-/** The defaults of these parameters depend on the service's tokens. A leader of an earlier release may not report them. */
+/**
+ * Returns the `min-instances` and `scaling-policy` that the leader applies, because their defaults depend on the
+ * service's tokens. A leader of an earlier release may not report them.
+ */
 function scalingInForce({ definition, scaling: { policy, scalesToZero } }: ServiceView): Json {
   return {
     ...(scalesToZero !== undefined && {

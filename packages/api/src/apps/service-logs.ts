@@ -14,7 +14,7 @@ export const LINES_MAX = 10_000
 /** Limits the output that the leader fetches from each host, because merging it blocks the leader. */
 const CHARS_MAX = 1024 * 1024
 const SERVICES_MAX = 100
-/** A cursor with more sources would not fit into a query parameter. */
+/** The most log sources that one cursor tracks. A longer cursor would not fit into a query parameter. */
 export const SOURCES_MAX = 100
 /** The longest wait stays below the idle timeouts of common load balancers. */
 const WAIT_SECS_MAX = 30

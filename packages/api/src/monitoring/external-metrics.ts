@@ -19,7 +19,7 @@ const bodySchema = z.object({
     .nullish(),
 })
 
-/** `/metrics/external`: receives the load that instances of bypass services report. */
+/** `/metrics/external`: receives the load that instances report if their clients bypass the routers. */
 export function addExternalMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const path = '/metrics/external'
   endpoints.add(

@@ -217,7 +217,10 @@ export function countsOf({ instances }: ServiceView): Json {
   }
 }
 
-/** Reports lent and borrowed slots. `global-offers` refers to the original Waiter, which offers slots unrequested. */
+/**
+ * Reports lent and borrowed slots. `global-offers` is always zero, because only the original Waiter offers slots
+ * unrequested.
+ */
 function readBorrowing({ table, options }: ApiParts): Json {
   const counts = table.exchangeCounts()
   const render = (uses: readonly BorrowedUse[] = []): Json[] =>

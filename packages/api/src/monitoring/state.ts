@@ -79,7 +79,7 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
         ?.viewServices(id)
         .catch(() => undefined)
       const service = view?.services[0]
-      // A service that does not run has an empty state. Any other unknown name is a mistake.
+      // Return 404 only if the name is not a well-formed service id. A service that is not running has an empty state.
       if (runtime === undefined && service === undefined && !SERVICE_ID.test(id))
         throw new WaiterError('Not found: neither a part of the state nor a service', {
           code: 'WTR_NO_SUCH_STATE',

@@ -41,7 +41,7 @@ export function createAnswers({
       return true
     },
     await: async ({ serviceId, goal, timeoutMs }) => {
-      // A service that does not exist yet cannot be followed, so retry until it does.
+      // The leader accepts no subscription to a service that does not exist yet, so keep subscribing until it does.
       const asking = setInterval(() => table.follow(serviceId), FOLLOW_EVERY_MS)
       try {
         if (goal !== 'deleted') table.follow(serviceId)

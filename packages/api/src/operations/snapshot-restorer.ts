@@ -96,7 +96,8 @@ export class SnapshotRestorer {
       await this.#change({ key, value: undefined, expected: version })
     }
     await this.#flush()
-    // Confirming makes other clusters drop tokens that exist only in their local copies, so it requires force.
+    // Confirm the restored tokens in Redis only with `force`, because other clusters then drop the tokens that exist
+    // only in their local copies.
     if (force && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }

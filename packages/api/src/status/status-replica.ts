@@ -17,7 +17,10 @@ export class StatusReplica {
   readonly #idsByToken = new Map<string, Set<ServiceId>>()
   readonly #onChange: (service: ServiceStatus) => void
   #cursor = START
-  /** The services from an earlier epoch. They are kept until the new epoch has been read completely. */
+  /**
+   * The services that were read before the leader's status feed started over (a new epoch). They are kept until the new
+   * feed has been read completely.
+   */
   #unconfirmed = new Set<ServiceId>()
   #nextListingMs = 0
 

@@ -2,7 +2,9 @@ import type { Exchange, StreamWriter } from '@waiter/proxy'
 
 /** Limits the documents queued for a slow watcher. Beyond it, the watcher is disconnected and must reconnect. */
 export const STREAM_PENDING_MAX = 1_024
-/** Limits each write to the engine, so that a listing of all tokens is not mistaken for a stalled client. */
+/**
+ * Limits each write to the client, so that the long send of a full token listing is not mistaken for a stalled client.
+ */
 const PIECE_CHARS_MAX = 64 * 1_024
 
 export interface JsonStreamOptions {

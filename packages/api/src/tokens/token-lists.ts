@@ -186,7 +186,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
 function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers, parts: ApiParts): Response {
   const { exchange, context } = call.env
   let stop = (): void => undefined
-  // The first message sends the headers, so any refusal must happen before it.
+  // Open the stream only with the first message, because that sends the headers and the watch can then not be refused.
   let stream: JsonStream | undefined
   stop = watchers.add({
     query,

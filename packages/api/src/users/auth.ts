@@ -164,7 +164,10 @@ function doneTarget({ path, query }: RequestHead): string {
   return targetOf(path, query === null ? 'done=true' : `${query}&done=true`)
 }
 
-/** Returns the discovery only if it is of the host's own token. A login on that host is a login to its service. */
+/**
+ * Returns the request's tokens only if its host named them, because a login on a token's host is a login to that
+ * service.
+ */
 function ofHost(discovery: Discovery | undefined): Discovery | undefined {
   return discovery?.source === 'host' ? discovery : undefined
 }

@@ -2,7 +2,8 @@ import { hostKey, TOKEN_GATE_PREFIX } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 
 /**
- * Limits the recent names in a gate. Routers learn of a new token within milliseconds, so they know older ones anyway.
+ * Limits the recently created token names that are stored per host name. Routers learn of a new token within
+ * milliseconds, so they know older ones anyway.
  */
 const NAMES_MAX = 8
 

@@ -23,7 +23,9 @@ import { readNameGate } from './name-gate.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
-/** If a control node fails to write a new token, the write is retried on the next two leaders. */
+/**
+ * The most attempts to write a new token while control nodes fail: the first, and one on each of the next two leaders.
+ */
 const FAILURES_MAX = 3
 
 export interface TokenServiceOptions {
