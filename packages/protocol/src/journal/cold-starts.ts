@@ -5,7 +5,8 @@ import type { ColdStartPhase, ServiceHistory } from '@waiter/services/status'
 /** Beyond this number, the oldest cold start of a service is dropped. */
 export const COLD_STARTS_MAX = 10
 /**
- * Routers confirm a cold start's first request within milliseconds. A later confirmation belongs to another request.
+ * The longest time for a router to confirm a cold start's first request. Routers normally need milliseconds, so a later
+ * confirmation belongs to another request.
  */
 const ROUTE_MS_MAX = 2_000
 

@@ -7,7 +7,7 @@ import type { ServiceView } from './leader-api.ts'
 import type { ServiceSummary } from './leader-link.ts'
 import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 
-/** The minimum number of errors per minute. Fewer are treated as noise. */
+/** The fewest failed requests per minute that count towards a service's error rate. Fewer are treated as noise. */
 const ERRORS_MIN = 3
 /** At these error rates, a service needs attention or counts as failing. */
 const ERROR_SHARE_ATTENTION = 0.1
@@ -39,7 +39,7 @@ export function stateOf(healthy: number, requested: number, hasProblem: boolean)
 export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const { definition, summary, recent, waiting } = facts
   const { healthy, requested, problem } = summary
-  // Ignore rejected requests, because they never reached the instances that are healthy now.
+  // Leave out requests that got no slot, because they say nothing about the instances that are healthy now.
   const isErring = healthy > 0 && errorShareOf(recent, recent?.refused) >= ERROR_SHARE_FAILING
   const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
   const trouble = findTrouble(facts)
@@ -91,7 +91,8 @@ export function describeInstances({
       ? []
       : [{ atMs, 'instance-id': instanceId, state: isLeaving(instanceId) ? ('stopping' as const) : state, host, port }],
   )
-  // A version can be withdrawn while some of its instances still start, before it has a problem.
+  // Report the last failure of a rolled-back version too. While some of its instances are still starting, the service
+  // has no `problem` yet.
   const isWithdrawn = summary.successions.some(({ kind }) => kind === 'withdrawn')
   if (!(summary.problem || summary.startTrouble || summary.recentFailure || isWithdrawn)) return { instances: running }
   const [failed] = instances

@@ -31,7 +31,10 @@ export interface ServiceView {
   readonly summary: ServiceSummary
   readonly instances: readonly InstanceRecord[]
   readonly scaling: Readonly<Record<string, unknown>>
-  /** References from earlier runs and by service id. They do not affect whether the service is stale. */
+  /**
+   * The tokens that named the service in earlier runs, and requests by service id. They do not affect whether the
+   * service is stale.
+   */
   readonly otherReferences?: readonly (readonly SourceToken[])[]
   /** The latest load report from each running instance. */
   readonly externalMetrics?: readonly ExternalMetricsRow[]
@@ -89,7 +92,7 @@ export interface InstancesChange {
 export interface LeaderApi {
   /** Fetches the leader's view of one or all services. @throws WaiterError WTR_CONTROL_UNREACHABLE */
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
-  /** This call and the next resolve to undefined if the leader runs release 0.1.0. */
+  /** Reads status changes after a cursor. Like `explainServices`, it resolves to undefined if the leader runs 0.1.0. */
   readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
   explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined>
   /** Derives service details from `viewServices`, for a leader of release 0.1.0. */

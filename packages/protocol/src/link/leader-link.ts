@@ -177,12 +177,13 @@ export interface AgentHost {
   leaderLost(): void
   /** Returns the load reports that have changed since the last call, or all of them for a new leader. */
   collectLoads(all: boolean): readonly ServiceLoadRow[]
-  /** Marks every service that has requests as changed, so that the next rows are complete. */
+  /** Marks every service that has requests as changed, so that the next `collectLoads` includes all of them. */
   markLoaded?(): void
   /** Returns the in-flight requests of the given services on all their instances. */
   collectUse(serviceIds: readonly ServiceId[]): readonly ServiceUseRow[]
   /**
-   * Like `collectUse`, for services that exceed their assigned slots on some instance, and once more when that ends.
+   * Returns the in-flight requests of services that use more slots of an instance than they are assigned. A service is
+   * reported once more when it is back within its assignment.
    */
   collectReducedUse(): readonly ServiceUseRow[]
   /** Returns the router's slots and in-flight requests, for a leader that does not know them yet. */
@@ -210,7 +211,10 @@ export interface LeaderStream {
   readonly platforms?: readonly PlatformStatus[]
   /** Immediately asks the leader to start a service for which a request is waiting and no instance is assigned. */
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
-  /** Asks the leader to scale up a new version for a takeover. The service's summary says when it is ready. */
+  /**
+   * Asks the leader to scale up a new version that will replace an older one. The service's summary says when it is
+   * ready.
+   */
   wantSuccession(request: SuccessionRequest): void
   /**
    * Subscribes to a service for which this router has no request. With many routers, only some follow each service. An

@@ -11,6 +11,9 @@ export interface PeerChange {
     readonly gossipAddress?: string
   }[]
   readonly dead: readonly RouterId[]
-  /** With `isFull`: other routers that may be serving. A router in neither list is dead. Absent if that is unknown. */
+  /**
+   * In a full update: further routers that may be serving. A router that the update lists nowhere is dead. Absent if
+   * the leader cannot tell.
+   */
   readonly awaited?: readonly RouterId[]
 }

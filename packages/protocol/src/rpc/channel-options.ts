@@ -4,7 +4,10 @@ import { limitGreeting } from './greeting-limit.ts'
 import type { NodeAuth } from './node-auth.ts'
 import { RPC_MESSAGE_BYTES_MAX } from './rpc-server.ts'
 
-/** The HTTP/2 flow control window. With the default of 64 KiB, a busy leader could send only that much per turn. */
+/**
+ * The HTTP/2 flow control window. With the default of 64 KiB, a busy leader could send only that much per event loop
+ * iteration.
+ */
 const WINDOW_BYTES = 1024 * 1024
 
 /** The timeout for a stream's first message, which is sent immediately. Even a busy process takes less time. */

@@ -15,8 +15,8 @@ export interface RpcClients {
 }
 
 /**
- * gRPC reports a message as sent when it is in the buffer for retries. With the default of 1 MiB, `RouterUplink` would not
- * notice a backlog. Small calls still fit.
+ * Shrinks gRPC's retry buffer to 256 bytes, which still fits small calls. gRPC reports a buffered message as sent, so
+ * with the default of 1 MiB a router would not notice that its reports to the leader are backing up.
  */
 const SMALL_RETRY_BUFFER = { 'grpc.per_rpc_retry_buffer_size': 256 }
 

@@ -24,10 +24,13 @@ const ANSWER_SLACK_MS = 500
 /** How long a call waits for an election to finish. */
 const LEADER_WAIT_MS = 1_500
 
-/** The timeout of an announcement, which is retried until it succeeds. */
+/** The timeout of one `announce` call from a member to another control node. The call is retried until it succeeds. */
 const ANNOUNCE_MS = 1_000
 
-/** The timeout for a control node's metrics: less than a scrape's, but more than a leader's 1 s wait for a member. */
+/**
+ * The timeout for fetching a control node's metrics. It is shorter than a Prometheus scrape's timeout, but longer than
+ * the 1 s that a leader waits for a member.
+ */
 const MEASURE_MS = 3_000
 
 /** Calls to the group of control nodes. */

@@ -8,7 +8,10 @@ export interface PendingLimits {
   readonly ageMsMax: number
 }
 
-/** The limits allow a thousand routers to reconnect at once. A node makes its first call right after connecting. */
+/**
+ * The default limits on unauthenticated connections. They let a thousand routers reconnect at once, and a node
+ * authenticates right after connecting.
+ */
 export const PENDING_LIMITS: PendingLimits = { max: 1_024, ageMsMax: 10_000 }
 
 interface FarEnd {
@@ -42,7 +45,10 @@ export class PendingConnections {
     if (this.#sockets.size > this.#limits.max) oldest?.destroy()
   }
 
-  /** Must run after the interceptor that checks proofs, so that only calls of cluster members reach it. */
+  /**
+   * Marks a call's connection as authenticated. It must run after the interceptor that checks proofs, so that only
+   * calls of cluster members reach it.
+   */
   readonly interceptor: ServerInterceptor = (_method, call) =>
     new ServerInterceptingCall(call, {
       start: next =>

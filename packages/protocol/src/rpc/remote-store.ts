@@ -118,7 +118,8 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
         return tokens
       } catch (error) {
         if (!isUnimplemented(error)) throw error
-        // The restore is done. Other clusters follow it unless it has dropped tokens that they still miss.
+        // An earlier release cannot confirm a restore, but the restore itself is done, so report success. Other
+        // clusters that share the Redis follow it unless it has dropped tokens that they still miss.
         if (how === 'confirm') return 0
         throw storeUnavailable(
           'The leader runs an earlier release, which cannot recover tokens. Move the leadership to an upgraded node with ' +

@@ -4,7 +4,7 @@ export interface Source {
   resume(): unknown
 }
 
-/** After this many pauses in one burst, each source may deliver one more message per turn. */
+/** After this many pauses in one burst, each stream may deliver one more message per event loop iteration. */
 const PAUSES_PER_STEP = 4
 
 /**
