@@ -1,4 +1,4 @@
-/** Pure packages have no Node types. A hash does no I/O, so this one function is declared here. */
+/** Declares the one Node function that `md5` needs, because this package is compiled without Node's types. */
 declare const process: {
   getBuiltinModule(id: 'node:crypto'): { hash(algorithm: 'md5', text: string): string }
 }

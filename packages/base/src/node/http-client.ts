@@ -11,7 +11,7 @@ export interface HttpRequest extends RequestOptions {
 /** Sends one HTTP/1.1 request, without retries or redirects. Resolves with the headers; the caller reads the body. */
 export function sendRequest({ isSecure, body, responseTimeout, ...options }: HttpRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    // An import would also load Node's WebSocket client, which is slow.
+    // Use `getBuiltinModule`, because importing `node:http` would also load Node's WebSocket client, which is slow.
     const protocol = isSecure ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
     const request = protocol.request(options, resolve)
     if (responseTimeout !== undefined) {

@@ -1,9 +1,9 @@
 import type { Clock } from '../clocks.ts'
 
-/** Node fires a timer with a longer delay at once. */
+/** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The global is a getter, which costs as much as reading the time. */
+/** Caches the global `performance`, because it is a getter that costs as much as reading the time. */
 const { performance } = globalThis
 const { timeOrigin } = performance
 
@@ -25,5 +25,7 @@ export const systemClock: Clock = {
   },
 }
 
-/** The real clock, with `nowMs` counted from the epoch. The leader and the schedulers use 0 to mean "long ago". */
+/**
+ * The real clock, with `nowMs` counted from the epoch, so that the leader and the schedulers can use 0 for "long ago".
+ */
 export const epochClock: Clock = { ...systemClock, nowMs: () => timeOrigin + performance.now() }
