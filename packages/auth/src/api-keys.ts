@@ -38,7 +38,8 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
   const digests = new Set(keys.map(({ sha256 }) => sha256))
   const isKey = (text: string): boolean => digests.has(createHash('sha256').update(text).digest('hex'))
   /**
-   * Caches whether a header value contains an API key, because clients send a service's own tokens with every request.
+   * Caches whether an `authorization` value contains a Waiter API key. Clients that send a backend's own credentials
+   * repeat the same value with every request.
    */
   const judged = new BoundedMap<string, boolean>(REMEMBERED_MAX)
 
@@ -89,7 +90,10 @@ function refuse(authorization: string): Authentication {
   return /^bearer /i.test(authorization) ? unauthorized(CHALLENGE, REFUSED_BEARER) : unauthorized(CHALLENGE)
 }
 
-/** Returns every value that might be a key, under any scheme or user name: a backend could replay it in valid form. */
+/**
+ * Returns every part of an `authorization` header that might be an API key. The scheme and user name are ignored,
+ * because a backend that received a key in the wrong form could still reuse it in the right one.
+ */
 function credentialsIn(authorization: string): readonly string[] {
   const blank = authorization.indexOf(' ')
   const rest = authorization.slice(blank + 1).trim()

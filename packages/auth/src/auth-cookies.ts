@@ -9,7 +9,10 @@ export const AUTH_COOKIE = 'x-waiter-auth'
 export const EXPIRES_COOKIE = 'x-auth-expires-at'
 /** Longer cookie values are ignored. */
 export const COOKIE_CHARS_MAX = 4_096
-/** Limits decryption attempts: a sibling host can set cookies with the same name, and decrypting them is costly. */
+/**
+ * The most login cookies of one request that are decrypted. A sibling host can set more cookies with the same name, and
+ * decrypting them is costly.
+ */
 const TRIED_MAX = 8
 /** The size limit of a cookie value. Browsers allow 4,096 characters for name, value and attributes together. */
 const BROWSER_CHARS_MAX = 3_900
@@ -26,7 +29,10 @@ export interface AuthCookieOptions {
   readonly createIdentity: IdentityFactory
   /** Checks whether a login is still valid. */
   readonly isValid: (login: Login) => boolean
-  /** Selects the hosts on which a browser's cookie is bound to the host. The default selects none. */
+  /**
+   * Whether a host name belongs to a service. A browser's login cookie from such a host is valid only on that host. By
+   * default, no cookie is restricted in this way.
+   */
   readonly isTokenHost?: (host: string) => boolean
   readonly nowMs: () => number
 }
@@ -95,7 +101,8 @@ export class AuthCookies {
   }
 
   /**
-   * Returns `set-cookie` fields for an OpenID login (always https). Backends get its token until the cookie expires.
+   * Returns `set-cookie` fields for an OpenID login (always https). The cookie stores the provider's JWT, which is
+   * passed to backends until the cookie expires.
    */
   issueForLogin(login: LoginCookie): readonly (readonly [name: string, value: string])[] {
     const { box, nowMs } = this.#options
@@ -107,7 +114,7 @@ export class AuthCookies {
       return { untilMs: 0, value: box.seal(content), expiresAtSecs: content[2]['expires-at'] }
     }
     const whole = seal(login.webToken)
-    // Browsers drop oversized cookies, so the token is left out if it does not fit.
+    // Browsers drop oversized cookies, so the provider's JWT is left out of the cookie if it does not fit.
     const issued = whole.value.length > BROWSER_CHARS_MAX ? seal(undefined) : whole
     return this.#render(issued, { maxAgeSecs, sameSite: login.sameSite, isHttps: true })
   }

@@ -19,7 +19,10 @@ export type Authentication =
 
 /** An authentication method. Kerberos, OIDC and the like would implement this interface. */
 export interface Authenticator {
-  /** The single user, if there is only one. Consents and cookies are then unnecessary. */
+  /**
+   * The user of every request in `one-user` mode, otherwise null. That mode needs no login cookies, and no consent to
+   * run a service as the requester.
+   */
   readonly onlyPrincipal: string | null
   /** Set if users authenticate with API keys. */
   readonly hasKeys?: true

@@ -24,7 +24,7 @@ export type AuthenticatorSpec =
 
 export interface AuthenticationSettings {
   readonly authenticator: AuthenticatorSpec
-  /** The single user of `one-user`. This user's logins end when the mode is changed. */
+  /** The user of the `one-user` mode. This user's login cookies become invalid when another mode is configured. */
   readonly oneUser?: string | undefined
   /** The provider whose web tokens are also accepted. It does not apply in `one-user` mode. */
   readonly identityProvider?: IdentityProviderSettings | undefined

@@ -114,7 +114,10 @@ export class IdentityProvider {
   }
 }
 
-/** Whether logins are configured by a discovery document, in which case keys of any algorithm may be needed. */
+/**
+ * Whether the provider's discovery document decides the signing algorithms of logins. If so, the provider's keys must
+ * be loaded for all supported algorithms.
+ */
 function hasDiscoveredLogins({ openId, endpoints, areAlgorithmsChosen }: IdentityProviderSettings): boolean {
   return openId !== undefined && endpoints.discoveryIssuer !== undefined && !areAlgorithmsChosen
 }

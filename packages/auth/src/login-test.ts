@@ -11,7 +11,10 @@ export interface Login {
 
 /** The names under which cookies record authentication methods. */
 export const PROOF = { oneUser: 'one-user', trustedHeader: 'trusted-header', openId: 'open-id' } as const
-/** This many characters of a digest distinguish keys without helping to recover one. */
+/**
+ * How many characters of an API key's SHA-256 a login cookie records: enough to tell keys apart, but too few to help
+ * recover one.
+ */
 const DIGEST_CHARS = 16
 
 export function keyProof(sha256: string): string {
@@ -22,19 +25,25 @@ export interface LoginTestOptions {
   readonly authenticator: AuthenticatorSpec
   /** Whether users can log in through an identity provider. */
   readonly hasOpenId: boolean
-  /** The current or former single user of `one-user`. */
+  /** The user that the `one-user` mode gives to every request, even if another mode is configured now. */
   readonly oneUser: string | undefined
   readonly entitlements: Pick<Entitlements, 'mayAdminister'>
 }
 
-/** Builds a check that a login is still valid. It ends when its key, user or authentication method is removed. */
+/**
+ * Builds a check that a login cookie is still valid. A login ends when its API key, user or authentication method is
+ * removed from the configuration.
+ */
 export function createLoginTest(options: LoginTestOptions): (login: Login) => boolean {
   const { authenticator, hasOpenId, oneUser, entitlements } = options
   const keys = authenticator.kind === 'api-keys' ? authenticator.keys : []
   const proofs = new Set(keys.map(({ principal, sha256 }) => `${keyProof(sha256)} ${principal}`))
   const holders = new Set(keys.map(({ principal }) => principal))
 
-  /** A cookie without a proof has an unknown origin: in `one-user` mode, every client got that user's cookie. */
+  /**
+   * Decides whether to accept a cookie that does not record how its user authenticated. Such a cookie may come from
+   * `one-user` mode, which gave that user's cookie to every client.
+   */
   const isSafeWithoutProof = ({ principal, hasWebToken }: Login): boolean => {
     if (hasWebToken) return hasOpenId
     if (principal === oneUser || entitlements.mayAdminister(principal)) return false

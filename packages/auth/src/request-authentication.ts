@@ -7,7 +7,10 @@ import { bearerTokenOf, type Target } from './web-token/bearer-tokens.ts'
 
 type Known = Extract<Authentication, { kind: 'known' }>
 
-/** Status requests for asynchronous requests use this path prefix, and are forwarded to their services. */
+/**
+ * The path prefix at which clients poll for the result of an asynchronous request. Routers forward these paths to
+ * services.
+ */
 const ASYNC_PATH = '/waiter-async/'
 
 /** Authenticates a request: first by its explicit credential, then by its cookie, then by the remaining methods. */
@@ -50,7 +53,7 @@ export class RequestAuthentication {
     const authorization = exchange.head.get('authorization')
     if (authorization === undefined || bearerTokenOf(authorization) === undefined)
       return this.#readShown(exchange, known)
-    // A bearer token takes precedence over the cookie, unless it is a service's own token.
+    // A bearer token takes precedence over the login cookie, unless it is meant for the backend and not for Waiter.
     const isForService = target !== undefined || exchange.head.path.startsWith(ASYNC_PATH)
     const holds = !isForService || this.holdsCredential(authorization, exchange.head.host)
     const choose = (isOurs: boolean) =>
@@ -58,7 +61,10 @@ export class RequestAuthentication {
     return typeof holds === 'boolean' ? choose(holds) : holds.then(choose)
   }
 
-  /** The cookie changes only the reported method, so ordinary requests to services do not read it. */
+  /**
+   * Authenticates a request in `one-user` mode. The login cookie then changes only the reported authentication method,
+   * so it is read only for API calls and debug requests.
+   */
   #authenticateOneUser(
     exchange: Exchange,
     headers: WaiterHeaders | undefined,
@@ -91,7 +97,10 @@ export class RequestAuthentication {
     return this.identityProvider?.ownTokens.isOurs(authorization, host) ?? false
   }
 
-  /** Classifies the request's credential for the host access rules (`judgeNaming`). */
+  /**
+   * Classifies the request's credential. `judgeNaming` uses the class to decide whether the request may address another
+   * service than that of its host name.
+   */
   credentialOf(exchange: Exchange): Credential {
     const { hasKeys = false } = this.#authenticator
     if (hasKeys && this.#authenticator.readShown?.(exchange) !== undefined)
@@ -129,7 +138,9 @@ export class RequestAuthentication {
       : this.identityProvider.authenticate({ exchange, headers, target, returnTo }, next)
   }
 
-  /** Cookies for a user who has just authenticated. None if the request has a cookie or a bearer token. */
+  /**
+   * Returns `set-cookie` fields for a user who has just authenticated, or none if the user did so by a cookie or JWT.
+   */
   cookiesFor(known: Known, exchange: Exchange, isHttps: boolean): readonly (readonly [name: string, value: string])[] {
     return known.proof === undefined
       ? []

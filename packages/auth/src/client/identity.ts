@@ -15,7 +15,10 @@ export interface Identity {
   readonly requestLines: string
 }
 
-/** @param webToken the token of this request or of the login; backends get it too */
+/**
+ * Creates the identity of an authenticated user.
+ * @param webToken the JWT from the request or from the user's login, which is also passed to backends
+ */
 export type IdentityFactory = (
   principal: string,
   method: AuthenticationMethod,

@@ -1,6 +1,6 @@
 /** Encodes a raw request path and query so that they are safe in headers and pages. */
 export function encodeTarget(target: string): string {
-  // Each character stands for one octet here, regardless of the original encoding.
+  // Each character of a raw request target stands for one received byte, so percent-encode the characters one by one.
   return target.replaceAll(
     /[^\x21-\x7e]/g,
     octet => `%${octet.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,

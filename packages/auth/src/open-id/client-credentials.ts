@@ -29,7 +29,8 @@ export function listCredentials(client: Client, features: ProviderFeatures): rea
   const { id, secret } = client
   const anonymous = { method: 'none', headers: {}, form: { client_id: id } }
   if (secret === undefined) return [anonymous]
-  // RFC 6749 §2.3.1 requires form encoding. Unlike `+`, `%20` decodes to a space everywhere.
+  // RFC 6749 §2.3.1 requires form encoding of the id and secret. Spaces become `%20`, which, unlike `+`, every provider
+  // decodes as a space.
   const encoded = basic(encodeURIComponent(id), encodeURIComponent(secret))
   const plain = basic(id, secret)
   const offered = features.clientAuthMethods ?? ['client_secret_basic', 'client_secret_post']

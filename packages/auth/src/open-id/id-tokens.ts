@@ -113,13 +113,13 @@ export class IdTokens {
     const info =
       typeof answer === 'string' ? await this.#verifySigned(answer, endpoints.features.userInfoAlgorithms) : ok(answer)
     if (!info.ok) {
-      log.warn({ reason: info.error }, 'the signed user information of the identity provider is not valid')
+      log.warn({ reason: info.error }, 'could not verify the user information from the identity provider; ignoring it')
       return undefined
     }
     const { sub, iss = idToken.iss, aud = clientId } = info.value
     const isForThisLogin = typeof answer !== 'string' || (iss === idToken.iss && [aud].flat().includes(clientId))
     if (sub === idToken.sub && isForThisLogin) return info.value
-    log.warn({}, 'the identity provider returned user information for a different subject')
+    log.warn({}, 'the identity provider returned user information for a different subject; ignoring it')
     return undefined
   }
 
@@ -139,7 +139,8 @@ export class IdTokens {
     try {
       const claims = await this.#tryKeys(token, options).catch(async (error: unknown) => {
         if (!isWrongKey(error)) throw error
-        // Refresh the keys, because the provider may have rotated them. Clients cannot trigger this with forged tokens.
+        // Refresh the keys, because the provider may have rotated them. This needs no rate limit: ID tokens come
+        // directly from the provider, so clients cannot trigger it with forged ones.
         await this.#parts.keys.refresh()
         return await this.#tryKeys(token, options)
       })

@@ -21,7 +21,10 @@ export function chooseScopes({ scopes, areScopesChosen }: ScopeSettings, feature
     .join(' ')
 }
 
-/** Returns the PKCE method. Many providers support S256 without listing any method, and the others ignore it. */
+/**
+ * Chooses the PKCE method from those that the provider lists. Without a list it is S256, which many providers support
+ * without saying so, and the others ignore.
+ */
 export function choosePkceMethod({ pkceMethods = ['S256'] }: ProviderFeatures): string | undefined {
   return ['S256', 'plain'].find(method => pkceMethods.includes(method))
 }

@@ -113,7 +113,8 @@ export class OpenIdLogin {
     const underWay = countChallenges(head.get('cookie'))
     if (underWay > this.#options.challengesMax) return this.#tooMany(outcome, underWay)
     if (!this.#options.clientFacts.isHttps(exchange)) return redirect(this.#toHttps(exchange))
-    // A client that sends `accept-redirect` repeats its request after the login. A browser would lose the request.
+    // Do not redirect a request that a browser could not repeat after the login, such as a POST. A client that sends
+    // `accept-redirect` repeats the request itself.
     if (!isReplayable(head) && !head.has('accept-redirect')) return withoutReplay(outcome)
     return this.#toProvider(exchange, page, mode, target).then(redirect)
   }

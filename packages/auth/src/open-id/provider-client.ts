@@ -95,7 +95,8 @@ export class ProviderClient {
       } catch (error) {
         if (!(error instanceof ProviderError)) throw error
         refusals.push(`${error.message} (client authentication: ${way.method})`)
-        // The client was accepted, but an earlier attempt may have spent the code. Try this method first next time.
+        // `invalid_grant` means that the provider accepted this client authentication method, but an earlier attempt
+        // may have used up the authorization code. Try this method first at the next login.
         if (error.code === 'invalid_grant') this.#acceptedMethod = way.method
         if (error.code === 'invalid_grant' || (error.status !== 401 && !CLIENT_ERRORS.has(error.code))) break
       }

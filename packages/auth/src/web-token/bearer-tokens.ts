@@ -11,7 +11,10 @@ const SCHEME = 'bearer '
 const REMEMBERED_MAX = 4_000
 /** Longer tokens are not cached, which limits the cache to about 25 MB. */
 const REMEMBERED_CHARS_MAX = 2_048
-/** The API paths that a token for a service's host may call on that host. They concern only that service. */
+/**
+ * The Waiter API paths that accept a JWT issued for a service's host name, on that host. These paths concern only that
+ * service.
+ */
 const ABOUT_OWN_SERVICE =
   /^\/(?:app-name|service-id|waiter-ping|waiter-auth|waiter-interstitial\/.*|waiter-async\/.*|\.well-known\/.*)$/
 
@@ -83,7 +86,8 @@ export class BearerTokens {
     if (authorization === undefined || token === undefined)
       return isChallengeAlways ? challenge(next(), head.host) : next()
     if (!this.#options.isHttps(exchange)) {
-      // A service's own tokens may arrive over plain http.
+      // Over plain http, refuse a JWT for Waiter. A JWT that is meant for the backend passes to the next authentication
+      // method.
       const isForeign = target !== undefined && !this.#options.claimsToBeOurs(token, head.host)
       return isForeign ? challenge(next(), head.host, FOREIGN) : forbidden('Must use HTTPS connection')
     }

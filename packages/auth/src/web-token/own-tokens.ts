@@ -5,7 +5,10 @@ import { bearerTokenOf } from './bearer-tokens.ts'
 import type { KeySet } from './key-set.ts'
 import type { VerifyToken } from './verify-token.ts'
 
-/** Size of the result cache. Services have their own tokens, which come with every request. */
+/**
+ * The size of the cache that records whether a JWT is for Waiter. Clients repeat the same JWT with every request, even
+ * if it is meant for a backend.
+ */
 const REMEMBERED_MAX = 10_000
 /** Longer tokens are verified each time, which limits the cache to about 20 MB. */
 const REMEMBERED_CHARS_MAX = 2_048
@@ -19,8 +22,8 @@ export interface OwnTokensOptions {
 }
 
 /**
- * Distinguishes web tokens that authenticate to Waiter from a service's own tokens. The former must not reach a
- * service, which could replay them to Waiter or to another service.
+ * Distinguishes JWTs that authenticate to Waiter from JWTs that are meant for a backend. The former must not reach a
+ * backend, which could replay them to Waiter or to another service.
  */
 export class OwnTokens {
   readonly #options: OwnTokensOptions

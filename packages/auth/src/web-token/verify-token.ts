@@ -121,7 +121,10 @@ async function findKey(keys: Pick<KeySet, 'find'>, header: { readonly kid?: unkn
   return key
 }
 
-/** Returns our own message, because a library's message about hostile input must not appear in a response. */
+/**
+ * Explains why a JWT failed verification. The texts are fixed, because the library's message about hostile input must
+ * not appear in a response.
+ */
 export function reasonOf(error: unknown): string {
   if (error instanceof UnknownKey) return 'the key of the token is not known'
   if (error instanceof errors.JWTExpired) return 'the token has expired'
