@@ -33,7 +33,10 @@ export interface CommandContext {
   /** One client for each selected cluster. There is at least one. */
   readonly apis: readonly WaiterApi[]
   readonly connect: (cluster: Cluster) => WaiterApi
-  /** If true, the CLI behaves like the original Waiter's CLI wherever that differs from release 0.1.0. */
+  /**
+   * Set by `--original` or `WAITER_ORIGINAL`. The CLI then behaves like that of Two Sigma's original Waiter, wherever
+   * that differs from this CLI's release 0.1.0.
+   */
   readonly isOriginal: boolean
 }
 

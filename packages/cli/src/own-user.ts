@@ -1,6 +1,9 @@
 import { homedir, userInfo } from 'node:os'
 
-/** Falls back to a default, because a container's user often has only a uid, without a name or home directory. */
+/**
+ * Returns the result of `read`, or `otherwise` if it throws. A container's user often has only a uid, so reading its
+ * name or home directory can fail.
+ */
 function known(read: () => string, otherwise: string): string {
   try {
     return read()

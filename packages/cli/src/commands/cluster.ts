@@ -91,7 +91,10 @@ const HEADINGS = 'Cluster Node Host Role Leader Heard Behind Drains Routers Inst
 /** Columns to drop on a narrow terminal, least important first. */
 const SPARE_HEADINGS = 'Host Version Cluster Routers Behind Address Drains'.split(' ')
 
-/** Lists control nodes, then router-only nodes. Leader-only values are `?` if a follower responded. */
+/**
+ * Builds the table rows: control nodes, then router-only nodes. Values that only the leader knows are shown as `?` if a
+ * follower responded.
+ */
 function toRows(view: Json): readonly (readonly string[])[] {
   const isKnown = textOf(view, 'answered-by') === textOf(view, 'leader')
   const members = listOf(view, 'members')

@@ -164,8 +164,8 @@ export async function choosePrimary(copies: readonly Copy[], hint = ''): Promise
 }
 
 /**
- * Picks the primary copy of each sync group, which is in the cluster named by the group's newest copy. A cluster
- * without a group forms its own group.
+ * Picks the primary copy of a token in each sync group (a set of clusters that hold the same tokens). The `cluster`
+ * field of the group's newest copy names the primary cluster. A cluster without a group forms its own group.
  */
 export async function choosePrimaries(copies: readonly Copy[]): Promise<readonly Copy[]> {
   const groups = Map.groupBy(copies, ({ api }) => api.cluster.syncGroup ?? api)

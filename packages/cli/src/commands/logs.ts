@@ -66,8 +66,8 @@ function readFilters({ instance, since, until, file, json, f, follow }: LogsOpti
 }
 
 /**
- * Decides whether to print one instance's raw files. Scripts written for 0.1.0 parse that output, and expect `--follow`
- * to end with the instance.
+ * Decides whether to print one instance's raw files instead of the merged log of all instances. Scripts written for
+ * 0.1.0 parse the raw output, and expect `--follow` to end with the instance.
  */
 function wantsFiles(io: Io, options: LogsOptions, instances: readonly Instance[]): boolean {
   const { file, since, until, json, f, instance } = options
@@ -94,7 +94,7 @@ async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows:
       page = next
       failures = 0
       yield page
-      // A draining router responds without long-polling, so pause here.
+      // Pause after an empty page, because a draining router responds without long-polling and this loop would spin.
       if (follows && listOf(page, 'lines').length === 0) await wait(POLL_MS)
     } catch (error) {
       failures += 1

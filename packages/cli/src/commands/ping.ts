@@ -17,7 +17,7 @@ export interface PingOptions extends FormatOptions, AllClustersOptions {
 }
 
 const MS_PER_S = 1000
-/** Even with `--no-wait`, wait this long so that a broken command has time to fail. */
+/** The seconds that a ping waits even with `--no-wait`, so that a service with a broken command has time to fail. */
 const NO_WAIT_S = 5
 const POLL_MS = 500
 /** Limits how much of a health check response is shown. */
@@ -35,7 +35,10 @@ export async function ping(context: CommandContext, name: string, options: PingO
   return hasMissedCluster(context, reachable, options) ? EXIT.failed : code
 }
 
-/** Leaves out copies of a token that belong to another cluster, unless that would leave none. */
+/**
+ * Leaves out each copy of a token whose `cluster` field names another cluster than the one that stores the copy, unless
+ * that would leave none.
+ */
 export async function skipForeignCopies(
   { io }: CommandContext,
   found: readonly Destination[],

@@ -26,7 +26,8 @@ export async function ssh(
   words: readonly string[],
   options: SshOptions,
 ): Promise<number> {
-  // An instance id is unambiguous, so search all states that no flag excludes.
+  // With an instance id, search active, failed and killed instances unless a flag excludes them, because the id is
+  // unambiguous.
   const wanted: InstanceChoice['states'] = (['active', 'failed', 'killed'] as const).filter(
     state => options[state] ?? options.instanceId,
   )
@@ -44,7 +45,7 @@ export async function ssh(
       `Waiter does not say where instance ${textOf(instance, 'id')} is; only who manages it may know`,
     )
   const host = textOf(instance, 'host')
-  // A loopback address refers to the machine of the instance's Waiter, so connect to that machine.
+  // If the instance reports a loopback address, it runs on Waiter's own machine, so use the host of the cluster URL.
   const target = LOOPBACK.test(host) ? new URL(api.cluster.url).hostname.replace(/^\[|\]$/g, '') : host
   if (target.startsWith('-')) throw cliError('notDone', `${JSON.stringify(target)} is no host`)
   const { WAITER_SSH: program, SHELL: shell = '/bin/sh' } = context.io.environment
@@ -56,8 +57,8 @@ export async function ssh(
 }
 
 /**
- * Returns true for an address of this machine. It may be a tunnel to another one, so the caller also checks the
- * directory.
+ * Returns true for an address of this machine. The address may still be a tunnel to another machine, so `waiter ssh`
+ * also checks that the instance's directory exists here.
  */
 function isOwnAddress(host: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap(addresses => addresses ?? [])

@@ -35,7 +35,8 @@ export function renderMissing(token: string, missing: readonly string[]): string
 }
 
 function findMissing(body: JsonObject, config: ServicesConfig): readonly string[] {
-  // Do not report `run-as-user`, because a service runs as the user who writes its token by default.
+  // Report only parameters that have an example flag. This leaves out `run-as-user`, which defaults to the user who
+  // writes the token.
   return findMissingRequired(body, config).filter(name => Object.hasOwn(EXAMPLES, name))
 }
 

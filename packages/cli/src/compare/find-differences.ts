@@ -24,7 +24,10 @@ export interface Difference {
   readonly message: string
 }
 
-/** The original Waiter's default streaming timeout. It affects nearly every token, so it is reported only once. */
+/**
+ * The default streaming timeout of Two Sigma's original Waiter. It affects nearly every token, so `waiter compare`
+ * reports the difference once instead of per token.
+ */
 const ORIGINAL_STREAMING_MS = 20_000
 
 /** @param copy the token of the same name on the new server */

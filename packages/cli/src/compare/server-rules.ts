@@ -9,7 +9,7 @@ export interface ServerRules {
   /** The kind of each platform, by name. */
   readonly platforms: ReadonlyMap<string, string>
   readonly authenticator: string
-  /** The default scaling policy. Servers without this parameter behave like the policy `waiter`. */
+  /** The server's default scaling policy. A server that has no such setting scales like the policy named `waiter`. */
   readonly scalingPolicy: string
 }
 

@@ -39,7 +39,8 @@ function parseEntries(text: string): readonly ReadonlyMap<string, string>[] {
   for (const [, fallback, keyword, quoted, bare] of text.matchAll(ITEM)) {
     if (fallback !== undefined || keyword === 'machine') entries.push(new Map())
     const entry = entries.at(-1)
-    // Keep the first value, because a keyword without a value swallows the next `machine` and merges two entries.
+    // Keep the first value of a repeated keyword. In a malformed file, a keyword without a value consumes the next
+    // `machine`, and the next host's login would otherwise overwrite this one.
     if (keyword !== undefined && entry?.has(keyword) === false)
       entry.set(keyword, (quoted ?? bare ?? '').replaceAll(/\\(.)/g, '$1'))
   }

@@ -6,7 +6,10 @@ import { type DocumentFormat, parseMap } from './read-document.ts'
 import type { DocumentFile } from './read-maps.ts'
 
 const VARIABLE = /\$(?:\$|([A-Za-z_]\w*)|\{([A-Za-z_]\w*)\})/g
-/** Delimits a variable's name in a placeholder. JSON and YAML parse it as part of a word. */
+/**
+ * A random word that surrounds a template variable's name while the file is parsed. It has only letters and digits, so
+ * JSON and YAML parsers treat it as ordinary text.
+ */
 const MARK = `v${randomUUID().slice(-12)}`
 const PLACEHOLDER = new RegExp(`${MARK}(\\w+?)${MARK}`, 'g')
 const JSON_STRING_OR_WORD = /"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+/g

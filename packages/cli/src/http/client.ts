@@ -72,7 +72,7 @@ export function createClient(options: {
         if (outcome.kind === 'answer') {
           if (isLast || !isRepeatable || outcome.answer.status !== SERVICE_UNAVAILABLE) return outcome.answer
         } else if (isLast || (!isRepeatable && outcome.wasSent)) {
-          // The download callback may have failed, rather than the connection.
+          // A `WaiterError` comes from the request's `download` callback, so do not report it as a connection failure.
           throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
         }
         await wait(RETRY_FIRST_MS * 2 ** attempt)

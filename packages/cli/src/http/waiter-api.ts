@@ -243,7 +243,10 @@ export class WaiterApi {
     return this.#json(request, await this.#client.send(request))
   }
 
-  /** @param target a token, or `^SERVICE-ID#…` */
+  /**
+   * Starts a service if needed, and requests its health check page.
+   * @param target a token name, or a service id with the prefix `^SERVICE-ID#`
+   */
   async ping(target: string, timeoutMs: number): Promise<Json> {
     const request: ApiRequest = {
       method: 'GET',

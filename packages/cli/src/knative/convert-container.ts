@@ -5,7 +5,7 @@ import { toShellCommand } from './shell-command.ts'
 
 const GPU = 'nvidia.com/gpu'
 const MIB = 2 ** 20
-/** The default for a container without resource requests. */
+/** The CPUs and the memory (in MiB) that a token gets if the container has no resource requests. */
 const CPUS_DEFAULT = 0.1
 const MEM_DEFAULT = 512
 
@@ -16,7 +16,8 @@ export function convertContainer(container: Fields): JsonObject {
   const port = readPort(container)
   const env = { ...convertEnv(container), ...(port.number === undefined ? {} : { PORT: String(port.number) }) }
   const command = container.texts('command')
-  // Arguments for the image's own command go into the pod template.
+  // Without a `command`, the `args` are for the image's entry point. Leave them unread here, so that they go into the
+  // pod template.
   const args = command.length === 0 ? [] : container.texts('args')
   const variables = new Set([...container.maps('env').map(({ value }) => String(value.name)), 'PORT'])
   return {

@@ -2,7 +2,10 @@ import { APP_CONTAINER, findTokenKeyProblems, inspectPodParameters, type JsonObj
 import { type Fields, withoutEmpty } from './fields.ts'
 
 const NOT_ALLOWED = '`pod-template` does not allow this field or its value'
-/** The entries of these fields are independent, so only a disallowed entry is dropped, not the whole field. */
+/**
+ * The pod fields that are lists of independent entries. If a token may not contain one entry, only that entry is
+ * dropped, not the whole list.
+ */
 const LISTS = new Set(['volumes', 'env', 'envFrom'])
 
 /**
@@ -20,7 +23,7 @@ export function convertPod(pod: Fields, [app, ...sidecars]: readonly Fields[]): 
   const volumes = new Set(((spec.volumes ?? []) as JsonObject[]).map(({ name }) => name))
   const copyOthers = (containers: readonly Fields[], prefix: string): JsonObject[] =>
     containers.map((container, index) => {
-      // Knative also generates missing container names.
+      // Generate a name for a sidecar that has none, as Knative does.
       const name = container.text('name') ?? APP_CONTAINER
       const base = { name: name === APP_CONTAINER ? `${prefix}-${index + 1}` : name, image: container.text('image') }
       return { ...base, ...copyContainer(container, base, volumes) }
@@ -34,7 +37,10 @@ export function convertPod(pod: Fields, [app, ...sidecars]: readonly Fields[]): 
   return withoutEmpty({ ...parameters, 'pod-template': withoutEmpty({ spec: whole }) })
 }
 
-/** Reports which grants the token needs, and the namespace of the objects that it refers to. */
+/**
+ * Tells the user which Kubernetes objects an administrator must allow the token to use, and how to select their
+ * namespace.
+ */
 export function noteGrants(pod: Fields, body: JsonObject, namespace: string): void {
   const grants = new Set(inspectPodParameters(body).grants.map(({ kind, name }) => `${kind} ${name}`))
   if (grants.size === 0) return
@@ -64,7 +70,7 @@ function copyContainer(container: Fields, base: JsonObject, volumes: ReadonlySet
   return withoutEmpty({ ...copyAllowed(container, fits), volumeMounts })
 }
 
-/** Copies the remaining fields that fit, and reports the others. */
+/** Copies the unconverted fields that `fits` allows in a pod template. The others are reported as unconverted. */
 function copyAllowed(fields: Fields, fits: (part: JsonObject) => boolean): JsonObject {
   const copy = fields.remainingKeys.map(key => {
     if (LISTS.has(key)) return [key, keep(fields.maps(key), item => fits({ [key]: [item] }))]

@@ -46,7 +46,8 @@ function readTuning(annotations: Fields): ReadonlyMap<ParameterName, string | nu
   const tuning = new Map<ParameterName, string | number>()
   for (const [annotation, kind, parameter] of TUNING) {
     const value = annotations[kind](PREFIX + annotation)
-    // For every annotation that allows 0, that value selects Waiter's default.
+    // Leave the parameter unset if the annotation is 0. For every annotation that allows 0, it selects Waiter's
+    // default.
     if (value !== undefined && value !== 0) tuning.set(parameter, value)
   }
   const metric = tuning.get('kpa-metric') ?? 'concurrency'

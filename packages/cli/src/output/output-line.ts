@@ -5,7 +5,10 @@ import type { Io } from '../io.ts'
 import { printable } from './printable.ts'
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-/** Matches the random suffix of a process instance's id. Ids on other platforms may end in a counter. */
+/**
+ * Matches the random suffix in the id of an instance that runs as a local process. The suffix serves as a short id. Ids
+ * on other platforms may end in a counter instead.
+ */
 const RANDOM_END = /[0-9a-z]{6}$/
 
 /** Formats one line of instance output: local time, the end of the instance id, the stream and the text. */

@@ -4,7 +4,10 @@ import { execute, type Machine, type Step } from './machine.ts'
 
 export const CURRENT = '/opt/waiter/current'
 export const PREVIOUS = '/opt/waiter/previous'
-/** The supervisor recreates this socket when Waiter is ready. */
+/**
+ * Waiter's supervisor process recreates this socket when Waiter is ready, so setup watches it to detect a successful
+ * start.
+ */
 const RELOAD_SOCKET = '/var/lib/waiter/run/reload'
 /** How long to wait for Waiter to start. This is twice as long as Waiter itself waits for its first leader. */
 const START_MS_MAX = 60_000

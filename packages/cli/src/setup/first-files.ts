@@ -1,4 +1,7 @@
-/** These configuration files are created once, and are maintained by the operator afterwards. */
+/**
+ * Plans the configuration files of a new installation. Setup creates them once, and the operator maintains them
+ * afterwards.
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import { execute, type Machine, type Step } from './machine.ts'
 import { readTemplate } from './release.ts'
@@ -14,7 +17,7 @@ const SELF_SIGNED =
 export function planFirstFiles(machine: Machine): readonly Step[] {
   const create = (path: string, what: string, mode: number, render: () => string): Step[] =>
     machine.has(path) ? [] : [{ text: `write ${path}: ${what}`, run: () => machine.write(path, render(), mode) }]
-  // If a configuration exists, create nothing: it would not accept a new key or use this certificate.
+  // If a server configuration exists, create no API key or certificate, because it would not refer to them.
   if (machine.has(SERVER_CONFIG)) return []
   return [
     ...create(CERTIFICATE, 'a self-signed certificate', 0o640, () => execute('openssl', ...SELF_SIGNED.split(' '))),

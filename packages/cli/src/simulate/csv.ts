@@ -4,7 +4,10 @@ import { parse } from 'csv-parse/sync'
 /** The number of characters that are sampled to detect the separator. */
 const SAMPLE_CHARS = 65_536
 const SAMPLE_LINES = 20
-/** The comma comes last, because it can also be a decimal mark. */
+/**
+ * The column separators, in the order in which they are tried. The comma comes last, because it can also be a decimal
+ * mark.
+ */
 const SEPARATORS = ['\t', ';', '|', ','] as const
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 const ISO_TIME =
@@ -65,11 +68,12 @@ export function forEachRow(text: string, visit: (row: Row) => void, { firstLine 
     record_delimiter: '\n',
     from_line: firstLine,
     to_line: lastLine,
-    // Without the space, a row that begins with a spreadsheet's `#N/A` would be dropped silently.
+    // A comment needs a space after `#`. Otherwise a row that begins with a spreadsheet's `#N/A` would be dropped
+    // silently.
     comment: '# ',
     comment_no_infix: true,
     skip_empty_lines: true,
-    // Trimming would swallow the tab after an empty cell.
+    // Do not trim tab-separated files, because trimming would swallow the tab after an empty cell.
     trim: separator !== '\t',
     relax_quotes: true,
     relax_column_count: true,

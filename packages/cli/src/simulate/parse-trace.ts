@@ -4,13 +4,19 @@ import { forEachRow, type Row, readRows } from './csv.ts'
 import { type Columns, durationIn, findColumns, serviceIn, timeIn } from './trace-columns.ts'
 
 export const DEFAULT_DURATION_SECONDS = 0.5
-/** The spread of durations if only their mean is known. With it, 90 % of requests take 0.4 to 2 times the mean. */
+/**
+ * The sigma of the log-normal distribution from which request durations are drawn if only their mean is known. With
+ * this value, 90 % of requests take 0.4 to 2 times the mean.
+ */
 export const DURATION_SPREAD = 0.5
 /** Limits a trace's length. A longer one probably has the wrong time unit, and would take minutes to simulate. */
 export const TRACE_DAYS_MAX = 400
 /** The last line on which the header may appear. Titles and notes may precede it. */
 const HEADER_LINE_MAX = 20
-/** The shortest accepted interval. Shorter ones probably come from spreadsheet dates, which count days. */
+/**
+ * The shortest accepted interval between the rows of a trace. A shorter one probably means that the times are
+ * spreadsheet dates, whose unit is a day.
+ */
 const INTERVAL_SECONDS_MIN = 0.05
 const SECONDS_PER_MINUTE = 60
 const SECONDS_PER_DAY = 86_400

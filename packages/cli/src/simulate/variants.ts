@@ -85,7 +85,8 @@ export function setupOf(
       'usage',
       `min-instances (${minInstances}) is more than max-instances (${effective['max-instances']})`,
     )
-  // A service that scales to zero keeps its plan and what it has learned, unless it sets an idle timeout.
+  // A service that can scale to zero has no idle timeout unless it sets one, so its autoscaler keeps its plan and the
+  // traffic history that it has learned.
   const timeoutMinutes = minInstances > 0 ? effective['idle-timeout-mins'] : idleMinutes
   return {
     policy: POLICIES[policy],

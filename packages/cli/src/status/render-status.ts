@@ -12,7 +12,7 @@ const STYLES: Readonly<Record<StatusState, Style>> = {
   running: 'green',
   idle: 'dim',
 }
-/** A reason gets one line, or up to this many if the service needs attention. */
+/** The most lines for the explanation of a service that needs attention. Other services get one line. */
 const TROUBLE_LINES_MAX = 3
 /** The share of the terminal's width that one version name may take. */
 const VERSION_SHARE = 0.1

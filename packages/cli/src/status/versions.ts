@@ -57,7 +57,7 @@ export async function rollback(
   return await waitIfWanted(context.io, { api, token, etag }, options)
 }
 
-/** `waiter retry`: deploys a withdrawn version again. */
+/** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */
 export async function retry(context: CommandContext, token: string, options: WaitOptions): Promise<number> {
   const { api } = await findToken(context, token)
   const { etag, version } = await ask(api, 'POST /token-retry', { token })

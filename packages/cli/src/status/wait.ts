@@ -30,7 +30,10 @@ const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
 const PAUSE_MS_FIRST = 50
 const PAUSE_MS_MAX = 500
-/** How long a version is watched after it takes over. Under load, a bad one is withdrawn sooner. */
+/**
+ * How long the CLI watches a new version after it starts to get requests. Under load, Waiter rolls back a failing
+ * version within this time.
+ */
 const OBSERVE_MS = 5_000
 /** The maximum number of deployments that are polled concurrently. */
 const PARALLEL_MAX = 16
@@ -116,7 +119,7 @@ async function follow(io: Io, { api, token, etag }: Written, options: WaitOption
       continue
     }
     outcome = { ...report, state: state === 'probation' ? 'serving' : state }
-    // A version whose requests fail may be withdrawn in a moment.
+    // Keep watching a version that is on probation or whose requests fail, because Waiter may be about to roll it back.
     const mayChange = state === 'probation' || (state === 'failed' && report.instances > 0)
     observedSinceMs ??= performance.now()
     if (!mayChange || performance.now() >= observedSinceMs + OBSERVE_MS) break

@@ -47,7 +47,7 @@ export function decideSync(readings: ReadonlyMap<string, Reading>, optOutName: s
   const failed = [...readings.values()].some(({ kind }) => kind === 'failed')
   const steps = new Map<string, SyncStep>()
   if (first === undefined || (failed && copies.every(({ copy }) => isDeleted(copy)))) {
-    // After a failed read, it is unknown whether the token is deleted everywhere.
+    // Change nothing, and report the failed reads: a cluster that could not be read may still have a live copy.
     for (const [cluster, { kind }] of readings) if (kind === 'failed') steps.set(cluster, READ_FAILED)
     return steps
   }
