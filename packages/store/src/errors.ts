@@ -8,7 +8,10 @@ export function storeUnavailable(message: string, cause?: unknown): WaiterError 
   return new WaiterError(message, { code: 'WTR_STORE_UNAVAILABLE', status: UNAVAILABLE_STATUS, retryable: true, cause })
 }
 
-/** Creates the error for a retried write whose session has expired, so its outcome is unknown. */
+/**
+ * Creates the error for a retried write whose Raft client session has expired. The session held the result of the
+ * earlier attempt, so the outcome is unknown.
+ */
 export function outcomeUnknown(): WaiterError {
   return storeUnavailable(
     'Whether the write took effect is not known: its session has been forgotten. Look, and try again.',

@@ -72,6 +72,7 @@ export interface SharedHealth {
 }
 
 /**
+ * The ways to resolve a data loss in the shared store (Redis):
  * - `write-back` copies the lost entries into the shared store.
  * - `accept-loss` makes all clusters adopt the shared store's current content.
  * - `confirm` does the same, but only if none of this cluster's tokens is missing there. It completes a forced restore.

@@ -5,7 +5,10 @@ import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.t
 /** The delay before a lost watch is reopened. It doubles up to the maximum. */
 const RETRY_MS_FIRST = 50
 const RETRY_MS_MAX = 2_000
-/** Retries are logged as warnings from this delay on. By then several have failed, over more than 1.5 s. */
+/**
+ * A lost watch is logged as a warning once the retry delay has grown to this value. By then several retries have
+ * failed, over more than 1.5 s.
+ */
 const WARN_FROM_MS = 1_600
 
 export interface StoreMirrorOptions<T> {
@@ -43,7 +46,10 @@ export class StoreMirror<T> {
   #watchedVersion: Version = 0
   /** The highest version seen so far. */
   #highestVersion: Version = 0
-  /** Entries that this process deleted. The watch may still deliver earlier writes of them. */
+  /**
+   * The version at which this process deleted each entry, so that earlier writes that the watch still delivers can be
+   * ignored.
+   */
   readonly #deleted = new Map<string, Version>()
   #isSynced = false
   #resolveReady: () => void = () => undefined
@@ -173,7 +179,10 @@ export class StoreMirror<T> {
     return known?.version === version && known.checksum === crc32(value)
   }
 
-  /** Replaces all entries cached before the call, whatever their versions. Without a quorum it fails with no change. */
+  /**
+   * Reloads the cache from a linearizable list, which replaces all entries cached before the call, whatever their
+   * versions. Without a quorum, the call fails and changes nothing.
+   */
   async #relist(watchedVersion: Version): Promise<void> {
     const { store, prefix } = this.#options
     const [before, deletedBefore] = [new Map(this.#entries), new Map(this.#deleted)]
@@ -197,7 +206,7 @@ export class StoreMirror<T> {
       take()
       return true
     } catch (error) {
-      this.#options.log.error({ err: error, key, version }, 'cannot parse a stored value; ignoring it')
+      this.#options.log.error({ err: error, key, version }, 'could not parse a stored value; ignoring it')
       return false
     }
   }

@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { Key, KeyValueStore } from './key-value-store.ts'
 import type { StoreMirror } from './store-mirror.ts'
 
-/** Writes of one record rarely conflict. After this many conflicts, the caller must retry. */
+/** An update fails after this many compare-and-set conflicts. Writes of one record rarely conflict. */
 const CONFLICTS_MAX = 10
 
 export interface RecordUpdate {

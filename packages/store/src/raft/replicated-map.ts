@@ -11,7 +11,7 @@ export class ReplicatedMap extends KeyValueStateMachine {
   readonly state: StoreState
 
   constructor(options: { readonly watchLimits?: Partial<WatchLimits> } = {}) {
-    // `state` notifies the watchers, so the machine need not keep recent changes and their values.
+    // Keep only one recent change in the base class, because this store's watchers are served from `state` instead.
     super({ limits: { maxRecentChanges: 1 } })
     this.state = createStoreState({ watchLimits: options.watchLimits ?? {} })
   }

@@ -5,7 +5,10 @@ import { WriteGate } from './write-gate.ts'
 export interface WriteSessionOptions {
   /** Opens a session in the store and returns its id. */
   readonly open: () => Promise<number>
-  /** Identifies the store's history. When the value changes, the next attempt opens a new session. */
+  /**
+   * Returns a number that changes whenever the cluster may have been restored or replaced. The next attempt then opens
+   * a new session, because such a cluster reuses session ids.
+   */
   readonly generation?: () => number
 }
 

@@ -50,8 +50,9 @@ export interface RedisTarget extends Credentials {
  * retries.
  */
 export function toClientOptions(target: RedisTarget, closed: AbortSignal): Omit<RedisOptions, 'replyMapping'> {
-  // A TLS socket that is ended during a failing handshake emits two errors. The client handles only the first, and the second
-  // would end the process. A socket with a signal has a permanent error listener, also on connections to Sentinels.
+  // Pass the abort signal so that every TLS socket, also to a Sentinel, has a permanent error listener. A socket that
+  // is ended during a failing handshake emits two errors. ioredis handles only the first, and the second would crash
+  // the process.
   const tls = target.tls && { ...target.tls, signal: closed }
   return {
     ...toServerOptions({ ...target, tls }),

@@ -6,7 +6,10 @@ import { RedisFailure } from './redis-failure.ts'
 
 /** The maximum number of keys listed in a log message about changed, lost or dropped keys. */
 const KEYS_LOGGED_MAX = 20
-/** The number of previous store ids that are kept. The saved copy lags by only a few replacements of the Redis data. */
+/**
+ * How many previous ids of the Redis store are remembered; the id changes when the data in Redis is replaced. The copy
+ * saved in Raft may still have an old id, but lags by only a few replacements.
+ */
 const FORMER_IDS_MAX = 8
 
 type Source = Pick<RedisData, 'readChanges' | 'readEntries'>
@@ -20,15 +23,19 @@ export interface Origin {
 /**
  * Keeps a copy of the whole Redis store in memory. The copy always equals some past or current state of Redis.
  *
- * If the store's id changes, the copy follows it only if it still has all keys under `vitalPrefix`, or an operator has
- * confirmed it. Otherwise Redis has lost data, and the copy is kept unchanged.
+ * The store gets a new id when its data is replaced. The copy adopts the new data only if Redis still has all keys
+ * under `vitalPrefix`, or an operator has confirmed the change. Otherwise Redis has lost data, and the copy is kept
+ * unchanged.
  */
 export class LocalCopy {
   readonly #source: Source
   readonly #state: StoreState
   readonly #log: Logger
   readonly #vitalPrefix: Key
-  /** The epoch of the copy. It is 0 until the first load, and after `offer` has replaced the entries. */
+  /**
+   * The Redis epoch (the period between two restarts or failovers) that this copy was read in. It is 0 until the first
+   * load, and after `offer` has replaced the entries.
+   */
   #epoch: Version = 0
   #id = ''
   #formerIds: readonly string[] = []
@@ -81,7 +88,7 @@ export class LocalCopy {
     return this.#next
   }
 
-  /** Whether this copy equals the saved copy or is a later state of it. */
+  /** Whether this in-memory copy equals the copy that was saved in the Raft store, or is a later state of it. */
   descendsFrom(saved: Origin): boolean {
     return saved.version <= this.#state.version() && (saved.id === this.#id || this.#formerIds.includes(saved.id))
   }
@@ -175,8 +182,8 @@ export class LocalCopy {
     if (!head.isConfirmed && missing.some(({ key }) => this.#isVital(key)))
       return this.#noteLoss(missing, stateOf({ ...head, version }))
     this.#logDropped(missing.map(({ key }) => key))
-    // Keep the copy while Redis is behind it, because routers would ignore lower versions. It is replaced in the next
-    // epoch.
+    // Keep the copy while Redis has an older version, because routers would ignore lower versions. The copy is replaced
+    // once Redis starts a new epoch, which raises all versions.
     if (!head.isBehind) {
       if (isSameStore && this.#epoch !== 0 && this.#epoch !== first.epoch) this.#logNewEpoch(entries)
       this.#epoch = first.epoch

@@ -6,7 +6,8 @@ import { Connection } from './connection.ts'
 import { CONFIRM, READ_CHANGES, READ_ENTRIES, WRITE } from './scripts.ts'
 
 /**
- * The timeout of a blocking read. It ensures that a lost server or a new epoch is noticed even if nothing is written.
+ * The timeout of a blocking read. It ensures that a lost, restarted or replaced server is noticed even if nothing is
+ * written.
  */
 const BLOCK_MS = 1_000
 
@@ -20,7 +21,7 @@ export interface Position {
   readonly version: Version
 }
 
-/** The position of the caller's copy. The Lua scripts compare it with the state in Redis. */
+/** How far this node's in-memory copy has followed Redis. The Lua scripts compare it with the state in Redis. */
 export interface Seen extends Position {
   /** The id of the store that the caller's entries came from. Empty if it has none. */
   readonly id: string
@@ -32,7 +33,10 @@ export interface Head extends Position {
   readonly id: string
   /** Whether an operator has restored this store or accepted its data loss. */
   readonly isConfirmed: boolean
-  /** Whether Redis has an older state than the caller, and has not yet started a new epoch. */
+  /**
+   * Whether Redis has an older state than this node's copy, and has not yet raised its versions by starting a new
+   * epoch.
+   */
   readonly isBehind: boolean
 }
 

@@ -138,7 +138,8 @@ class Store implements RedisStore {
     if (how === 'confirm' ? copy.lost > 0 : copy.lost === 0) return
     const { id = '', refusal } = copy.head ?? {}
     if (refusal !== undefined) throw unavailable(new RedisFailure(refusal))
-    // An empty id disables the scripts' check that Redis still has the same store.
+    // Recovery must write to a Redis whose data was replaced, so send an empty store id. That disables the scripts'
+    // check that Redis still has the same store.
     const seen = { ...copy.seen, id: '' }
     if (how === 'write-back') {
       const writes = copy.missing.map(({ key, value }) => ({ key, value, expected: 0 }))
@@ -159,7 +160,8 @@ class Store implements RedisStore {
   }
 
   async *watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change> {
-    // A router that starts during an outage gets the last known state.
+    // Start the watch even if Redis is unreachable, so that a router that starts during an outage gets the last known
+    // state.
     await this.#barrier().catch(() => this.#checkOpen())
     yield* this.#state.watch(prefix, signal)
   }

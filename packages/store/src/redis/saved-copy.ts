@@ -9,13 +9,16 @@ import type { LocalCopy, Origin } from './local-copy.ts'
 const PREFIX = 'redis-copy/'
 const ENTRIES = 'entries/'
 /**
- * The key of the copy's metadata. Every write includes a compare-and-set on it, so that two nodes cannot mix their
- * copies.
+ * The key of the saved copy's metadata. Every save includes a compare-and-set on this key, so that two nodes cannot mix
+ * their copies.
  */
 const HEAD = 'head'
 /** The minimum interval between saves. Changes within it are batched into one write. */
 const SAVE_GAP_MS = 20
-/** Followers wait this long and then save what is still unsaved, because a leader of release 0.2.0 saves nothing. */
+/**
+ * How long a Raft follower leaves it to the leader to save the copy of Redis. The follower then saves what is still
+ * unsaved, because a leader of release 0.2.0 saves nothing.
+ */
 const FOLLOWER_WAIT_MS = 1_000
 const RETRY_MS = 1_000
 
@@ -102,7 +105,7 @@ export class SavedCopy {
       await wait(SAVE_GAP_MS)
     } catch (error) {
       if (!this.#isFailing && !signal.aborted)
-        log.warn({ err: error }, 'cannot save the copy of the tokens in the Raft store; retrying')
+        log.warn({ err: error }, 'could not save the copy of the tokens in the Raft store; retrying')
       this.#isFailing = true
       await wait(RETRY_MS)
     }
@@ -125,15 +128,15 @@ export class SavedCopy {
   async #save(): Promise<void> {
     const { own, copy, place } = this.#parts
     const { origin } = copy
-    // The head keeps its old origin until the last batch is written, so that a partial save is not mistaken for a
-    // complete one.
+    // The copy's metadata keeps the old store id and version until the last batch is written, so that a partial save is
+    // not mistaken for a complete one.
     const unfinished = this.#origin ?? { id: origin.id, version: 1 }
     const pieces = divideWrites(this.#findDifferences(), VALUE_BYTES_MAX)
     let expected = this.#mirror.find(HEAD)?.version ?? 0
     for (let at = 0; at < Math.max(1, pieces.length); at++) {
       const value = JSON.stringify({ place, ...(at < pieces.length - 1 ? unfinished : origin) })
       const outcome = await own.compareAndSetAll?.([...(pieces[at] ?? []), { key: PREFIX + HEAD, expected, value }])
-      // After a conflict, the mirror delivers the other node's write.
+      // Stop on a conflict: another node has saved its copy, and the watch on the Raft store will deliver that write.
       if (outcome?.kind !== 'written') return
       expected = outcome.version
     }

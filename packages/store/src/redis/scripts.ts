@@ -7,7 +7,7 @@
  * ARGV[1] to ARGV[3] describe the caller's copy: its epoch, its version, and the id of its store (empty if it has no entries).
  */
 
-/** The version of this layout. */
+/** The version of the data layout that these scripts use in Redis. */
 export const REDIS_FORMAT = 1
 
 /**
@@ -25,7 +25,8 @@ const PAGE_ENTRIES = 32
  */
 const RECEIPT_SECONDS = 20 * 60
 /**
- * The minimum version jump at a new epoch, even if the clock is behind. It exceeds the writes that a failover can lose.
+ * How far the store version jumps at least after a Redis restart or failover, even if the clock is behind. The jump
+ * exceeds the number of writes that a failover can lose.
  */
 const EPOCH_GAP = 1_000_000
 
@@ -93,8 +94,9 @@ end
 `
 
 /**
- * KEYS[3]: a key that does not exist. Overwriting it changes nothing, and shows whether Redis accepts writes.
- * ARGV[4]: a version. Returns the head, a page of the changes that follow that version without a gap, and the refusal.
+ * Reads the changes after the version in ARGV[4]. Returns the store's state, a page of consecutive changes, and the
+ * reason why Redis refuses writes, if it does.
+ * KEYS[3] is a key that does not exist. Overwriting it changes nothing, and shows whether Redis accepts writes.
  */
 export const READ_CHANGES: string = `${PRELUDE}
 local page, bytes, after = {}, 0, tonumber(ARGV[4])
@@ -108,7 +110,7 @@ end
 return { head(), page, refusal or tryWrite('SET', KEYS[3], '', 'XX') }
 `
 
-/** ARGV[4]: a cursor. Returns the head and the reply of HSCAN. */
+/** Reads one page of entries from the cursor in ARGV[4]. Returns the store's state and the reply of HSCAN. */
 export const READ_ENTRIES: string = `${PRELUDE}
 return { head(), redis.call('HSCAN', data, ARGV[4], 'MATCH', '/*', 'COUNT', ${PAGE_ENTRIES}) }
 `
