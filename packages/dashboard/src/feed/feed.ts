@@ -8,10 +8,14 @@ import { RowIndex } from './row-index.ts'
 export const VIEWERS_MAX = 500
 /** The update interval. Figures that change more often are hard to read. */
 export const UPDATE_MS = 2_000
-/** A stream ends after five minutes. The page then reconnects, and its login is checked again. */
+/**
+ * The number of messages after which an event stream ends, which takes five minutes. The page then reconnects, and its
+ * login is checked again.
+ */
 export const STREAM_MESSAGES = 150
 /**
- * How many updates the row subscription outlives the last viewer, because each click ends one stream and opens another.
+ * For how many update intervals the router stays subscribed to service status after the last viewer has left. Each
+ * click in the page ends one stream and opens another, so a viewer often returns at once.
  */
 const LINGER_UPDATES = 15
 const SLOW_LEADER = { message: 'The router is waiting for the leader.', isMissing: false }
@@ -42,7 +46,7 @@ export class Feed {
     this.#log = log
   }
 
-  /** Prefetches the rows for a viewer that is about to connect. */
+  /** Prefetches the status rows of the services, for a browser that is about to open its event stream. */
   prepare(): void {
     this.#follow()
   }
@@ -103,7 +107,7 @@ export class Feed {
     }
   }
 
-  /** Drops the topics without viewers. Returns the number of viewers. */
+  /** Stops updating the views that nobody has open, and returns the number of remaining viewers. */
   #prune(): number {
     let viewers = 0
     for (const [key, { channel, reader }] of this.#topics) {
@@ -132,7 +136,7 @@ export class Feed {
       return { ...(await reader.read(this.#topics.size)), problem: null }
     } catch (error) {
       if (error instanceof WaiterError) return { problem: { message: error.message, isMissing: error.status === 404 } }
-      this.#log.warn({ err: error }, 'cannot read a view of the dashboard')
+      this.#log.warn({ err: error }, 'could not read a dashboard view; its viewers see an error')
       return { problem: { message: "This view cannot be read. The router's log says why.", isMissing: false } }
     }
   }

@@ -27,8 +27,9 @@ export interface Reader {
 }
 
 /**
- * An explanation costs a call to the leader, so it is cached while only the load changes. It is reused for as many
- * reads as there are open views, up to this limit.
+ * The most updates for which a service page reuses the explanation of the service's state while only its load changes.
+ * Each explanation costs a call to the leader, so it is reused for as many updates as there are open views, up to this
+ * limit.
  */
 const EXPLANATION_READS_MAX = 30
 /** The maximum number of reads for which the cached list of cluster members is reused. */
@@ -76,7 +77,8 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview }: So
       age = Number.POSITIVE_INFINITY
       const { status, ...explanation } = await overview.explain(name, requester)
       explained = status
-      // Do not cache the explanation of a starting service, because its progress is not visible in the row.
+      // Do not cache the explanation of a starting service: startup progress does not change its status row, so nothing
+      // would invalidate the cache.
       if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') age = 0
       const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
       return { status, explanation, url, isOwn: overview.isOwn(requester, status) }

@@ -20,7 +20,10 @@ export interface Selection {
 
 const REMOVED = -1
 
-/** Keeps all rows sorted. Most changes affect only the load, and cost one assignment regardless of the selections. */
+/**
+ * Keeps the status rows of all services sorted. Most updates change only a row's load figures, and cost one assignment
+ * however many filtered lists contain the row.
+ */
 export class RowIndex {
   readonly #byName = new Map<string, Cell>()
   readonly #selections = new Set<Selection>()

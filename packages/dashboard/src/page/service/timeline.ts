@@ -20,8 +20,8 @@ const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
   withdrawn: ['Version was withdrawn', 'bad'],
 }
 /**
- * The routine event kinds, which are hidden by default. One scaling decision causes many of them, and would get lost
- * among them.
+ * The routine event kinds, which the timeline hides by default. One scaling decision causes many such events, and they
+ * would bury the decision itself.
  */
 const ROUTINE: readonly EventKind[] = ['instance-started', 'instance-healthy', 'instance-stopped']
 

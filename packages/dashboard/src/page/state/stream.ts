@@ -11,7 +11,10 @@ export type Connection = 'connecting' | 'live' | 'lost'
 
 export interface PageProps {
   readonly parts: Parts
-  /** The query that `parts` belong to. It lags behind `query` until the next message. */
+  /**
+   * The URL query for which the current `parts` were received. After the user navigates, it keeps the old query until
+   * the next message arrives.
+   */
   readonly source: string
   readonly query: URLSearchParams
   readonly session: Session
