@@ -14,7 +14,7 @@ export function runOnFullDisk(source: string, stdout: number | 'pipe' = 'pipe'):
     input: source,
     stdio: ['pipe', stdout, 'pipe'],
     encoding: 'utf8',
-    // The compile cache is shared with other tests, and must not get truncated files.
+    // Pass only PATH, so that the process cannot write truncated files to the compile cache that other tests share.
     env: { PATH: process.env['PATH'] },
     timeout: 60_000,
   })

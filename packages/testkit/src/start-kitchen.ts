@@ -29,9 +29,9 @@ const MAIN = fileURLToPath(new URL('kitchen/main.ts', import.meta.url))
 const START_MS_MAX = 20_000
 
 /**
- * Starts a kitchen and waits until it listens.
+ * Starts the test backend in its own process, and waits until it listens.
  *
- * @throws {Error} with the kitchen's output, if it exits instead
+ * @throws {Error} with the backend's output, if it exits instead
  */
 export async function startKitchen(options: StartKitchenOptions = {}): Promise<StartedKitchen> {
   const child = spawn(process.execPath, [MAIN, '--port', '0', '--hostname', '127.0.0.1', ...(options.args ?? [])], {
@@ -53,7 +53,7 @@ export async function startKitchen(options: StartKitchenOptions = {}): Promise<S
   try {
     // If the output ends without the expected line, report the exit, which is more informative.
     const found = await Promise.race([line.catch(() => died), died])
-    // Discard the remaining output, because the kitchen would block if nobody read it.
+    // Discard the remaining output, because the child process would block if nobody read it.
     child.stdout.resume()
     return {
       port: Number(found[2]),
@@ -77,7 +77,7 @@ export async function startKitchen(options: StartKitchenOptions = {}): Promise<S
 const COMPLAINT_CHARS_MAX = 10_000
 
 /**
- * Returns a shell command for service descriptions that runs a kitchen on `$PORT0`, on all interfaces.
+ * Returns a shell command for service descriptions that runs the test backend on `$PORT0`, on all interfaces.
  *
  * @param flags appended unchanged, so the caller must quote them
  */

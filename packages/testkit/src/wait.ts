@@ -6,7 +6,9 @@ export interface WaitOptions {
   readonly timeoutMs?: number
 }
 
-/** A hung test should say what it waits for before the runner kills it after 240 s. */
+/**
+ * The default timeout of a wait. It lets a hung test report what it waits for before the runner kills it after 240 s.
+ */
 const WAIT_MS_MAX = 60_000
 /** The pause between two polls grows with the wait: constant polling costs more CPU time than most tests themselves. */
 const PAUSE_MS_MIN = 10

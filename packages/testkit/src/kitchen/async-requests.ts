@@ -13,7 +13,9 @@ export interface AsyncOrder {
 
 export type AsyncState = 'processing' | 'done' | 'unknown'
 
-/** The asynchronous requests that the kitchen simulates. Their states are derived from the clock, without timers. */
+/**
+ * The asynchronous requests that the test backend simulates. Their states are derived from the clock, without timers.
+ */
 export interface AsyncRequests {
   start(order: AsyncOrder): void
   state(requestId: string): AsyncState

@@ -2,7 +2,7 @@ import type { AsyncRequests } from './async-requests.ts'
 import type { KitchenOptions } from './options.ts'
 import type { Visit } from './visit.ts'
 
-/** The response of `/kitchen-state`. That request itself is not counted. */
+/** The response of the test backend's `/kitchen-state` page. Its counts exclude the request for that page. */
 export interface KitchenState {
   readonly 'async-requests': number
   readonly 'pending-http-requests': number
@@ -15,7 +15,10 @@ export interface KitchenState {
 export interface KitchenContext {
   readonly options: KitchenOptions
   readonly asyncRequests: AsyncRequests
-  /** @param asker the caller's protocol, so that its own request is not counted */
+  /**
+   * Returns the test backend's current state.
+   * @param asker the protocol of the request that asks for the state, so that this request is not counted
+   */
   state(asker: 'http' | 'ws' | 'nobody'): KitchenState
   /**
    * Applies this request's status change, if any (`--enable-status-change`), and returns the default status, normally

@@ -1,6 +1,7 @@
 /** The test backend as a program: `node packages/testkit/src/kitchen/main.ts --port $PORT0`. */
 const nodeModule = process.getBuiltinModule('node:module')
-// The cache lets later starts skip type stripping. `kitchenCommand` enables it for this file too.
+// The compile cache lets later starts skip type stripping. This call covers only modules loaded afterwards, so
+// `kitchenCommand` also enables the cache for this file.
 nodeModule.enableCompileCache()
 
 try {

@@ -1,4 +1,4 @@
-/** The kitchen's options, set on its command line or by a test that runs it in-process. */
+/** The options of the kitchen (the test backend), set on its command line or by a test that runs it in-process. */
 export interface KitchenOptions {
   /** The port to listen on. With 0, the system chooses one. */
   readonly port: number

@@ -29,7 +29,7 @@ export async function serveWebSocket(kitchen: KitchenContext, { request, socket,
     socket.end('HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
     return
   }
-  // The library is loaded on first use, so that it does not slow down every start of the kitchen.
+  // The library is loaded on first use, so that it does not slow down every start of the test backend.
   const { WebSocketServer } = await import('ws')
   const { wsMaxBinaryMessageSize, wsMaxTextMessageSize } = kitchen.options
   const maxPayload = Math.max(wsMaxBinaryMessageSize, wsMaxTextMessageSize)

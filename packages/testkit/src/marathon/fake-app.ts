@@ -5,11 +5,11 @@ import { isTerminal, type TaskChange } from '../mesos/messages.ts'
 import type { AppDefinition } from './app-definition.ts'
 
 export const FRAMEWORK_ID = 'marathon-0000'
-/** Marathon reports agents by name. */
+/** The host of every task. It is a name, because Marathon reports agents by host name and not by IP address. */
 const HOST = 'localhost'
 /** The CPUs in the largest offer that the agent can make. */
 const AGENT_CPUS = 16
-/** A deployment begins only after the API call that created it has returned. */
+/** The delay before a deployment begins, because in Marathon it begins only after the API call has returned. */
 const DEPLOYMENT_DELAY_MS = 10
 
 export interface FakeAppContext {

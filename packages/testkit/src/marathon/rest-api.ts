@@ -68,7 +68,7 @@ export class RestApi {
     return definition
   }
 
-  /** Any change except scaling restarts all tasks. */
+  /** Updates an app's definition. Any change except scaling restarts all its tasks. */
   #patch(app: FakeApp, body: object, query: URLSearchParams): object {
     requireUnlocked(app, query)
     const definition = readAppDefinition({ ...app.definition, ...body })

@@ -32,7 +32,7 @@ export function startGuard(directory: string, isOwn: boolean): Guard {
     stdio: ['pipe', 'ignore', 'ignore'],
   })
   guard.unref()
-  // The pipe must not keep the test alive either.
+  // Unreference the pipe to the guard process, so that it does not keep the test process alive.
   const pipe = guard.stdin as unknown as { unref(): void }
   pipe.unref()
   return { dismiss: () => void guard.kill('SIGKILL') }

@@ -1,6 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** The flag `PF_KTHREAD`. On an idle machine, most processes are kernel threads. */
+/**
+ * The flag `PF_KTHREAD` in `/proc/PID/stat`. It is used to skip kernel threads, which are most of the processes on an
+ * idle machine.
+ */
 const KERNEL_THREAD = 0x20_00_00
 
 /** One process of this machine, as `/proc` shows it. */

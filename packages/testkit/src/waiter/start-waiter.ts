@@ -182,8 +182,8 @@ function spawnWaiter(
     : [process.execPath, join(programs, 'scripts', 'start.mjs')]
   const child = spawn(command as string, [...words, ...args], {
     cwd: programs,
-    // Another release keeps its compile cache in its own folder, so both are removed together. `_` would reveal that
-    // the tests run under nohup.
+    // Another release keeps its compile cache in its own folder, so the cache is removed with the release. The shell
+    // variable `_` is cleared, because Waiter reads it to detect nohup, under which the tests may run.
     env: {
       ...(programs === ROOT
         ? { ...process.env, ...guestEnvironment(ROOT) }

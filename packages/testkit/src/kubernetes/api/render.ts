@@ -16,7 +16,7 @@ export interface ListPage {
   readonly remainingItemCount?: number
 }
 
-/** The objects in a list do not repeat their kind and `apiVersion`. */
+/** Renders a list as JSON. As in Kubernetes, the items omit their `kind` and `apiVersion`. */
 export function renderList(resource: Resource, page: ListPage, objects: readonly KubeObject[]): string {
   const head = { kind: `${resource.kind}List`, apiVersion: apiVersionOf(resource), metadata: page }
   return `${JSON.stringify(head).slice(0, -1)},"items":[${objects.map(renderBody).join(',')}]}`

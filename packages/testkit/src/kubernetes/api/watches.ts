@@ -38,7 +38,7 @@ export class Watches {
   /** Starts a watch in response to a request. The caller must not have sent any headers. */
   open({ resource, namespace, name }: Target, query: URLSearchParams, response: ServerResponse): void {
     const text = query.get('resourceVersion') ?? ''
-    // Like the real server, respond with a plain 500, not with a 400 or an error event.
+    // Like the real server, reject a non-numeric `resourceVersion` with a plain 500, not with a 400 or an error event.
     if (!/^\d*$/.test(text))
       throw new StatusError(500, undefined, `strconv.ParseUint: parsing "${text}": invalid syntax`)
     const bySelectors = parseSelectors(query)

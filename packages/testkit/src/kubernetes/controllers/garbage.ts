@@ -35,7 +35,8 @@ export class GarbageCollector {
         this.#dependents.set(uid, siblings.set(object.metadata.uid, { resource, object }))
       }
     }
-    // Deferred, because a writer must first see the effect of its own write.
+    // Delete the dependents later, because the client that deleted the owner must first see the effect of its own
+    // write.
     if (type === 'DELETED') setImmediate(() => this.#deleteDependents(object.metadata.uid))
     if (object.metadata.deletionTimestamp !== undefined || type === 'DELETED')
       setImmediate(() => this.#finishOwners(event))

@@ -227,7 +227,7 @@ export class ContainerWorker {
       successes = isGood ? successes + 1 : 0
       failures = isGood ? 0 : failures + 1
       if (successes >= successThreshold && !this.#status.ready) this.#set({ ready: true })
-      // A server in this process keeps its port open until it ends.
+      // Stop TCP probes once an in-process server is ready, because it keeps its port open until the container ends.
       if (this.#status.ready && this.pid === undefined && probe.tcpSocket !== undefined) return
       if (failures >= failureThreshold && this.#status.ready) this.#set({ ready: false })
       await this.#pause(periodSeconds * 1_000, ended)

@@ -53,7 +53,8 @@ export class Kubelet {
     if (node === undefined || this.#lost.has(node)) return
     if (deletionTimestamp !== undefined) void this.#end(pod, deletionGracePeriodSeconds * 1_000)
     else if (!this.#workers.has(uid)) {
-      // Reserve the entry first, because the worker's first update also arrives here.
+      // Add a placeholder first: creating the worker updates the pod, which calls this handler again and would
+      // otherwise start a second worker.
       this.#workers.set(uid, { node, worker: undefined as unknown as PodWorker })
       this.#workers.set(uid, { node, worker: new PodWorker(pod, this.#tools) })
     }

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'n
 import { join } from 'node:path'
 import { Refusal } from '../http.ts'
 
-/** An agent returns at most 16 pages of memory, however much the call asks for. */
+/** The most bytes that one READ_FILE call returns. A real agent limits it to 16 memory pages, whatever is requested. */
 const READ_BYTES_MAX = 64 * 1024
 const SANDBOX = /^\/frameworks\/[^/]+\/executors\/[^/]+\/runs\/latest/
 

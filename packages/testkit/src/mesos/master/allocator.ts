@@ -48,7 +48,10 @@ export class Allocator {
     })
   }
 
-  /** Withholds these resources for a while. They are offered earlier if more become free on their machine. */
+  /**
+   * Withholds a declined offer's resources for `refuse_seconds`. They are offered earlier if more resources become free
+   * on their machine.
+   */
   refuse(offer: Offer, { filters }: OfferAnswer): void {
     this.#filters.add(offer)
     this.#timers.setTimer((filters?.refuse_seconds ?? DEFAULT_REFUSE_SECS) * 1000, () => this.#filters.delete(offer))

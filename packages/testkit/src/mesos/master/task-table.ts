@@ -69,7 +69,7 @@ export class TaskTable {
     if (!machine.agent.tasks.has(task_id.value)) this.#tasks.delete(task_id.value)
   }
 
-  /** A kill policy in the call is ignored, as the command executor ignores it. */
+  /** Handles a KILL call. A kill policy in the call is ignored, because Mesos's command executor ignores it too. */
   kill(framework: Framework, name: TaskName): void {
     const task = this.#find(framework, name)
     if (task === undefined) this.reconcile(framework, [name])
