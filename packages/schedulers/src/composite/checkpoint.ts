@@ -59,7 +59,7 @@ export class Checkpoint {
       }
       return this.#ageMs() <= AGE_MS_MAX ? texts.map(text => JSON.parse(text) as SavedService) : []
     } catch (error) {
-      log.warn({ err: error, platform }, 'cannot read the checkpoint of the platform')
+      log.warn({ err: error, platform }, 'cannot read the checkpoint of the platform; continuing without it')
       return []
     }
   }

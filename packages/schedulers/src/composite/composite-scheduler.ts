@@ -95,7 +95,8 @@ export class CompositeScheduler implements Scheduler {
     try {
       return (await driver?.kill(request, fence)) ?? { kind: 'no-such-instance' }
     } finally {
-      // Republish the count. The leader infers it from the result, which is wrong if a failed call took effect anyway.
+      // Publish the service's requested count again. The leader infers the count from the result of the kill, and would
+      // be wrong if a failed call took effect anyway.
       setImmediate(() => this.#view.republish(request.serviceId))
     }
   }
@@ -167,7 +168,10 @@ export class CompositeScheduler implements Scheduler {
     return await link.reach(0)
   }
 
-  /** Checks the fence across platforms, and finds the platform of the service. Each driver keeps its own durable fence. */
+  /**
+   * Rejects a term lower than one seen before on any platform, and returns the platform of the service. Each driver
+   * also stores the highest term durably.
+   */
   #admit(id: ServiceId, { term }: Fence): PlatformLink | undefined {
     if (term < this.#term) throw fencedError(term, this.#term)
     this.#term = term

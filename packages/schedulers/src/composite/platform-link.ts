@@ -42,7 +42,10 @@ export interface PlatformLinkOptions {
   readonly signal: AbortSignal
   readonly log: Logger
   passwordFor(id: ServiceId): string
-  /** Called after the mirror has applied an event. `isNew` is true if the event adds a service to the mirror. */
+  /**
+   * Called after an event was applied to the mirror (the local copy of the platform's state). `isNew` is true if the
+   * event adds a service.
+   */
   onEvent(event: SchedulerEvent, isNew: boolean): void
   onOutageChange(): void
 }
@@ -83,7 +86,9 @@ export class PlatformLink {
       })
   }
 
-  /** Whether the mirror has a listing, either from the driver or from the checkpoint. */
+  /**
+   * Whether the platform's services have been listed, either by the driver or from the previous leader's checkpoint.
+   */
   get isReady(): boolean {
     return this.#isReady
   }

@@ -12,7 +12,7 @@ export class FleetView {
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** Services whose only host has left. They have no instances, and stay listed until the leader acts on them. */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
-  /** The frozen counts of services that are being moved between hosts. */
+  /** The requested counts that watchers see, unchanged, while a service's instances are being moved between hosts. */
   readonly #counts = new Map<ServiceId, number>()
 
   constructor(followers: ReadonlyMap<string, HostFollower>) {

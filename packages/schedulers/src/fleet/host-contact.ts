@@ -13,9 +13,12 @@ export type HostContact = 'up' | 'lost' | 'given-up'
 
 /** The timeouts after which an unresponsive host changes state. */
 export interface ContactLimits {
-  /** Long enough to tolerate a process restart on the host or a dropped connection. */
+  /** How long a host may be silent before it is `lost`. This tolerates a process restart or a dropped connection. */
   readonly lostAfterMs: number
-  /** Long enough to bridge a short network outage, and short enough for users who wait for the host's services. */
+  /**
+   * How long a host may be silent before its instances may be replaced. This must bridge a short network outage, but
+   * users wait this long for the host's services.
+   */
   readonly givenUpAfterMs: number
 }
 

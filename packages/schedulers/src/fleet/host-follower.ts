@@ -79,7 +79,7 @@ export class HostFollower {
       try {
         for await (const event of host.scheduler.watch(signal)) this.#hear(event)
       } catch (error) {
-        log.debug({ err: error, hostId: host.hostId }, 'host watch failed')
+        log.debug({ err: error, hostId: host.hostId }, 'could not watch a host; retrying')
       }
       if (signal.aborted) return
       this.#fallSilent()

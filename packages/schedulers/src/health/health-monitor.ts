@@ -35,7 +35,10 @@ const FIRST_INTERVAL_CUT_MAX = 0.5
 const ANSWER_MS_MIN = 1000
 /** The timeout of a check for an instance that has served. */
 const ANSWER_MS_MAX = 5000
-/** A slow check is reported after this time, so that the listener can still mark the instance as busy. */
+/**
+ * A health check without a response is reported as late after this time, so that the instance can be marked as busy
+ * before the check times out.
+ */
 const LATE_MS = 1000
 
 /**
@@ -66,7 +69,7 @@ export interface HealthMonitorOptions {
   onReport(report: HealthReport): void
 }
 
-/** The state after a check. Flags are never removed. */
+/** An instance's state after a health check. A flag that was reported once stays in all later reports. */
 export interface HealthReport {
   readonly state: InstanceState
   /** True if the instance has failed too many consecutive checks and must be replaced. */

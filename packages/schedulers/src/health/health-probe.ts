@@ -130,7 +130,7 @@ function ask(target: ProbeTarget, socket: Socket, host: string, finish: Finish):
   }
   const secure = connectTls({
     socket,
-    // The instance runs on this machine with a self-signed certificate.
+    // Do not verify the certificate, because an instance may use a self-signed one.
     rejectUnauthorized: false,
     ALPNProtocols: [target.proto === 'h2' ? 'h2' : 'http/1.1'],
   })
@@ -226,7 +226,8 @@ function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
     ...credentialsOf(target),
   })
   const onReset = (): void => {
-    // This reset affects only the stream. A peer that does not speak HTTP/2 ends the whole session.
+    // Treat a reset of only this stream as a gRPC server's 415. A peer that does not speak HTTP/2 would end the whole
+    // session.
     if (request.rstCode === constants.NGHTTP2_PROTOCOL_ERROR && !session.destroyed)
       finish({ kind: 'response', host, status: constants.HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE })
     onHangup()

@@ -42,8 +42,8 @@ export class RemoteInstance {
     const { timers, place } = options
     this.#options = options
     this.#record = createRecord(facts)
-    // Checks slow down as an instance ages. A new instance's age counts from now, because platforms may round times to
-    // seconds.
+    // Health checks slow down as an instance ages. Count a new instance's age from now, not from its reported start
+    // time, which platforms may round to seconds.
     this.#health = this.#createMonitor(place === undefined ? timers.nowMs() : momentOf(facts.startedAtMs, timers))
     // Check immediately, because a platform reports an instance some time after it has started.
     this.#health.resume(place ?? 0)
