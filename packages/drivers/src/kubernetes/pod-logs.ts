@@ -7,7 +7,7 @@ import { hasReason } from './api/api-error.ts'
 import { objectPath } from './api/paths.ts'
 import type { PodFacts } from './state/read-pod.ts'
 
-/** Kubernetes keeps 10 MiB of a container's log by default. */
+/** The limit on bytes read from a container's log. It is well above the 10 MiB that Kubernetes keeps by default. */
 export const LOG_BYTES_MAX: number = 32 * 1024 * 1024
 const READ_MS_MAX = 30_000
 

@@ -31,7 +31,7 @@ export function appIdOf(id: ServiceId): string {
     .replace(/^-+/, '')}`
 }
 
-/** Task ids look like `APP.instance-UUID._app.1`. */
+/** Derives an instance id from a Marathon task id, which looks like `APP.instance-UUID._app.1`. */
 export function instanceIdOf(serviceId: ServiceId, taskId: string): InstanceId {
   return `${serviceId}.${taskId.replace(/^[^.]*\.(?:instance-)?/, '').replace(/[._]+/g, '-')}`
 }

@@ -82,7 +82,7 @@ export class MarathonApi {
     return all?.filter(({ affectedApps }) => affectedApps.includes(appId)) ?? []
   }
 
-  /** Without `force` Marathon would roll the deployment back. */
+  /** Cancels a deployment. The call is forced, because Marathon would otherwise roll the deployment back. */
   async cancelDeployment(id: string): Promise<void> {
     await this.#call('DELETE', `/v2/deployments/${encodeURIComponent(id)}?force=true`, { tolerate: 404 })
   }
@@ -162,7 +162,7 @@ function parseJson<T>(text: string): T {
   }
 }
 
-/** Marathon writes each event on one `data` line. */
+/** Parses Marathon's server-sent events. Each event is on one `data` line. */
 async function* readEvents(response: IncomingMessage): AsyncGenerator<MarathonEvent> {
   for await (const line of readLines(response)) {
     const event = line.startsWith('data:') ? parseJson<MarathonEvent>(line.slice('data:'.length)) : undefined

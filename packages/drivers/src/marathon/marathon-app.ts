@@ -8,7 +8,10 @@ import { describeDeclines } from './declined-offers.ts'
 import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
 
 export const TASK_ID_FIELD = 'marathon/task-id'
-/** The limit on task ends queued for the next read of the app. Further tasks end without Marathon's message. */
+/**
+ * The limit on task-ended events kept until the app is next read. Further ended tasks are reported without Marathon's
+ * message.
+ */
 const PENDING_ENDS_MAX = 1_000
 
 export interface AppContext {

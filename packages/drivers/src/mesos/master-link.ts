@@ -9,7 +9,9 @@ import type { FrameworkStore } from './state/framework-store.ts'
 
 /** A subscription that lasts this long resets the back-off. */
 const STABLE_MS = 5_000
-/** This error is recognized by its text, because Mesos has no code for it. */
+/**
+ * The master's error text for a removed framework. Waiter matches the text, because Mesos has no code for this error.
+ */
 const FRAMEWORK_REMOVED = 'Framework has been removed'
 
 export interface MasterLinkOptions {

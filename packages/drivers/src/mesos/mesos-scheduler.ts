@@ -131,7 +131,8 @@ export class MesosScheduler implements Scheduler {
       if (task === undefined || task.service !== service) return undefined
       const wasActive = isActive(task)
       task.stopReason ??= reason
-      // After a crash between this write and the next, the task is adopted and counts again.
+      // Store the lower count first. If Waiter crashes before it deletes the task's record, the next leader adopts the
+      // task and counts it again.
       if (wasActive) await this.#change(service, { requested: service.requested - 1 })
       return task
     })

@@ -8,7 +8,7 @@ export const ENTRIES_MAX = 1_000
 const TAIL_BYTES_MAX = 4_096
 /** The report of a failed instance waits at most this long for its output. */
 const TAIL_MS_MAX = 5_000
-/** The executor writes its own log to the stderr of the task. */
+/** Matches the log lines that the Mesos executor writes to a task's stderr, so that they can be removed. */
 const EXECUTOR_LOG_LINE = /^[IW]\d{4} [\d:.]+ +\d+ \w+\.[ch]pp:\d+\] .*\n?/gm
 
 /** The working directory of a task on its agent. */

@@ -11,7 +11,10 @@ export interface Start {
 
 /** The prefix that hides variables from setpriv. Bash removes it once it runs as the user ({@link UNVEIL}). */
 const VEIL = 'WAITER_ENV_'
-/** Variables that keep their names. Waiter searches process environments for them, and setpriv ignores them. */
+/**
+ * Matches the variables that are not renamed while setpriv runs. Waiter searches process environments for them, and
+ * setpriv ignores them.
+ */
 const PLAIN = /^(?:WAITER_|BASH_ENV$)/
 
 /** A Bash snippet that restores the original variable names. */

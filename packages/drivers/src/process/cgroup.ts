@@ -20,7 +20,10 @@ const FILES = {
   },
 } as const
 
-/** Linux charges pages in batches, so the peak of a full cgroup is slightly below its limit. */
+/**
+ * The fraction of its memory limit at which a cgroup counts as full. Linux charges pages in batches, so the peak of a
+ * full cgroup is slightly below its limit.
+ */
 const AT_LIMIT_PART = 0.95
 
 /** The cgroup of one instance. It contains every process that the instance starts, and limits their memory. */
@@ -58,7 +61,7 @@ export class Cgroup {
     return version === undefined ? null : new Cgroup(path, version)
   }
 
-  /** The file to which a process writes 0 to enter a v1 cgroup. That avoids a system-wide lock. */
+  /** The file to which a process writes 0 to move itself into a v1 cgroup. Moving itself avoids a system-wide lock. */
   get tasks(): string {
     return join(this.path, 'tasks')
   }

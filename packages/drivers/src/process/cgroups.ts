@@ -62,7 +62,7 @@ export function openCgroups(place: CgroupPlace | null, dataDir: string, log: Log
   }
 }
 
-/** A cgroup may stay busy for a moment after its last process has disappeared. */
+/** The delay between attempts to remove a cgroup, which may stay busy for a moment after its last process is gone. */
 const REMOVAL_RETRY_MS = 50
 const REMOVAL_TRIES_MAX = 20
 
@@ -81,5 +81,5 @@ async function retryRemoval(cgroup: Cgroup, log: Logger): Promise<void> {
     await pause(REMOVAL_RETRY_MS)
     if (cgroup.remove()) return
   }
-  log.warn({ path: cgroup.path }, 'cannot remove a cgroup')
+  log.warn({ path: cgroup.path }, 'cannot remove a cgroup; retrying at the next start of Waiter')
 }

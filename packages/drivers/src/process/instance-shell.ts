@@ -8,7 +8,10 @@ import { findBarrier } from './sandboxes.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 import type { Spawner } from './spawn/spawner.ts'
 
-/** The prelude is world-readable. Waiter opens it for the instance, which needs no access to its directory. */
+/**
+ * The file mode of the prelude, a script that Bash runs before an instance's command. It is world-readable. Waiter
+ * opens it for the instance, which needs no access to its directory.
+ */
 const PRELUDE_MODE = 0o644
 
 export interface InstanceShellOptions {

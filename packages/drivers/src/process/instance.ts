@@ -87,7 +87,7 @@ export class Instance {
   readonly #health: HealthMonitor
   readonly #exited = Promise.withResolvers<void>()
   readonly #finished = Promise.withResolvers<void>()
-  /** Measured by the monotonic clock. */
+  /** When the instance became healthy, by the monotonic clock. */
   #healthySinceMs: Millis | undefined
   #exit: Exit | null = null
   #ending: Ending | null = null

@@ -17,7 +17,10 @@ export class Members {
     return this.#table.scan()
   }
 
-  /** Groups the live processes of a snapshot by tree, without reading cgroups. */
+  /**
+   * Groups the live processes of a snapshot by the instance's process tree that they belong to, without reading
+   * cgroups.
+   */
   sort(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Map<ProcessTree, readonly ProcessEntry[]> {
     this.#workplaces.prune(snapshot)
     return findMembers(snapshot, trees, this.#workplaces.read)

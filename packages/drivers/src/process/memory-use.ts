@@ -8,7 +8,9 @@ const BYTES_PER_KIB = 1024
 const LOOK_MS_MIN = 10_000
 /** `Pss_Anon`, `Pss_Shmem` and `SwapPss` of `/proc/PID/smaps_rollup`. */
 const OWN_KIB = /^(?:Pss_Anon|Pss_Shmem|SwapPss): +(\d+) kB$/gm
-/** Older kernels do not separate anonymous memory from the page cache. */
+/**
+ * Matches the total `Pss`, the fallback for older kernels that do not separate anonymous memory from the page cache.
+ */
 const ALL_KIB = /^Pss: +(\d+) kB$/m
 
 /**

@@ -63,8 +63,8 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
 }
 
 /**
- * Launches per event loop turn; each takes milliseconds. In a burst, a low value favours the first services, a high one
- * the last.
+ * The limit on launches per event loop iteration; each takes milliseconds. In a burst, a low value makes the first
+ * services ready sooner, and a high value the last ones.
  */
 const LAUNCHES_PER_TURN = 4
 
@@ -406,7 +406,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub.publish({ kind: 'service', ...describeRequest(service) })
   }
 
-  /** Concurrent calls share one attempt. After a failure, the next call makes a new one. */
+  /** Deletes a service. Concurrent calls share one attempt. After a failure, the next call makes a new one. */
   #delete(service: ServiceState, reason: string, graceMs: number): Promise<void> {
     service.deletion ??= this.#remove(service, reason, graceMs).catch(error => {
       service.deletion = undefined

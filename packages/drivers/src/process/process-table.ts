@@ -3,9 +3,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 
 /** The number of processes read before yielding to the event loop. They take about 2 ms. */
 const PROCESSES_PER_TURN_MAX = 200
-/** A stat line is about 350 bytes; the name inside it is at most 64. */
+/** The buffer size for `/proc/PID/stat`. Its line has about 350 bytes, of which the process name takes at most 64. */
 const STAT_BYTES_MAX = 2048
-/** The limit on bytes searched in a process's environment. WAITER_SANDBOX is among the inherited variables. */
+/**
+ * How many bytes of a process's environment are searched for WAITER_SANDBOX, the inherited variable that shows which
+ * instance the process belongs to.
+ */
 const ENVIRON_BYTES_MAX = 256 * 1024
 const SANDBOX_PREFIX = 'WAITER_SANDBOX='
 

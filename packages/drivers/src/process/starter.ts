@@ -6,7 +6,9 @@ import { readStat } from './process-table.ts'
 const ANCESTORS_MAX = 16
 /** Matches a `SigIgn` mask whose lowest bit, SIGHUP, is set. */
 const IGNORES_HANG_UP = /^SigIgn:\s*[\da-f]*[13579bdf]$/m
-/** Shells put the path of the called program into the variable `_`. */
+/**
+ * Matches the environment of a process started by `nohup`. Shells put the called program's path into the variable `_`.
+ */
 const CALLED_NOHUP = /(?:^|\0)_=(?:[^\0]*\/)?nohup(?:\0|$)/
 
 /** The facts about a process that show who started Waiter, and how. */

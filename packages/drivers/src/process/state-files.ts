@@ -19,7 +19,7 @@ import { Sandboxes } from './sandboxes.ts'
 
 /** The limit on unreadable files kept for inspection. The oldest is removed first. */
 const CORRUPT_FILES_MAX = 20
-/** A larger file cannot be a valid state file. */
+/** The size limit of a state file. A larger file cannot be valid. */
 const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
 
 /** State files are not fsynced, because the processes that they describe do not survive a power loss either. */

@@ -1,4 +1,7 @@
-/** Reporting a healthy instance takes about this many event loop turns: connect, request, read, review, push. */
+/**
+ * The event loop iterations between the first two tasks of a burst. Reporting a healthy instance takes about this many:
+ * connect, send the health check, read the response, review the service, and notify the routers.
+ */
 const FIRST_GAP_TURNS = 8
 
 /**
@@ -19,7 +22,7 @@ export class Turns {
     this.#perTurnMax = perTurnMax
   }
 
-  /** Resolves when it is the caller's turn. */
+  /** Resolves in the event loop iteration in which the caller may run its task. */
   next(): Promise<void> {
     if (!this.#isRunning) setImmediate(this.#run)
     this.#isRunning = true

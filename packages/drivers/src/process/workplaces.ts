@@ -5,7 +5,9 @@ import type { ProcessEntry, ProcessSnapshot } from './process-table.ts'
  * The limit on file descriptors inspected per process. The inherited ones, which matter here, have the lowest numbers.
  */
 const FILES_MAX = 256
-/** The access mode is the last octal digit of the flags. 0 means read-only. */
+/**
+ * Matches the `fdinfo` of a file that is open for writing. The last octal digit of `flags` is 0 for read-only files.
+ */
 const FOR_WRITING = /^flags:\s*\d*[1-3]$/m
 const REAL_USER = /^Uid:\s*(\d+)/m
 

@@ -37,7 +37,7 @@ export interface Connection {
  */
 export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
   const config = new KubeConfig()
-  // `loadFromDefault` calls this method, too.
+  // Override `loadFromFile` instead of calling `loadFile` directly, so that `loadFromDefault` uses our loader too.
   config.loadFromFile = file => loadFile(config, file)
   try {
     if (settings.kubeconfig === undefined) config.loadFromDefault()

@@ -48,7 +48,8 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
   const rules = findRules(user, namespace, policy)
   if (namespace !== policy.namespace) {
     if (rules.length === 0) return `User ${user} may not use namespace ${namespace}. ${HOW_TO_GRANT}`
-    // In that namespace, the user might be able to read another user's env from the pod with kubectl.
+    // Refuse env from another user's token outside the default namespace, where the run-as-user might be able to read
+    // it from the pod with kubectl.
     if (envOwnersOf(effective).length > 0)
       return `This service has the env of another user's token, so it cannot run in namespace ${namespace}. Use the token unchanged, or create your own.`
   }
@@ -70,12 +71,14 @@ export function belongsIn(
   policy: AdoptionPolicy,
 ): boolean {
   if (namespace === policy.namespace) return true
-  // The id is a hash of `core`. The stored effective description cannot be verified, so it is computed again.
+  // Compute the effective description again from `core`. The service id is a hash of `core`, so `core` can be verified,
+  // but the stored effective description cannot.
   const effective = computeEffectiveDescription(core, policy.servicesConfig)
   return (
     id.endsWith(computeServiceId(core, '')) &&
     namespaceOf(effective, policy) === namespace &&
-    // A deleted ReplicaSet is created again from the stored description. That must not lead to another user or namespace.
+    // Check the stored description too: a deleted ReplicaSet is recreated from it, and must keep its user and
+    // namespace.
     stored['run-as-user'] === effective['run-as-user'] &&
     namespaceOf(stored, policy) === namespace &&
     findRules(effective['run-as-user'], namespace, policy).length > 0

@@ -11,7 +11,10 @@ import { type DataFields, renderDataSources } from './data-sources.ts'
 /** Each pod has its own address, so all instances can use the same `$PORT0`. */
 const DEFAULT_PORT = 8080
 const PORT_MAX = 65_535
-/** Waiter does not use the readiness probe for routing. Kubernetes uses it to choose which pods to delete first. */
+/**
+ * The interval of the readiness probe. Waiter does not route by this probe; Kubernetes uses it to choose which pods to
+ * delete first.
+ */
 const READINESS_PERIOD_SECS = 1
 const MILLICPUS = 1000
 const GPU = 'nvidia.com/gpu'
@@ -83,7 +86,7 @@ function createAppContainer(
     ...restrict(template, options),
     image: chooseImage(effective, options),
     ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(effective.cmd)] }),
-    // Of two variables with the same name, the later one wins.
+    // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
     envFrom: [...(template.envFrom ?? []), ...data.envFrom],
     volumeMounts: [...(template.volumeMounts ?? []), ...data.volumeMounts],
@@ -102,7 +105,9 @@ function createAppContainer(
   }
 }
 
-/** Sidecars and init containers always have a memory limit. */
+/**
+ * Creates a sidecar or init container. Without a memory limit, it is limited to its request or the service's memory.
+ */
 function createOtherContainer(
   template: TemplateContainer,
   effective: EffectiveDescription,
@@ -113,7 +118,10 @@ function createOtherContainer(
   return { ...restrict(template, options), resources: { requests, limits: { memory, ...limits } } }
 }
 
-/** Images that start as root, such as nginx, need the runtime's default capabilities to change their user. */
+/**
+ * Sets a container's security context. Unless `requiresNonRoot` is set, it drops only NET_RAW, because images that
+ * start as root, such as nginx, need the default capabilities to change their user.
+ */
 function restrict(container: TemplateContainer, { requiresNonRoot }: PodSpecOptions): object {
   const capabilities = { drop: [requiresNonRoot ? 'ALL' : 'NET_RAW'] }
   return {
@@ -135,7 +143,7 @@ function chooseImage(effective: EffectiveDescription, { defaultImage }: PodSpecO
   )
 }
 
-/** Kubernetes expands `$(NAME)` in commands and variables, and turns `$$` into `$`. */
+/** Doubles each `$`, because Kubernetes expands `$(NAME)` in commands and variables, and turns `$$` into `$`. */
 function escapeDollars(text: string): string {
   return text.replaceAll('$', '$$$$')
 }

@@ -111,7 +111,10 @@ export class ClusterWatch {
     this.#feeds.push(feed)
   }
 
-  /** A missing RoleBinding in one team's namespace must not stop the services of the others. */
+  /**
+   * Whether to ignore a failed watch because Waiter may not read that namespace (403). A missing RoleBinding in one
+   * team's namespace must not stop the services of the others.
+   */
   #isSkipped({ scope, problem }: Feed): boolean {
     return scope !== ALL_NAMESPACES && scope !== this.#options.policy.namespace && hasStatus(problem, 403)
   }

@@ -8,7 +8,10 @@ import type { Trouble } from './trouble.ts'
 export interface PodEntry {
   facts: PodFacts
   seenAtMs: Millis
-  /** Undefined while the container is not running. If this instance has ended, the pod must be deleted. */
+  /**
+   * The instance in the pod's container, or undefined while the container is not running. If it is set but has ended,
+   * the pod must be deleted.
+   */
   instance: RemoteInstance | undefined
   /** All runs with a restart count below this value have been reported as ended. */
   endedBelow: number

@@ -85,7 +85,7 @@ function parseDefinition(text: string): ServiceDefinition | undefined {
   try {
     const definition = JSON.parse(text) as ServiceDefinition
     const { id, core, effective } = definition
-    // These fields of `core` decide whether the ReplicaSet is adopted.
+    // Check the types of these fields, because Waiter reads them to decide whether to adopt the ReplicaSet.
     const names = [core.name, core.namespace, core.profile, core['run-as-user']]
     if (names.some(name => name !== undefined && typeof name !== 'string')) return undefined
     computeServiceId(core, '') // throws if it cannot be hashed

@@ -66,7 +66,8 @@ export class Removals {
       if (!(await batch.done).includes(order)) return NO_SUCH_INSTANCE
     } finally {
       service.pendingRemovals.delete(uid)
-      // The leader raises its own count when a removal fails, so report the actual count after that has happened.
+      // Report the actual requested count in the next event loop iteration. After a failed removal the leader first
+      // raises its own copy of the count, and this report must come after that.
       setImmediate(() => cache.report(service))
     }
     await this.#verify(service, order)

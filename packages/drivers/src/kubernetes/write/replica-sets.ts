@@ -11,7 +11,10 @@ import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
 import { renderLeader, type SetFacts } from '../state/read-replica-set.ts'
 
-/** The controller writes the status whenever a pod changes, so several conflicts in a row are normal. */
+/**
+ * The retry limit for write conflicts. It is high, because the ReplicaSet controller writes the status whenever a pod
+ * changes, so several conflicts in a row are normal.
+ */
 const CONFLICTS_MAX = 20
 
 export interface ReplicaSetsOptions {
@@ -108,7 +111,7 @@ export class ReplicaSets {
     this.#options.cache.removeService(service)
   }
 
-  /** Does nothing if the ReplicaSet is gone. */
+  /** Calls `write` with the current ReplicaSet, and again after a conflict. Does nothing if the ReplicaSet is gone. */
   async #compareAndSet(service: KubeService, { term }: Fence, write: (set: SetFacts) => Promise<void>): Promise<void> {
     const { api, cache, group, timers } = this.#options
     for (let attempt = 1; service.set !== undefined; attempt++) {

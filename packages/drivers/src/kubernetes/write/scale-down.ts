@@ -84,11 +84,14 @@ export async function dropUnstarted(
   return (service.set?.replicas ?? 0) < before
 }
 
-/** The count and the list of victims change in one write, so a retry cannot lower the count twice. */
+/**
+ * Plans one write that both lowers the replica count and lists the removed pods, so that a retry cannot lower the count
+ * twice.
+ */
 function planRemoval(service: KubeService, set: SetFacts, chosen: ReadonlySet<PodEntry>): SetChange | undefined {
   const added = [...chosen].map(({ facts }) => facts.uid).filter(uid => !set.removed.has(uid))
   if (added.length === 0) return undefined
-  // If the API was slow, a victim's replacement may already be serving requests.
+  // Keep a replica for every other serving pod. If the API was slow, a removed pod's replacement may already serve.
   const serving = stayingPods(service).filter(entry => isServing(entry) && !chosen.has(entry)).length
   const replicas = Math.min(set.replicas, Math.max(set.replicas - added.length, serving))
   const earlier = [...set.removed].filter(uid => isActive(service.pods.get(uid)?.facts))

@@ -50,7 +50,10 @@ export class TermFence {
       )
   }
 
-  /** Like `check`, and records a new term. Only the first call of a term waits for Kubernetes, so cold starts do not. */
+  /**
+   * Rejects a deposed leader, and records a new term in the Lease. Only the first call of a term waits for Kubernetes,
+   * so cold starts do not.
+   */
   async admit(fence: Fence): Promise<void> {
     this.check(fence)
     while (this.#written < fence.term) {
@@ -62,7 +65,7 @@ export class TermFence {
     }
   }
 
-  /** Like `admit`, but always reads the Lease. Use it before stopping anything. */
+  /** Rejects a deposed leader like `admit`, but always reads the Lease. Call it before stopping anything. */
   async confirm(fence: Fence): Promise<void> {
     await this.admit(fence)
     const lease = await this.#read()

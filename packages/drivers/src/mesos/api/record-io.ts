@@ -1,4 +1,6 @@
-/** One event can hold the offers of all agents, at about 1 KiB each. */
+/**
+ * The size limit of a record. It is large, because one event can hold the offers of all agents, at about 1 KiB each.
+ */
 const RECORD_BYTES_MAX = 64 * 1024 * 1024
 const LENGTH = /^\d{1,10}$/
 

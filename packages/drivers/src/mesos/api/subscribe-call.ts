@@ -21,13 +21,13 @@ export function createSubscribeCall(settings: FrameworkSettings, frameworkId: st
     name,
     roles,
     principal,
-    // Each task names its own user.
+    // The framework's default user is only a placeholder, because each task names its own user.
     user: 'nobody',
     // Tasks survive a restart of their agent.
     checkpoint: true,
     failover_timeout: id === undefined ? UNSTORED_FAILOVER_SECS : failoverTimeoutSecs,
     capabilities: CAPABILITIES.map(type => ({ type })),
   }
-  // The master requires the id in both places.
+  // The master requires the framework id both in the call and in `framework_info`.
   return { type: 'SUBSCRIBE', framework_id: id, subscribe: { framework_info, suppressed_roles: roles } }
 }

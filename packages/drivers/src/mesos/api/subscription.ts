@@ -5,7 +5,7 @@ import { describeAnswer, type HttpClient, readAnswer } from './http-client.ts'
 import type { Call, MesosEvent } from './messages.ts'
 import { readRecords } from './record-io.ts'
 
-/** During an election, masters can redirect to each other. */
+/** The limit on redirects to follow, because masters can redirect to each other in a loop during an election. */
 const REDIRECTS_MAX = 3
 const DEFAULT_HEARTBEAT_SECS = 15
 /** The connection is considered half-open after this many missed heartbeats. */

@@ -10,7 +10,10 @@ import { isMaintenanceDue } from './maintenance.ts'
 import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from './place-tasks.ts'
 import { ResourcePool } from './resource-pool.ts'
 
-/** Declined resources go to other frameworks. New demand clears this filter, and newly freed resources bypass it. */
+/**
+ * Asks the master to offer declined resources only to other frameworks for 30 s. New demand clears this filter, and
+ * newly freed resources bypass it.
+ */
 const FILTERS = { refuse_seconds: 30 }
 
 export interface OfferLoopOptions {

@@ -2,7 +2,7 @@ import { describeExit, type Ending } from '@waiter/schedulers/driver'
 import type { TaskStatus } from '../api/messages.ts'
 
 const MESSAGE_CHARS_MAX = 500
-/** Executors report the exit code only in their message. */
+/** Extracts the exit code from a status message, which is the only place where Mesos executors report it. */
 const EXIT = /^(?:Command|Container) exited with status (\d+)/
 /** 128 + SIGKILL. */
 const KILLED_EXIT_CODE = 137

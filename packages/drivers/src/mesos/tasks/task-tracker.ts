@@ -133,7 +133,7 @@ export class TaskTracker {
     return task
   }
 
-  /** TASK_RUNNING means only that the process was forked. */
+  /** Starts the health checks of a task, because TASK_RUNNING means only that its process was forked. */
   #onRunning(task: Task): void {
     task.stored = { ...task.stored, startedAtMs: this.#options.timers.wallMs() }
     task.service.startError = null

@@ -12,7 +12,8 @@ const SEGMENT_SHARE = 1 / 4
 export const SEGMENTS_MAX = 50_000
 const SEGMENT_NAME = /^(.+)\.([0-9a-z]{1,11})\.jsonl$/
 /**
- * Positions start at the current time in microseconds, or this far past the newest segment if the clock was set back.
+ * Positions are the sequence numbers of output chunks. They start at the current time in microseconds, or this far past
+ * the newest segment if the clock was set back.
  */
 const POSITION_GAP = 1_000_000
 
