@@ -4,7 +4,10 @@ import type { HostState } from '@waiter/protocol'
  * A stopping host gives up on moving its instances if no leader responds for this long. An election takes less time.
  */
 const LEADERLESS_MS_MAX = 5_000
-/** How long to wait for a host that can take instances. A new leader may not have reached the others yet. */
+/**
+ * How long a stopping host waits for another host that can take its instances. A new leader may not have reached the
+ * other hosts yet.
+ */
 const NOWHERE_MS_MAX = 1_000
 
 /** The reason why a stopping host need not wait any longer. */

@@ -139,7 +139,7 @@ function toCandidates(
     return learners.includes(id) && isCaughtUp && (row?.isRecentlyActive === true || id === leader) ? 'ready' : 'other'
   }
   const known = wanted.filter(({ state }) => state === 'staying')
-  // A voter stays if the store does not list it yet.
+  // A voter that the store does not list yet remains a candidate, so that it is not dropped for lack of a record.
   const unknown = voters.filter(id => !wanted.some(one => one.id === id)).map(id => ({ id, hostId: `of member ${id}` }))
   return [...known, ...unknown].map(({ id, hostId }) => ({ id, hostId, rank: rankOf(id) }))
 }

@@ -11,7 +11,7 @@ export interface MembersFile {
   readonly format: 1
   /** The id of the group. Members of another group are rejected. */
   readonly group: string
-  /** The founding members and their term. The list is empty if another host founded the group. */
+  /** The ids of the members that founded the Raft group in `first-term`. Empty if another host founded the group. */
   readonly 'first-members': readonly number[]
   readonly 'first-term': number
   /** Always false. It is kept because earlier releases read it after a rollback. */
@@ -31,7 +31,7 @@ export interface Founding {
 /** A node that is not a member yet and needs an id from the group. */
 export interface Newcomer {
   readonly node: string
-  /** The id of the member whose log was lost, or 0 if there was none. */
+  /** The id that this node had as a member before it lost its Raft log, or 0 if it had none. */
   readonly replaces: number
 }
 

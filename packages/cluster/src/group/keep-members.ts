@@ -4,7 +4,10 @@ import { nextMembersStep, type WantedMember } from '../decide/next-members-step.
 import { keyOfMember, type MemberRecord, NEXT_ID_KEY } from './member-records.ts'
 import type { RaftMember } from './raft-member.ts'
 
-/** The check intervals: the first while a change is pending, the second otherwise. Every change also causes a check. */
+/**
+ * How often the leader checks the membership while a change is pending. Otherwise `IDLE_LOOK_MS` applies. Every change
+ * also causes a check.
+ */
 const LOOK_MS = 100
 const IDLE_LOOK_MS = 1_000
 const TRANSFER_MS = 2_000
@@ -85,7 +88,10 @@ async function look(member: RaftMember, options: KeepOptions): Promise<boolean> 
   return false
 }
 
-/** The first leader of a group stores the next id. That key is never deleted. */
+/**
+ * Stores the next unused member id if the store has none. The key is never deleted, so only a group's first leader
+ * writes it here.
+ */
 async function ensureNextId(member: RaftMember, nextId: number): Promise<void> {
   if ((await member.store.get(NEXT_ID_KEY)) !== undefined) return
   const next = Math.max(nextId, ...idsInGroup(member).map(id => id + 1))
@@ -128,7 +134,11 @@ async function tidyRecords(member: RaftMember): Promise<boolean> {
   return hasWritten
 }
 
-/** @param subscribe registers a callback that ends the pause early, and returns a function that unregisters it */
+/**
+ * Waits for `ms`, or until the signal aborts.
+ *
+ * @param subscribe registers a callback that ends the pause early, and returns a function that unregisters it
+ */
 function pause(
   ms: number,
   signal: AbortSignal,

@@ -46,7 +46,7 @@ export function toAddress({ id, record }: StoredRecord): MemberAddress {
  */
 export class MemberRecords {
   readonly #mirror: StoreMirror<Omit<StoredRecord, 'id'>>
-  /** A copy of the mirror, so that a half-read listing never looks like a smaller group. */
+  /** A copy of the records in `#mirror`, so that a half-read listing of the store never looks like a smaller group. */
   #records = new Map<number, StoredRecord>()
   #version: Version = 0
 

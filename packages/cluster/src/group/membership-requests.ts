@@ -25,7 +25,7 @@ const ATTEMPTS_MAX = 20
 export interface MembershipRequestsOptions {
   readonly member: RaftMember
   readonly group: string
-  /** This node's identity. Only callers that match it are admitted. */
+  /** The identity of this node. A calling node is admitted only if its identity is compatible with this one. */
   readonly self: Caller
   readonly calls: ClusterCalls
   readonly log: Logger

@@ -33,8 +33,8 @@ const KEY_BYTES = 32
 /** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
 /**
- * How many ticks to poll for member activity: more than a heartbeat plus an election timeout, after which Raft resets
- * it.
+ * How many ticks the leader polls to see which members are active. It exceeds a heartbeat interval plus an election
+ * timeout, after which Raft resets the activity flags.
  */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
@@ -280,7 +280,10 @@ export class RaftMember implements MemberNode {
       await node.transferLeader(heir.id, { timeoutMs: HAND_OVER_MS })
       return true
     } catch (error) {
-      this.#options.log.info({ err: error, heir: heir.id }, 'leadership transfer failed')
+      this.#options.log.info(
+        { err: error, heir: heir.id },
+        'could not transfer leadership; stopping without a successor',
+      )
       return false
     }
   }

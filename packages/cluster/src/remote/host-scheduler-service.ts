@@ -13,7 +13,7 @@ import type { ServiceDefinition } from '@waiter/services'
 /** The heartbeat interval. If the leader misses a few heartbeats, it tries another process of the host. */
 export const SIGN_OF_LIFE_EVERY_MS = 500
 
-/** A host's scheduler, as its keeper process exposes it to the leader. */
+/** A host's scheduler, as the control process that runs it (the keeper) exposes it to the leader. */
 export interface KeptHost {
   readonly capacity: HostCapacity
   readonly scheduler: Scheduler
@@ -29,7 +29,11 @@ export interface HostSchedulerProvider {
    * @throws WaiterError `WTR_FENCED` when a higher term has acted
    */
   take(fence: Fence): Promise<KeptHost>
-  /** @throws WaiterError when this process is not the current keeper ({@link notHostKeeper}) */
+  /**
+   * Returns the host's scheduler.
+   *
+   * @throws WaiterError when this process does not currently run it ({@link notHostKeeper})
+   */
   current(): KeptHost
 }
 
@@ -57,7 +61,10 @@ export function createHostSchedulerHandlers(
     if (order === undefined || order.hostId !== hostId) throw notHostKeeper(order?.hostId ?? '')
     return { term: order.term }
   }
-  /** All calls except log reads change state, and the scheduler checks their term itself. */
+  /**
+   * Creates a unary gRPC handler. It only passes the leader's term on, because the scheduler itself checks the term of
+   * every call that changes state (all except log reads).
+   */
   const unary =
     <Request extends { order: HostOrder | undefined }, Response>(
       work: (scheduler: Scheduler, request: Request, fence: Fence) => Promise<Response>,

@@ -121,7 +121,8 @@ export class RemoteHost implements FleetHost, Scheduler {
   }
 
   /**
-   * Whether no earlier leader can know this instance. The host stops sending them events once this leader watches it.
+   * Whether the instance is unknown to all earlier leaders. That holds if it started after this leader's first listing,
+   * because the host then stops sending events to earlier leaders.
    */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return this.#firstIds?.has(instanceId) === false
@@ -183,7 +184,8 @@ export class RemoteHost implements FleetHost, Scheduler {
       )
       return isLowered
     } catch (error) {
-      // A host of an earlier release can lower the count only by stopping instances.
+      // A host of an earlier release lacks this call, so report that the requested count was not lowered. Such a host
+      // lowers it only by stopping instances.
       if (isUnimplemented(error)) return false
       throw error
     }
