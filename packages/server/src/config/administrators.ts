@@ -23,7 +23,7 @@ function actForOthers(settings: Settings): boolean {
   return configured ?? settings['authenticator-config'].kind === 'one-user'
 }
 
-/** Returns warnings about configured administrators that can already be seen to match no user. */
+/** Returns a warning for each configured administrator that, judging by the configuration alone, matches no user. */
 export function findIdleAdministrators(settings: Settings): readonly string[] {
   const config = settings['authenticator-config']
   const domain = config['trusted-domain']
@@ -43,7 +43,10 @@ export function findIdleAdministrators(settings: Settings): readonly string[] {
   })
 }
 
-/** Returns the implicit administrators. There are some only if the configuration lists all users. */
+/**
+ * Returns the users who are administrators by default. There are some only with `one-user` or `api-keys`
+ * authentication, where the configuration lists all users.
+ */
 function ownAdministrators(settings: Settings): readonly string[] {
   switch (settings['authenticator-config'].kind) {
     case 'one-user':

@@ -130,7 +130,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
         'queue-timeout-ms': properties['queue-timeout-ms'],
         'socket-timeout-ms': properties['initial-socket-timeout-ms'],
         'streaming-timeout-ms': properties['streaming-timeout-ms'],
-        // These defaults are validated below, with the rest.
+        // The cast is safe, because the token defaults are validated later with the rest of these settings.
         ...(settings['token-config']['token-defaults'] as Partial<ServicesConfig['token']['defaults']>),
       },
       exclusivePromotionStartTimeMs: Date.parse(settings['token-config']['exclusive-promotion-start-time']),

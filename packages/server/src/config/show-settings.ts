@@ -4,8 +4,8 @@ import type { Settings } from './schema.ts'
 import { oneUserOf, toServicesConfig } from './services-config.ts'
 
 /**
- * Clients of the original Waiter read these keys to know how long to wait. Waiter sends changes as they happen, so the
- * intervals are upper bounds, and cannot be configured.
+ * Fixed values in `/settings` that clients of the original Waiter read to know how long a change takes to spread. This
+ * Waiter sends changes as they happen, so the intervals are upper bounds, and cannot be configured.
  */
 const ORIGINAL_KEYS = {
   'metrics-config': { 'metrics-sync-interval-ms': 250 },

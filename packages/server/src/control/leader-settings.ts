@@ -9,7 +9,8 @@ import { instanceNetworkOf } from '../host.ts'
 /** How long a new leader waits before treating any instance as surplus. Routers reattach within a second. */
 const SETTLE_MS = 5_000
 /**
- * A new version is compared with the previous one for ten minutes. The previous one keeps its instances for one minute.
+ * The rollout settings for a service's new version. It is compared with the previous version for ten minutes, and the
+ * previous version keeps its instances for one minute in case of a rollback.
  */
 const SUCCESSION: SuccessionSettings = {
   takeover: DEFAULT_TAKEOVER,
@@ -26,7 +27,8 @@ export function toContactLimits({ 'scheduler-config': { hosts } }: Settings): Co
 /** The leader's part of the configuration. */
 export function toLeaderSettings(settings: Settings, host: HostContext): LeaderSettings {
   const { scaling } = settings
-  // On a single machine, instances pretend to run on several hosts. In a multi-host cluster they use real addresses.
+  // `minHosts` is on how many hosts a service must fail to count as broken. On a single machine, instances pretend to
+  // run on several hosts, so the setting applies. With real addresses, failures on one host are enough.
   const minHosts = instanceNetworkOf(host).network === undefined ? undefined : 1
   return {
     decisionFloorMs: scaling['decision-floor-ms'],

@@ -187,7 +187,8 @@ export class ControlGroup {
   /** Records the addresses of all control nodes, as reported by a child process. */
   learn(members: readonly MemberAddress[], version: number): void {
     const { known } = this.#options
-    // A restored cluster restarts from a lower version. Without control nodes here, trust the list from the routers.
+    // A host without control nodes accepts its routers' list whatever its version, because a cluster that was restored
+    // from a backup restarts from a lower version.
     if (this.isEmpty && !isDeepStrictEqual(known.all, members)) known.begin(members)
     if (known.take(members, version)) this.#announce()
   }

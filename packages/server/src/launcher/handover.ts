@@ -40,7 +40,7 @@ export function createHandover(parts: HandoverParts): Handover {
       await controls.start()
     },
     retire: async onRouterEnded => {
-      log.info({ graceMs }, 'the new routers serve, and the old routers finish their requests')
+      log.info({ graceMs }, 'the new routers are serving; draining the old routers')
       await Promise.all(routers.map(({ workers }) => workers.retire(graceMs, onRouterEnded)))
     },
   }

@@ -18,8 +18,8 @@ import { NODES_DEFAULT } from './options.ts'
 import type { ChildContext, HostContext } from '../process/messages.ts'
 
 /**
- * How long `--bootstrap` looks for an existing cluster. It responds at once, but a new pod's network may take a few
- * seconds.
+ * How long `--bootstrap` looks for an existing cluster. A cluster responds at once, but a new pod's network may take a
+ * few seconds to come up.
  */
 const BOOTSTRAP_PATIENCE_MS = 10_000
 

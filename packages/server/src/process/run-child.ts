@@ -51,7 +51,7 @@ export function runChild<Start extends StartMessage>(
   process.on('disconnect', () => process.exit(EXIT_FAILED))
   let log: Logger | undefined
   const crash = (error: unknown): void => {
-    log?.error({ err: error }, 'a bug: this process exits and will be restarted')
+    log?.error({ err: error }, 'unexpected error (a bug); this process exits and will be restarted')
     console.error(error)
     // Give the asynchronous logger a moment to flush before exiting.
     setTimeout(() => process.exit(EXIT_BUG), 100)
@@ -138,7 +138,7 @@ async function stopAndExit(role: ChildRole | undefined, message: StopMessage, lo
   try {
     await role?.stop(message.graceMs, message)
   } catch (error) {
-    log?.error({ err: error }, 'graceful shutdown failed')
+    log?.error({ err: error }, 'could not shut down gracefully; exiting anyway')
   }
   process.exit(0)
 }

@@ -15,7 +15,7 @@ export interface Handover {
 /** The launcher's end of the channel to its supervisor. */
 export class SupervisorLink {
   /**
-   * Confirms the configuration, and waits until the data directory is free.
+   * Tells the supervisor that the configuration is valid, and waits until the data directory is unlocked.
    *
    * @throws WaiterError WTR_RELOAD when old and new routers cannot run side by side
    */

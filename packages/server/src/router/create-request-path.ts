@@ -55,7 +55,7 @@ interface Gates {
   readonly admission: AdmissionGates
 }
 
-/** The parts that the pipeline and the API share. */
+/** The components that the request pipeline and Waiter's own HTTP API share. */
 export interface RequestParts extends Gates {
   readonly descriptors: DescriptorCache
   readonly finder: ServiceFinder
