@@ -19,6 +19,7 @@ class World {
       this.fetches += 1
       return this.answer()
     },
+    random: () => 1,
     clock: {
       // Somebody sets the clock back all the time.
       wallMs: () => -this.nowMs,

@@ -1,13 +1,13 @@
-import { type Logger, WaiterError } from '@waiter/base'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Backoff, type BackoffLimits, type Logger, WaiterError } from '@waiter/base'
 import type { InstancesChange, LeaderLink } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
 /** Limits the watchers of one router, because each holds a connection open. */
 export const WATCHERS_MAX = 200
-/** The first retry delay for a lost watch. It doubles up to the maximum. */
-const RETRY_MS_FIRST = 100
-const RETRY_MS_MAX = 5_000
+/** The retry delays for a lost watch. */
+const RETRY: BackoffLimits = { firstMs: 100, maxMs: 5_000 }
 
 /** A healthy instance with the service that it belongs to. */
 export interface WatchedInstance {
@@ -92,21 +92,23 @@ export class InstanceWatch {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    let retryMs = RETRY_MS_FIRST
+    const backoff = new Backoff(RETRY, Math.random)
     while (!signal.aborted) {
+      let failure: { err: unknown } | undefined
       try {
         for await (const change of this.#leader()?.watchInstances(signal) ?? []) {
           if (signal.aborted) return
           this.#apply(change)
           this.#resolveListed()
-          retryMs = RETRY_MS_FIRST
+          backoff.reset()
         }
       } catch (error) {
-        this.#log.warn({ err: error, retryMs }, 'instance watch lost; events are paused until it reconnects')
+        failure = { err: error }
       }
-      if (signal.aborted) return
-      await pause(retryMs, signal)
-      retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
+      const retryMs = backoff.nextMs()
+      if (failure !== undefined)
+        this.#log.warn({ ...failure, retryMs }, 'instance watch lost; events are paused until it reconnects')
+      await delay(retryMs, undefined, { signal }).catch(() => undefined)
     }
   }
 
@@ -134,16 +136,4 @@ export class InstanceWatch {
 
 function isNews(known: WatchedInstance | undefined, watched: WatchedInstance): boolean {
   return known === undefined || JSON.stringify(known.record) !== JSON.stringify(watched.record)
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    const end = (): void => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = setTimeout(end, ms)
-    signal.addEventListener('abort', end, { once: true })
-  })
 }

@@ -1,5 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto'
-import type { Clock, Logger } from '@waiter/base'
+import { type BackoffLimits, type Clock, computeRetryMs, type Logger } from '@waiter/base'
 import type { JWK } from 'jose'
 import { algorithmsOf, type TokenAlgorithm } from './algorithms.ts'
 import type { FetchJson } from './fetch-json.ts'
@@ -9,9 +9,8 @@ const KEYS_MAX = 100
 const KEY_ID_CHARS_MAX = 256
 /** Limits how often an unknown key id triggers a refetch, because any client can invent ids. */
 const REFETCH_MS_MIN = 10_000
-/** The first retry delay after a failed fetch. It doubles with each further failure. */
-const RETRY_MS_MIN = 1_000
-const RETRY_MS_MAX = 60_000
+/** The retry delays after a failed fetch. */
+const RETRY: BackoffLimits = { firstMs: 1_000, maxMs: 60_000 }
 
 export interface KeySetOptions {
   /** Returns the JWKS URL, or throws if the provider does not publish one. */
@@ -21,6 +20,8 @@ export interface KeySetOptions {
   readonly algorithms: readonly TokenAlgorithm[]
   readonly fetchJson: FetchJson
   readonly clock: Clock
+  /** The source of jitter for retries. Defaults to `Math.random`. */
+  readonly random?: () => number
   readonly log: Logger
 }
 
@@ -141,8 +142,8 @@ export class KeySet {
   #schedule(): void {
     this.#cancelTimer?.()
     if (this.#end.signal.aborted) return
-    const { updateIntervalMs, clock } = this.#options
-    const retryMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** Math.min(this.#failures - 1, 10))
+    const { updateIntervalMs, clock, random = Math.random } = this.#options
+    const retryMs = computeRetryMs(RETRY, this.#failures - 1, random)
     const delayMs = this.#failures === 0 ? updateIntervalMs : Math.min(retryMs, updateIntervalMs)
     this.#cancelTimer = clock.schedule(delayMs, () => void this.refresh())
   }

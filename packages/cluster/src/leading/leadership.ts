@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger, Term } from '@waiter/base'
 
 /** The delay before a failed start of the leader is retried, as long as this node still leads. */
@@ -63,7 +64,7 @@ export class Leadership<R extends LeaderSession> {
   }
 
   async #run(): Promise<void> {
-    const { begin, onChange, log, pause = pauseFor } = this.#options
+    const { begin, onChange, log, pause = delay } = this.#options
     for (;;) {
       const wanted = this.#wanted
       if (this.#current !== undefined) {
@@ -89,8 +90,4 @@ export class Leadership<R extends LeaderSession> {
       }
     }
   }
-}
-
-function pauseFor(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

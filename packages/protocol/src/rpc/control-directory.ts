@@ -1,13 +1,12 @@
 import type { ClientReadableStream } from '@grpc/grpc-js'
-import type { Clock, Logger, Term } from '@waiter/base'
+import { Backoff, type BackoffLimits, type Clock, type Logger, type Term } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { ClusterServiceClient, MemberAddress, WatchLeaderResponse } from '../generated/waiter/v1/cluster.ts'
 import type { RpcClients } from './clients.ts'
 import type { ControlLocator } from './control-locator.ts'
 
-/** The first delay before a broken watch is reopened. It doubles up to the maximum. */
-const RETRY_MS_FIRST = 20
-const RETRY_MS_MAX = 500
+/** The delays before a broken watch is reopened. */
+const RETRY: BackoffLimits = { firstMs: 20, maxMs: 500 }
 
 /** The current leader, as far as it is known. */
 export interface KnownLeader {
@@ -25,6 +24,8 @@ export interface ControlDirectoryOptions {
   /** Verifies a leader's term (see `confirmTerm`). If it is absent, a leader with a lower term is never followed. */
   readonly confirmTerm?: (address: string) => Promise<Term>
   readonly clock?: Clock
+  /** The source of jitter for retries. Defaults to `Math.random`. */
+  readonly random?: () => number
   readonly log: Logger
 }
 
@@ -118,8 +119,8 @@ export class ControlDirectory implements ControlLocator {
   }
 
   #watch(address: string): ControlWatch {
-    const { clients, clock = systemClock } = this.#options
-    return new ControlWatch(clients.cluster(address), clock, news =>
+    const { clients, clock = systemClock, random = Math.random } = this.#options
+    return new ControlWatch(clients.cluster(address), clock, new Backoff(RETRY, random), news =>
       news === undefined ? this.#onLost() : this.#onNews(news),
     )
   }
@@ -190,7 +191,7 @@ export class ControlDirectory implements ControlLocator {
       this.#setLeader(news)
       if (news.membersVersion > 0) this.#onMembers(news.members, news.membersVersion)
     }
-    this.#cancelConfirm = clock.schedule(RETRY_MS_MAX, () => {
+    this.#cancelConfirm = clock.schedule(RETRY.maxMs, () => {
       this.#isConfirming = false
       this.#review()
     })
@@ -208,15 +209,21 @@ class ControlWatch {
   /** Called with each message, and with undefined when an open connection breaks. */
   readonly #onNews: (news: WatchLeaderResponse | undefined) => void
   #stream: ClientReadableStream<WatchLeaderResponse> | undefined
-  #retryMs = RETRY_MS_FIRST
+  readonly #backoff: Backoff
   #cancelRetry: () => void = () => undefined
   #isClosed = false
   /** The node's last message. Undefined if the connection has broken since. */
   news: WatchLeaderResponse | undefined
 
-  constructor(client: ClusterServiceClient, clock: Clock, onNews: (news: WatchLeaderResponse | undefined) => void) {
+  constructor(
+    client: ClusterServiceClient,
+    clock: Clock,
+    backoff: Backoff,
+    onNews: (news: WatchLeaderResponse | undefined) => void,
+  ) {
     this.#client = client
     this.#clock = clock
+    this.#backoff = backoff
     this.#onNews = onNews
     this.#open()
   }
@@ -238,7 +245,7 @@ class ControlWatch {
     this.#stream = stream
     stream.on('data', (news: WatchLeaderResponse) => {
       this.news = news
-      this.#retryMs = RETRY_MS_FIRST
+      this.#backoff.reset()
       if (!this.#isClosed) this.#onNews(news)
     })
     stream.on('error', () => this.#onLost(stream))
@@ -250,8 +257,7 @@ class ControlWatch {
     this.#stream = undefined
     const wasUp = this.isUp
     this.news = undefined
-    this.#cancelRetry = this.#clock.schedule(this.#retryMs, () => this.#open())
-    this.#retryMs = Math.min(RETRY_MS_MAX, this.#retryMs * 2)
+    this.#cancelRetry = this.#clock.schedule(this.#backoff.nextMs(), () => this.#open())
     if (wasUp) this.#onNews(undefined)
   }
 }

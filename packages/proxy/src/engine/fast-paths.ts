@@ -1,12 +1,13 @@
+import { type BackoffLimits, computeRetryMs } from '@waiter/base'
 import { supportsStaticReads } from '../sockets/static-reads.ts'
 import { WheelTimer } from '../time/timer-wheel.ts'
 import type { EngineContext } from './engine-context.ts'
 
 /**
  * The delay before the self-test of shared-buffer reads is repeated after a timeout. The delay doubles each time, so
- * that the retries cover about 40 minutes.
+ * that the retries cover up to 43 minutes.
  */
-const RETRY_FIRST_MS = 5_000
+const RETRY: BackoffLimits = { firstMs: 5_000, maxMs: 1_280_000 }
 const RETRIES_MAX = 9
 
 type Context = Pick<EngineContext, 'wheel' | 'log' | 'hasStaticReads'>
@@ -34,7 +35,7 @@ export class FastPaths {
     if (reads !== undefined) {
       if (!reads) context.log.warn({}, 'this Node does not support reads into a shared buffer; using data events')
     } else if (this.#retries < RETRIES_MAX) {
-      const retryMs = RETRY_FIRST_MS * 2 ** this.#retries++
+      const retryMs = computeRetryMs(RETRY, this.#retries++, Math.random)
       context.log.info({ retryMs }, 'the start-up self-test of socket optimizations timed out; retrying')
       this.#timer.arm(retryMs)
     } else {

@@ -1,5 +1,5 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import type { Logger, RouterId, ServiceId, Term } from '@waiter/base'
+import { Backoff, type BackoffLimits, type Logger, type RouterId, type ServiceId, type Term } from '@waiter/base'
 import {
   type AgentHost,
   type AnswerQuestion,
@@ -24,13 +24,13 @@ import { RouterUplink } from './router-uplink.ts'
 const REPORT_FLOOR_MS = 50
 /** A full load report is sent at this interval, so that a lost report cannot keep an instance running. */
 const REPEAT_LOADS_MS = 30_000
-/** The first reconnect delay. It doubles up to the maximum. */
-const RECONNECT_MS_FIRST = 20
-const RECONNECT_MS_MAX = 500
+const RECONNECT: BackoffLimits = { firstMs: 20, maxMs: 500 }
 
 type AttachStream = ClientDuplexStream<AttachRequest, AttachResponse>
 
 export interface RouterAgentOptions extends LeaderCallsOptions {
+  /** The source of jitter for retries. Defaults to `Math.random`. */
+  readonly random?: () => number
   readonly routerId: RouterId
   readonly nodeId: string
   /** The ids of the router's host and of the host's current run. */
@@ -74,7 +74,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /** The parts of a split assignment that have arrived so far. */
   #pieces: AssignmentChange | undefined
-  #reconnectMs = RECONNECT_MS_FIRST
+  readonly #backoff: Backoff
   #cancelReconnect: () => void = () => undefined
   #lastReportMs = 0
   #cancelReport: () => void = () => undefined
@@ -87,6 +87,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   constructor(options: RouterAgentOptions) {
     super(options)
     this.#options = options
+    this.#backoff = new Backoff(RECONNECT, options.random ?? Math.random)
     this.#unsubscribe = options.locator.onLeader(() => this.#onLeader())
     this.#attach()
     this.#repeatLoadsLater()
@@ -171,11 +172,11 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #onLeader(): void {
     const address = this.leaderAddress()
     if (this.#isClosed || (address === this.#address && this.#isWelcome)) return
-    this.#reconnectMs = RECONNECT_MS_FIRST
+    this.#backoff.reset()
     const stream = this.#stream
     if (stream === undefined) this.#reconnect(0)
     else {
-      this.#onLost(stream, undefined, 0)
+      this.#onLost(stream, undefined, true)
       stream.cancel()
     }
   }
@@ -256,7 +257,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#pieces = assignment.moreFollows ? change : undefined
     if (assignment.moreFollows) return
     this.#options.host.applyAssignment(change)
-    this.#reconnectMs = RECONNECT_MS_FIRST
+    this.#backoff.reset()
     const serviceIds = change.upserts.map(({ definition }) => definition.id)
     this.#uplink?.acknowledge(assignment.version, serviceIds)
   }
@@ -273,7 +274,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     }
   }
 
-  #onLost(stream: AttachStream, error: Error | undefined, reconnectMs: number = this.#reconnectMs): void {
+  #onLost(stream: AttachStream, error: Error | undefined, hasNewLeader = false): void {
     if (stream !== this.#stream || this.#isClosed) return
     if (this.#isWelcome)
       this.#options.log.warn({ cause: error?.message }, 'leader connection lost; still serving requests')
@@ -282,8 +283,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     this.#uplink = undefined
     this.#options.host.leaderLost()
     this.#options.onLeaderEvent?.('lost')
-    this.#reconnect(reconnectMs)
-    this.#reconnectMs = Math.min(RECONNECT_MS_MAX, this.#reconnectMs * 2)
+    const delayMs = this.#backoff.nextMs()
+    this.#reconnect(hasNewLeader ? 0 : delayMs)
   }
 
   #reconnect(delayMs: number): void {

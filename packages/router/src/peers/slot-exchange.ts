@@ -1,7 +1,10 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import {
+  type BackoffLimits,
   BoundedMap,
+  type CancelTimer,
   type Clock,
+  computeRetryMs,
   type InstanceId,
   type Logger,
   type RouterId,
@@ -26,9 +29,8 @@ import {
 import { LenderLine } from './lender-line.ts'
 import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 
-/** The first retry delay for an unreachable lender. It doubles up to the maximum. */
-const RETRY_MS_FIRST = 20
-const RETRY_MS_MAX = 1_000
+/** The retry delays for an unreachable lender. */
+const RETRY: BackoffLimits = { firstMs: 20, maxMs: 1_000 }
 /**
  * A stream is closed after one to two such periods without use. The period is long because reopening delays a request.
  */
@@ -43,6 +45,8 @@ export interface SlotExchangeOptions {
   readonly find: FindService
   /** The clock used by the requests of the services that `find` returns. */
   readonly clock?: Clock
+  /** The source of jitter for retries. Defaults to `Math.random`. */
+  readonly random?: () => number
   readonly log: Logger
 }
 
@@ -72,7 +76,7 @@ export class SlotExchange {
   readonly #lines: Map<RouterId, LenderLine> = new Map()
   readonly #borrowers: Map<RouterId, BorrowCall> = new Map()
   readonly #grants: Map<RouterId, SlotGrant[]> = new Map()
-  readonly #retries: Map<RouterId, { readonly cancel: (() => void) | undefined; readonly delayMs: number }> = new Map()
+  readonly #retries: Map<RouterId, { readonly cancel: CancelTimer | undefined; readonly count: number }> = new Map()
   readonly #idleOnce: Set<RouterId> = new Set()
   readonly #clock: Clock
   #cancelIdleCheck: () => void = () => undefined
@@ -222,16 +226,17 @@ export class SlotExchange {
    * Reconnects until the lender responds or is dead, because it counts our slots as in use until we report otherwise.
    */
   #onLineLost(lenderId: RouterId, error: Error | undefined): void {
-    const delayMs = this.#retries.get(lenderId)?.delayMs ?? RETRY_MS_FIRST
+    const count = this.#retries.get(lenderId)?.count ?? 0
+    const delayMs = computeRetryMs(RETRY, count, this.#options.random ?? Math.random)
     this.#options.log.info({ err: error, lenderId, delayMs }, 'connection to a lending router lost; retrying')
     this.#lines.delete(lenderId)
     this.#borrower.lost(lenderId)
     const cancel = this.#clock.schedule(delayMs, () => {
-      this.#retries.set(lenderId, { cancel: undefined, delayMs: Math.min(RETRY_MS_MAX, delayMs * 2) })
+      this.#retries.set(lenderId, { cancel: undefined, count: count + 1 })
       if (!this.#lines.has(lenderId)) this.#open(lenderId)
       this.#borrower.retry(lenderId)
     })
-    this.#retries.set(lenderId, { cancel, delayMs })
+    this.#retries.set(lenderId, { cancel, count })
   }
 
   #checkIdleLater(): void {

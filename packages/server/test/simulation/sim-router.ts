@@ -67,6 +67,8 @@ export class SimRouter {
     const { process } = this
     const { clock } = process
     const { log } = world
+    // No jitter: the seeds that expose the mutants depend on exact delays.
+    const random = (): number => 1
     this.table = new ServiceTable({
       ejection: DEFAULT_EJECTION,
       random: world.random,
@@ -84,6 +86,7 @@ export class SimRouter {
       clients,
       find: serviceId => this.table.get(serviceId),
       clock,
+      random,
       log,
     })
     this.table.share(this.exchange)
@@ -98,7 +101,7 @@ export class SimRouter {
       },
     })
     const controls = ['c1', 'c2', 'c3']
-    this.directory = new ControlDirectory({ controls, clients, clock, log })
+    this.directory = new ControlDirectory({ controls, clients, clock, random, log })
     this.agent = new RouterAgent({
       locator: this.directory,
       clients,
@@ -109,6 +112,7 @@ export class SimRouter {
       peerAddress: id,
       host: world.checks.watchHost(this),
       clock,
+      random,
       log,
     })
     this.table.connect(this.agent)
