@@ -15,7 +15,10 @@ type Access =
   | 'open'
   /** Any authenticated user. */
   | 'user'
-  /** Any user, or any client whose async request URL (its ticket) belongs to a token that disables authentication. */
+  /**
+   * Any authenticated user. No login is needed if the path is the URL of an async request (its "ticket") and that
+   * request's token disables authentication.
+   */
   | 'ticket'
   /** Any authenticated user, or any client if the request's token disables authentication. */
   | 'token'
@@ -25,9 +28,15 @@ const OPEN =
 /** Calls that only compute the id of a service. */
 export const ID_PATHS: readonly string[] = ['/service-id', '/app-name']
 const BY_TOKEN: ReadonlySet<string> = new Set([...ID_PATHS, '/waiter-ping'])
-/** This path needs special checks, because a ping starts a command if its headers describe one. */
+/**
+ * The ping endpoint. It needs extra access checks, because even a GET starts the service that the request's headers
+ * describe.
+ */
 const PING_PATH = '/waiter-ping'
-/** The consent page is served on the token's own host, and does its own origin check (`findConsentProblem`). */
+/**
+ * The page on which users agree that a service may run as them. It is exempt from the API's origin check, because it is
+ * served on the token's own host and checks the origin itself (`findConsentProblem`).
+ */
 const CONSENT_PATH = '/waiter-consent'
 /** Matches the URLs of async requests. Each contains a ticket, which only the client that was given the URL knows. */
 const BY_TICKET = /^\/waiter-async\/v2\//
@@ -74,7 +83,8 @@ async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterH
   const { path } = exchange.head
   const discovery = BY_TOKEN.has(path) ? await parts.finder.discover(exchange, headers) : undefined
   const early = discovery && parts.admission.refuseEarly(exchange, discovery)
-  // Do not refuse a ping here, because it reports maintenance and redirects in its own response body.
+  // Refuse the call now if its token is in maintenance or redirects to HTTPS. Pings are exempt, because the ping
+  // handler reports both cases in its own response body.
   if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
   if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
   // In a request for a service id, `x-waiter-authentication` only describes the service, so authentication ignores it.
@@ -83,7 +93,8 @@ async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterH
     : headers
   const authentication = await parts.authentication.authenticate(exchange, relevant, undefined)
   if (authentication.kind === 'refused') {
-    // Redirect first, because a token that requires HTTPS must not ask for credentials over HTTP.
+    // Authentication failed. If the token also redirects to HTTPS, send that redirect instead of the error, so that the
+    // client is not asked for credentials over HTTP.
     const isRedirected = early !== undefined && early.status < 400
     return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
   }
@@ -101,7 +112,8 @@ function refuseForeignCall(parts: AccessParts, exchange: Exchange, headers: Wait
   if (accessOf(head.path) === 'ticket') return undefined
   const isForeign = origin === undefined ? foreignPages.isForeignSite(exchange) : !cors.isAllowedInApi(exchange, origin)
   const isChange = head.method !== 'GET' && head.method !== 'HEAD'
-  // A ping starts the service that its headers describe, so it counts as a change with any method.
+  // Refuse calls from untrusted origins that change state. A ping counts as a change even with GET, because it may
+  // start the service that its headers describe.
   return isForeign && (isChange || mayStart) && head.path !== CONSENT_PATH ? FOREIGN_ORIGIN : undefined
 }
 
@@ -112,7 +124,8 @@ async function refuseHeaders(
 ): Promise<RequestError | undefined> {
   const refuse = () => parts.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
   if (refuse() === undefined) return undefined
-  // Look the host up before refusing, because it may be a token that another router wrote a moment ago.
+  // Look up the request's host name before refusing, because it may name a token that another router wrote a moment ago
+  // and that this router has not seen yet.
   await parts.finder.discover(exchange, NO_HEADERS)
   return refuse()
 }

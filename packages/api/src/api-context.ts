@@ -201,7 +201,10 @@ export function withIsoTime<Stored extends { readonly time: number }>(
   return { ...stored, time: new Date(stored.time).toISOString() }
 }
 
-/** Creates a JSON response. It is marked, so that a 404 is not mistaken for an unknown path. */
+/**
+ * Creates a JSON response. The header `x-waiter-answered` marks it as coming from a handler, so that a handler's 404 is
+ * not mistaken for the 404 of an unknown path.
+ */
 export function answer(call: ApiCall, status: number, body: unknown, headers: Record<string, string> = {}): Response {
   return call.json(body as never, status as never, { ...headers, 'x-waiter-answered': 'true' })
 }

@@ -223,7 +223,7 @@ const ENGINE_HEADERS: ReadonlySet<string> = new Set([
 ])
 
 async function toOwnResponse(response: Response, own: readonly HeaderPair[]): Promise<OwnResponse> {
-  // A handler may set a debug header itself.
+  // If the handler has set an `x-waiter-` debug header itself, drop the router's value, so that it is not sent twice.
   const headers = own.filter(([name]) => !name.startsWith('x-waiter-') || !response.headers.has(name))
   response.headers.forEach((value, name) => {
     if (name !== 'set-cookie' && !ENGINE_HEADERS.has(name)) headers.push([name, value])

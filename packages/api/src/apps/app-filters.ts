@@ -26,7 +26,7 @@ interface Wanted {
 
 /** The filters of a service query: tokens, versions, and parameters by value or pattern (dotted for nested ones). */
 export interface AppFilters {
-  /** True if the query names a user, in which case other users' services are listed too. */
+  /** True if the query filters by user. The listing then includes other users' services, not only the requester's. */
   readonly namesUser: boolean
   /** Returns true if the service passes all filters. `description` contains only what the requester may see. */
   selects(service: Pick<ServiceView, 'definition'>, description: ServiceDescription, sources: Sources): boolean

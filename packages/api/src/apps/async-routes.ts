@@ -95,8 +95,8 @@ async function serveCall(
   const { backendFields } = parts
   const mode = ticket.authorizationMode ?? (ticket.forwardsAuthorization ? 'client' : 'waiter')
   const authorization = await backendFields.authorizationIn(mode, exchange)
-  // With tracing on, the proxy drops the client's `traceparent`. Calls about async requests have no span of their own,
-  // so add the client's value back.
+  // With tracing on, the proxy drops the client's `traceparent` header in order to send its own. Waiter creates no span
+  // for calls to an async request's URL, so forward the client's header instead.
   const traceparent = options.tracer && head.get('traceparent')
   const requestLines =
     backendFields.linesOf({ exchange, runtime, identity, authorization }) +

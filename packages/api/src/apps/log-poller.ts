@@ -5,7 +5,10 @@ import { type ApiParts, leaderOf } from '../api-context.ts'
 
 /** The polling interval, which matches how often hosts collect output. */
 const POLL_MS = 1_000
-/** The number of logs per polling interval. With more logs, each is read less often, to keep the leader's load low. */
+/**
+ * How many logs can be tailed at the full polling rate. With more logs, the poller pauses longer between rounds, to
+ * keep the leader's load low.
+ */
 const LOGS_PER_POLL = 5
 const PAUSES_MAX = 10
 /** Limits the logs per call, because the leader starts all reads of a call in one turn of the event loop. */

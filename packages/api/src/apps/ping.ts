@@ -66,15 +66,15 @@ async function ping(
     { principal: identity?.principal },
     { isLatest },
   )
-  // Skip the redirect for an incomplete token, so that the caller immediately learns what is missing.
+  // Skip the HTTPS redirect if the token lacks required parameters, so that the caller immediately learns which ones.
   const isIncomplete = !resolution.ok && INCOMPLETE.has(resolution.error.kind)
   if (discovery !== undefined && early !== undefined && !isIncomplete) return redirect(parts, call, early, discovery)
   if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
   const result = await pingService(parts, call, runtime, descriptor)
-  // A page on the token's host is written by the current owner. If a former owner visits it, the page must not use that
-  // login to read the output of the former owner's version.
+  // The token's current owner controls the web pages that its service serves. If a former owner opens such a page, its
+  // scripts must not use the visitor's login to read the instance output of the former owner's version.
   const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
   const isInsider =
     mayLookInside(call, parts, descriptor.effective) && !(isInherited && parts.foreignPages.isPageOfToken(exchange))
@@ -86,7 +86,10 @@ async function ping(
   })
 }
 
-/** Redirects the ping itself. The body shows the redirect that a request for the health check page would get. */
+/**
+ * Redirects a ping to HTTPS. The response body also shows the redirect that a direct request for the service's health
+ * check URL would get.
+ */
 function redirect({ options }: ApiParts, call: ApiCall, error: RequestError, { template }: Discovery): Response {
   const { location = '' } = Object.fromEntries(error.headers ?? [])
   const origin = location.split('/', 3).join('/')
@@ -114,7 +117,10 @@ function renderResult(parts: ApiParts, call: ApiCall, result: PingResult, { isIn
   return { ...rest, status, body, headers: { 'content-type': 'application/json' }, message, details }
 }
 
-/** Collects the service's state from all routers. If the ping got a response, waits briefly for them to catch up. */
+/**
+ * Collects the service's state from all routers. If the ping got a response, first waits briefly until every router
+ * sees the service as existing or healthy.
+ */
 async function agree(parts: ApiParts, runtime: ServiceRuntime, ping: PingResult): Promise<Record<string, unknown>> {
   const isSettled = ping.result === 'timed-out' || ping.result === 'waiter-response'
   const timeoutMs = isSettled ? 0 : AGREE_TIMEOUT_MS

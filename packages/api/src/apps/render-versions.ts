@@ -58,7 +58,8 @@ export function renderWithdrawal(withdrawal: Withdrawal): Json {
 export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSets {
   const sets = summary.isOnTheFly ? [[], ...summary.sourceTokens] : summary.sourceTokens
   if (otherReferences === undefined) return sets
-  // Clients treat the first set as the service's token, so raw ids, which have no version, come last.
+  // Clients treat the first set of tokens as the service's token. So sort last the sets that hold a raw service id
+  // instead of a token; those have an empty version.
   const rank = ([first]: TokenSets[number]): number => (first?.version === '' ? 1 : 0)
   return joinTokenSets(otherReferences, sets).toSorted((a, b) => rank(a) - rank(b))
 }

@@ -112,8 +112,8 @@ export function clusterOf(parts: ApiParts): ClusterLink {
 }
 
 /**
- * Drains the routers of a leaving node, because they exit once it has left. Routers on an unreachable host do not
- * respond.
+ * Drains the routers of a node that is leaving the cluster, because they exit as soon as the node has left. This is
+ * best effort, because routers on an unreachable host do not respond.
  */
 async function drainRoutersOf(parts: ApiParts, nodeId: string): Promise<void> {
   const leader = parts.leader()

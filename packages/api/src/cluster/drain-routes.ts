@@ -68,8 +68,8 @@ export function addDrainRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (nodeId !== options.nodeId) return call.json(await drainOther(nodeId, wanted))
       drain.begin(wanted)
       const link = parts.leader()
-      // Also drain the node's other workers, which share its port. Without a leader they cannot be reached, and the
-      // response does not count them.
+      // Also drain the node's other router processes, which share its port. They are reached through the leader, so
+      // without a leader only this process is drained and counted in the response.
       const replies = await (link === undefined
         ? undefined
         : askRouters(link, 'drain', { nodeId: options.nodeId, ...wanted }, TELL_TIMEOUT_MS).catch(() => undefined))

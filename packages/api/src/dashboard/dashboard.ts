@@ -48,8 +48,8 @@ export class Dashboard {
     if (file === undefined) throw new WaiterError('Not found', { code: 'WTR_NO_SUCH_PAGE_FILE', status: 404 })
     const headers = {
       'content-type': file.type,
-      // Cache only this release's files. During an upgrade, the HTML page may have come from a router of another
-      // release.
+      // Let the browser cache the file only if the URL asks for the version that this router has. During a rolling
+      // upgrade, the HTML page may have come from a router of another release.
       'cache-control': version === files.version ? 'private, max-age=31536000, immutable' : 'no-store',
       'x-content-type-options': 'nosniff',
       vary: 'accept-encoding',

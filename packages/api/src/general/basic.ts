@@ -154,7 +154,7 @@ function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }
       const { head } = exchange
       const headers: Record<string, string> = {}
       head.forEach((name, value) => {
-        // Do not echo credentials, because any site may embed this page.
+        // Leave credentials out of the echoed request headers, because any website may embed this response.
         if (!/^(?:authorization|proxy-authorization|x-waiter-authorization|cookie)$/i.test(name))
           headers[name.toLowerCase()] = value
       })

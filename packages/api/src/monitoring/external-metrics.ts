@@ -7,7 +7,10 @@ import { badRequest } from '../contract/query.ts'
 
 /** Limits the instances in one report. */
 export const ROWS_MAX = 10_000
-/** If an instance's report is longer than this, the leader keeps only its request figures. */
+/**
+ * The size limit, in characters, of the load report that the leader keeps for an instance. Of a longer report, it keeps
+ * only the request figures.
+ */
 export const KEPT_REPORT_CHARS_MAX = 1_024
 
 const bodySchema = z.object({

@@ -218,8 +218,8 @@ export function countsOf({ instances }: ServiceView): Json {
 }
 
 /**
- * Reports lent and borrowed slots. `global-offers` is always zero, because only the original Waiter offers slots
- * unrequested.
+ * Reports the request slots that this router has lent to or borrowed from other routers. `global-offers` is always
+ * zero, because only the original Waiter offers slots that no router has asked for.
  */
 function readBorrowing({ table, options }: ApiParts): Json {
   const counts = table.exchangeCounts()

@@ -41,7 +41,8 @@ export function createAnswers({
       return true
     },
     await: async ({ serviceId, goal, timeoutMs }) => {
-      // The leader accepts no subscription to a service that does not exist yet, so keep subscribing until it does.
+      // The leader does not accept a subscription to a service that does not exist yet. So repeat the subscription
+      // periodically while waiting, in case the service is created in the meantime.
       const asking = setInterval(() => table.follow(serviceId), FOLLOW_EVERY_MS)
       try {
         if (goal !== 'deleted') table.follow(serviceId)

@@ -75,8 +75,8 @@ export class SnapshotRestorer {
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
-    // After Redis has lost data, the cluster serves tokens from its local copy. Force is needed only to change that
-    // copy.
+    // Restoring into a non-empty cluster needs `force`, with one exception. If Redis has lost its data, the cluster
+    // serves tokens from its local copy, and a snapshot that contains all of that copy may be restored without `force`.
     if (present.size > 0 && !force && !(isLost && (await containsAll(entries, present))))
       throw notEmpty(present.size, isLost)
     if (isLost) {
@@ -96,8 +96,8 @@ export class SnapshotRestorer {
       await this.#change({ key, value: undefined, expected: version })
     }
     await this.#flush()
-    // Confirm the restored tokens in Redis only with `force`, because other clusters then drop the tokens that exist
-    // only in their local copies.
+    // Mark the tokens now in Redis as authoritative only with `force`, because other clusters that share this Redis
+    // then drop the tokens that exist only in their local copies.
     if (force && shared?.isWritable === true) await store.recoverShared?.('confirm')
     return { written: keys.size, removed, pieces: this.#pieces }
   }
@@ -143,7 +143,10 @@ export class SnapshotRestorer {
     }
   }
 
-  /** Writes one batch. A failed attempt applied either all of it or nothing, so the first key shows which. */
+  /**
+   * Writes one batch to the store. A batch is atomic, so after a failed attempt, reading its first key shows whether
+   * the whole batch was applied.
+   */
   async #write(piece: readonly Write[]): Promise<Outcome> {
     const { store } = this.#options
     const [first] = piece as readonly [Write, ...Write[]]

@@ -138,7 +138,7 @@ function addServiceFigures(page: Page, runtime: ServiceRuntime): void {
   const slots = machine.counts()
   const { name = '', version } = definition.effective
   const tokens = new Set(summary?.sourceTokens.flat().map(({ token }) => token))
-  // One series for each service, so that queries can join on it.
+  // Emit one info series per service, so that PromQL queries can join on it to get the token, name and version labels.
   page.add('waiter_service_info', 1, { ...labels, token: [...tokens].sort().join(','), name, version })
   page.add('waiter_requests_total', counts.total, labels)
   page.add('waiter_requests_outstanding', counts.outstanding, labels)

@@ -123,7 +123,10 @@ export class Deployments {
     }
   }
 
-  /** Restarts a service that has no serving instance, so nothing is lost. This resets the back-off of failed starts. */
+  /**
+   * Deletes a service and starts it again, which resets the back-off after failed starts. Use it only for a service
+   * without serving instances, so that no request is interrupted.
+   */
   async #startAfresh({ id, sources }: ServiceStatus): Promise<void> {
     const { link } = this.#inspector
     const [view] = (await link.viewServices(id)).services

@@ -106,8 +106,9 @@ export class RowTable {
   }
 
   /**
-   * A fast path that avoids resolving a token, which would take seconds for thousands of them. Most tokens have no
-   * service, or only the one of their latest version.
+   * Finds a token's versions without resolving the token to a service id, which would take seconds for thousands of
+   * tokens. This covers the common case: the token has no service, or only the service of its latest version. Returns
+   * undefined otherwise.
    */
   #findPlainVersion(
     token: string,

@@ -5,8 +5,8 @@ import type { ServiceStatus, StatusCursor } from '@waiter/services/status'
 /** Limits the pages per update. If services change faster than they are read, the rest waits for the next update. */
 const PAGES_MAX = 200
 /**
- * A leader of release 0.1.0 can only list all services, so the pause between listings grows with their number: 30 s for
- * 10,000 services.
+ * The pause between two full listings of services, in ms per service (30 s for 10,000 services). It applies under a
+ * leader of release 0.1.0, which cannot report only the changes.
  */
 const LISTING_PAUSE_MS_PER_SERVICE = 3
 const START: StatusCursor = { epoch: '', revision: 0 }

@@ -3,7 +3,8 @@ import type { Exchange, StreamWriter } from '@waiter/proxy'
 /** Limits the documents queued for a slow watcher. Beyond it, the watcher is disconnected and must reconnect. */
 export const STREAM_PENDING_MAX = 1_024
 /**
- * Limits each write to the client, so that the long send of a full token listing is not mistaken for a stalled client.
+ * The most characters in one write to the client. A large token listing is sent in several writes, so that a client
+ * that is still reading it is not mistaken for a stalled one.
  */
 const PIECE_CHARS_MAX = 64 * 1_024
 

@@ -186,7 +186,8 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
 function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers, parts: ApiParts): Response {
   const { exchange, context } = call.env
   let stop = (): void => undefined
-  // Open the stream only with the first message, because that sends the headers and the watch can then not be refused.
+  // Open the response stream only when the first message arrives. Opening it sends the response headers, after which
+  // the watch could not be refused with an error status.
   let stream: JsonStream | undefined
   stop = watchers.add({
     query,

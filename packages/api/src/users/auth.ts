@@ -165,8 +165,8 @@ function doneTarget({ path, query }: RequestHead): string {
 }
 
 /**
- * Returns the request's tokens only if its host named them, because a login on a token's host is a login to that
- * service.
+ * Returns the request's tokens if they were named by its `Host` header, and undefined if they were named otherwise.
+ * Only a login on a token's host name is a login to that token's service.
  */
 function ofHost(discovery: Discovery | undefined): Discovery | undefined {
   return discovery?.source === 'host' ? discovery : undefined

@@ -117,8 +117,8 @@ async function takeConsent(call: ApiCall, parts: ApiParts): Promise<Response> {
   const [found] = descriptor?.discovery.records ?? []
   if (problem !== undefined) throw refused(problem)
   if (descriptor === undefined || found === undefined) throw refused('Unable to load description for token')
-  // A service with a `run-as-user` needs no consent. Refuse its pages, or they could collect consents for a later
-  // version that runs as the visitor.
+  // A token with a `run-as-user` needs no consent. Refuse consents that its own web pages submit, or the owner could
+  // collect them now and later change the token to run as the visitor.
   if (descriptor.runAsUserSource === 'token' && parts.foreignPages.isPageOfToken(exchange))
     throw refused('This token names a run-as-user, so it needs no consent')
   const issuedAtMs = Date.now()

@@ -2,8 +2,8 @@ import { hostKey, TOKEN_GATE_PREFIX } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 
 /**
- * Limits the recently created token names that are stored per host name. Routers learn of a new token within
- * milliseconds, so they know older ones anyway.
+ * How many recently created token names are stored per host name. Older names can be dropped, because every router
+ * learns of a new token within milliseconds through its store watch.
  */
 const NAMES_MAX = 8
 
@@ -14,7 +14,10 @@ const NAMES_MAX = 8
 export interface NameGate {
   /** The tokens that were recently created for this host, by any owner. */
   readonly names: readonly string[]
-  /** Returns the gate update to write together with the token, or undefined if none is needed. */
+  /**
+   * Returns the update of this host name's record that must be written atomically with the token, or undefined if none
+   * is needed.
+   */
   passedBy(token: string, isCreated: boolean): Write | undefined
 }
 

@@ -98,7 +98,10 @@ export class TokenService {
     })
   }
 
-  /** Computes the quota inputs. The token was just read, so the replica has its current state. */
+  /**
+   * Collects the figures for checking the owner's token quota. They come from this router's in-memory copy of the
+   * tokens, which is current for this token because it was just read from the store.
+   */
   #fitOf(token: string, record: TokenRecord): TokenFit {
     const { replica, services } = this.#options
     const usage = replica.usageOf(record.owner)
