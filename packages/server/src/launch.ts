@@ -101,7 +101,10 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   process.exit(0)
 }
 
-/** Exits, and routers and control processes exit too. Instances keep running, and the next start adopts them. */
+/**
+ * Prints the reason and exits the launcher, which makes its routers and control processes exit too. Instances keep
+ * running, and the next start of Waiter adopts them.
+ */
 function exitWith(why: string): void {
   process.stderr.write(`waiter: ${why}\n`)
   process.exit(1)

@@ -144,7 +144,7 @@ export class LogFile {
   /** Writes the buffered lines synchronously. Call it only when the process exits. */
   flushAtExit(): void {
     const { path, mode = FILE_MODE } = this.#options
-    // A write that has begun completes without our help.
+    // Skip the first queued chunk if its write system call is in progress, because that call will still complete.
     const chunks = [...this.#queue.slice(this.#isInSystemCall ? 1 : 0), this.#chunk]
     const rest = Buffer.concat(chunks.map(({ bytes, sent, used }) => bytes.subarray(sent, used)))
     try {

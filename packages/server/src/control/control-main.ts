@@ -208,7 +208,8 @@ interface SessionParts {
 async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal): Promise<ControlSession> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message
-  // Confirm leadership with a linearizable read. If a later term already has a leader, this node must open nothing.
+  // Confirm with a linearizable read that this node is still the leader. If another node has been elected since, this
+  // one must not open the scheduler.
   await member.store.node.read({ signal })
   await keeper.release()
   const hostScheduler = await openHostScheduler(message, log, parts.forwarder, { term })

@@ -6,7 +6,10 @@ import type { HostContext } from '../process/messages.ts'
 import type { Settings } from '../config/schema.ts'
 import { instanceNetworkOf } from '../host.ts'
 
-/** How long a new leader waits before treating any instance as surplus. Routers reattach within a second. */
+/**
+ * How long a new leader waits before it treats any instance as surplus. The wait lets the routers reconnect to the new
+ * leader, which they do within a second.
+ */
 const SETTLE_MS = 5_000
 /**
  * The rollout settings for a service's new version. It is compared with the previous version for ten minutes, and the
@@ -27,8 +30,9 @@ export function toContactLimits({ 'scheduler-config': { hosts } }: Settings): Co
 /** The leader's part of the configuration. */
 export function toLeaderSettings(settings: Settings, host: HostContext): LeaderSettings {
   const { scaling } = settings
-  // `minHosts` is on how many hosts a service must fail to count as broken. On a single machine, instances pretend to
-  // run on several hosts, so the setting applies. With real addresses, failures on one host are enough.
+  // `minHosts` is the number of hosts on which a service must fail before it counts as broken. On a single machine,
+  // instances get simulated host addresses, so the configured number applies (undefined here). If instances use the
+  // real addresses of their hosts, failures on one host are enough.
   const minHosts = instanceNetworkOf(host).network === undefined ? undefined : 1
   return {
     decisionFloorMs: scaling['decision-floor-ms'],

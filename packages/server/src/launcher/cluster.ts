@@ -86,7 +86,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const spec: HostSpec = { ...given, host }
   const { data, log } = spec
   const left = Promise.withResolvers<void>()
-  // The host drains when all its nodes drain.
+  // Tell the control processes to drain this host only while the routers of all its nodes are draining.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
   // When a router exits, the other routers of this host report it, so that the leader need not wait for a timeout.
   const onEnd = (routerId: string): void => {

@@ -148,7 +148,10 @@ export class ControlGroup {
     }
   }
 
-  /** Marks startup as complete. From now on, removed members may be stopped. */
+  /**
+   * Marks startup as complete. Until this call, the processes of members that were removed from the Raft group are left
+   * running.
+   */
   settle(): void {
     this.#settled.resolve()
   }
@@ -187,8 +190,8 @@ export class ControlGroup {
   /** Records the addresses of all control nodes, as reported by a child process. */
   learn(members: readonly MemberAddress[], version: number): void {
     const { known } = this.#options
-    // A host without control nodes accepts its routers' list whatever its version, because a cluster that was restored
-    // from a backup restarts from a lower version.
+    // A host that runs only routers accepts their list of control nodes even if its version number is lower than the
+    // stored one, because that number goes back when a cluster is restored from a backup.
     if (this.isEmpty && !isDeepStrictEqual(known.all, members)) known.begin(members)
     if (known.take(members, version)) this.#announce()
   }

@@ -18,8 +18,8 @@ export function moveMsOf({ controls, settings }: Pick<DepartureParts, 'controls'
 }
 
 /**
- * Drains this host before it stops: notifies load balancers, starts its instances on other hosts, and drains them here.
- * Resolves when that is done or times out. Requests are served until then.
+ * Drains this host before it stops: signals load balancers to avoid it, starts replacements for its instances on other
+ * hosts, and drains the local instances. Resolves when that is done or times out. Requests are served until then.
  */
 export async function depart({ routers, controls, settings, log }: DepartureParts): Promise<void> {
   const noticeMs = settings['shutdown-notice-ms']

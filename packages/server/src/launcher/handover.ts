@@ -13,7 +13,10 @@ interface HandoverParts extends DepartureParts, Pick<Handover, 'noteRouterEnded'
   readonly predecessor?: Predecessor | undefined
 }
 
-/** Returns the offset for worker numbers. At most two launchers run at a time, so they alternate between two ranges. */
+/**
+ * Returns the offset that this launcher adds to its routers' worker numbers. During a reload the old and the new
+ * launcher run side by side, so they alternate between two ranges to keep the numbers distinct.
+ */
 export function workerOffsetAfter(predecessor: Predecessor | undefined): number {
   return predecessor?.seatOffset === 0 ? WORKERS_MAX : 0
 }

@@ -12,7 +12,10 @@ import type {
 import { SupervisedChild } from '../process/supervised-child.ts'
 
 const TICKET_SECRET_BYTES = 32
-/** How long a replaced router waits for a last request on open connections. It allows for TLS over a slow network. */
+/**
+ * During a reload, how long an old router keeps its open connections so that each can send one last request. It is long
+ * enough for TLS over a slow network.
+ */
 const LINGER_MS = 5_000
 
 /** The URLs on which a node's routers listen. */
@@ -22,8 +25,9 @@ export interface RouterAddresses {
 }
 
 /**
- * V8 and Node flags that other Node versions may reject. Without the first, the young generation grows by about 30 MiB
- * during old-generation marking. Without the second, Node switches an unused async context on every read.
+ * Flags that are specific to Node 24; other versions may reject them. Without `--no-separate-gc-phases`, V8's young
+ * generation grows by about 30 MiB during old-generation marking. Without `--no-async-context-frame`, Node switches the
+ * async context, which Waiter does not use, on every read.
  */
 const NODE_24_FLAGS = ['--no-separate-gc-phases', '--no-async-context-frame']
 

@@ -110,7 +110,8 @@ export interface SiblingsMessage {
 }
 
 /**
- * Starts or cancels a drain. A router then sheds traffic, and a control process has its host's instances moved away.
+ * Starts or cancels a drain of the host. A draining router signals load balancers to avoid it, and a control process
+ * asks the leader to move the host's instances to other hosts.
  */
 export interface DrainMessage {
   readonly kind: 'drain'

@@ -13,7 +13,7 @@ import type {
 } from './messages.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
-/** The role of a child process. It is started once and stopped once. */
+/** The running router or control node inside a child process. It is started once and stopped once. */
 export interface ChildRole extends ChildAddresses {
   /** Finishes work in progress within `graceMs`, then releases all resources. */
   stop(graceMs: number, message: StopMessage): Promise<void>

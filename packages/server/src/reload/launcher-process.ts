@@ -1,7 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import type { FromLauncher, Order, Release, Started, ToLauncher } from './protocol.ts'
 
-/** The timeout of a command to a launcher. It is longer than startup waits for the first leader. */
+/**
+ * How long the supervisor waits for a launcher to carry out a command. It exceeds the time that a starting launcher may
+ * spend waiting for the first leader election.
+ */
 export const ORDER_MS_MAX = 180_000
 
 /** The supervisor's handle of one launcher. */

@@ -15,12 +15,13 @@ export const THIS_RELEASE: Release = {
 /** The data that a new launcher needs about the one it replaces. The supervisor only relays it. */
 export interface Predecessor {
   /**
-   * The successor reuses this id. Otherwise the leader would consider the old routers dead and reassign their slots.
+   * The id of the host's current start. The new launcher reuses it, because with a new id the leader would consider the
+   * old routers dead and reassign their request slots.
    */
   readonly startId: string
   /**
-   * The offset added to this launcher's worker numbers. The successor uses a different one, so that the leader does not
-   * consider the old routers replaced.
+   * The offset that the old launcher adds to its routers' worker numbers. The new launcher uses a different one,
+   * because the leader treats a router as replaced when another one connects with the same number.
    */
   readonly seatOffset: number
   /** The ports that the old and new routers share during the reload. */

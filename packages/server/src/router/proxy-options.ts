@@ -24,7 +24,8 @@ export function proxyOptionsOf(
       webSocketAgeMsMax: options.webSocketAgeMsMax,
     },
     headerPolicy: {
-      // The router sends one validated `x-cid` itself (see `contextOf`). A tracer replaces `traceparent`.
+      // Drop the client's `x-cid`, because the router sends one validated value itself (see `contextOf`). With tracing
+      // on, drop `traceparent` too, because the tracer sends its own.
       dropRequest: {
         names: ['x-cid', ...authentication.privateHeaders, ...(options.tracer ? ['traceparent'] : [])],
         prefixes: ['x-waiter-'],
