@@ -52,7 +52,10 @@ export interface TokenConfig {
   readonly liveTokensPerOwnerMax: number
   /** The maximum stored size of all tokens of one owner, including their former versions. */
   readonly storedBytesPerOwnerMax: number
-  /** Tokens updated after this moment with `service-mapping: default` are treated as `exclusive` (ms since the epoch). */
+  /**
+   * A time in ms since the epoch. Tokens with `service-mapping: default` that were updated after it are treated as
+   * `exclusive`, so they do not share a service with other tokens.
+   */
   readonly exclusivePromotionStartTimeMs: number
   /** Maps a request's host to the cluster of tokens created through it. Other hosts use `clusterName`. */
   readonly clusterByHost: Readonly<Record<string, string>>

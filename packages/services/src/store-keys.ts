@@ -13,8 +13,8 @@ export const STORE_PREFIXES = {
 } as const
 
 /**
- * Maps a host name to the tokens most recently created for it. The key is written together with a token, and is not
- * included in snapshots.
+ * The key prefix of the records that list the most recently created tokens for each host name. Such a record is written
+ * together with a token, and is not included in snapshots.
  */
 export const TOKEN_GATE_PREFIX = 'token-gates/'
 

@@ -37,8 +37,8 @@ function findDefaultsProblems(config: ServicesConfig): string[] {
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
     missingRequiredAllowed: true,
-    // Name the policy, because the defaults include the tuning parameters that would otherwise select the policy
-    // `waiter`.
+    // Validate the defaults under the scaling policy `adaptive`. They include tuning parameters such as `scale-factor`,
+    // which would otherwise select the policy `waiter`.
     defaultPolicy: 'adaptive',
   })
   return validated.ok ? [] : validated.error.problems.map(({ message }) => `defaults: ${message}`)

@@ -33,8 +33,9 @@ export function authorizeRequest(
 }
 
 /**
- * Checks that one token admits the requester on its own, because headers and other tokens can replace the users that it
- * names. The check also applies to the token's editor and to administrators. Only the owner is exempt.
+ * Checks the requester against the users that one token permits. Each token is checked separately, because headers and
+ * other tokens can override those users in the merged description. Only the token's owner is exempt; its editor and
+ * administrators are not.
  */
 function refuseSource(
   source: DescriptionSource,

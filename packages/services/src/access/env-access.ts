@@ -4,8 +4,9 @@ import type { Entitlements } from './entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
 
 /**
- * Names the owner of a service's variables if it runs as another user, who cannot read them. Only services that release
- * 0.2.0 defined have it. Users cannot set it, since the name is reserved. Instances do not get it.
+ * The environment variable that names the owner of a service's `env` values if the service runs as another user, who
+ * may not read them. It occurs only in services that release 0.2.0 defined. The name is reserved, so users cannot set
+ * it, and it is not passed to instances.
  */
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
@@ -16,7 +17,10 @@ const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
  * secrets.
  */
 const POD_CREDENTIALS = ['config-maps', 'pod-template', 'secrets', 'service-account'] as const
-/** The parameters that change a pod's program or node. Even an empty value counts, as it replaces the token's value. */
+/**
+ * The parameters that change what a pod runs or on which Kubernetes node. Setting one to an empty value also counts as
+ * a change, because that replaces the token's value.
+ */
 const WHAT_PODS_RUN = [...POD_CREDENTIALS, 'node-selector', 'tolerations']
 
 /** A token or service that contributes to a request's description. */
@@ -90,8 +94,9 @@ export function withholdSecrets(
 }
 
 /**
- * Returns true if a source shares its secrets with this service. Secrets are meant for the program and the account that
- * their owner chose. Only the owner may use them with another account.
+ * Returns true if the service may receive the secrets of this source (a token, or a service named by its id). Secrets
+ * are meant for the command and the run-as user that their owner chose. Only the owner may use them with another run-as
+ * user.
  */
 function givesSecrets(source: DescriptionSource, isOverridden: boolean, recipient: Recipient): boolean {
   const { requester, runAsUser, entitlements } = recipient
@@ -143,8 +148,9 @@ function isOverridden(
 }
 
 /**
- * Was `other` written only by users who know the secrets of `source`? An equal `owner` does not prove that, because a
- * user can write a token and give it to anybody. A service id does not say who wrote its description.
+ * Returns true if the token `other` was written only by users who already know the secrets of `source`. Having the same
+ * `owner` does not prove that, because a user can write a token and then give it to anybody. A source that is a service
+ * id fails the check, because the id does not say who wrote the description.
  */
 function hasSameAuthor(source: DescriptionSource, other: DescriptionSource, entitlements: Entitlements): boolean {
   if (other === source) return true

@@ -8,7 +8,10 @@
 export type HostKind =
   /** One of Waiter's own host names, or an IP address. */
   | 'waiter'
-  /** The host of a token. Deleted tokens count too, because their pages may still be open in a browser. */
+  /**
+   * The host name of a token. Deleted tokens count too, because web pages that their services served may still be open
+   * in a browser.
+   */
   | 'token'
   | 'other'
 
@@ -28,7 +31,10 @@ export type Credential =
   | 'key'
   /** A cookie that was issued to a browser on a token's host. */
   | 'host-cookie'
-  /** No credential, or one that proves nothing about the sender, as in one-user mode or with a trusted header. */
+  /**
+   * No credential, or one that does not show which client or web page sent the request, as in one-user mode or with
+   * authentication by a trusted header.
+   */
   | 'other'
 
 export interface Sender {

@@ -22,7 +22,8 @@ export interface ServiceDefinition {
   readonly core: ServiceDescription
   readonly effective: EffectiveDescription
   /**
-   * Decides which non-2xx health check responses count as healthy. If absent, none do. Earlier releases never set it.
+   * Set if the application may have no page at the default `health-check-url`, in which case some non-2xx health check
+   * responses count as healthy. If absent, only 2xx does. Earlier releases never set it.
    */
   readonly statusPage?: StatusPage
 }

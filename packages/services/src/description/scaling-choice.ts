@@ -22,7 +22,10 @@ export interface ScalingChoice {
    * plans to start an instance for it.
    */
   readonly hasIdleTimeout: boolean
-  /** The wall-clock time until which one instance is kept, because requests would otherwise go to another version. */
+  /**
+   * The wall-clock time until which the service keeps at least one instance. Without an instance, its requests would be
+   * routed to another version of the token.
+   */
   readonly keepsOneUntilMs: Millis
 }
 

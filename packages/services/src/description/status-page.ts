@@ -43,8 +43,9 @@ export interface StatusPageInput {
 }
 
 /**
- * Returns whether a service's default status page is `untried` or `missing`. Returns undefined if the page was
- * configured or is known to exist; only 2xx counts as healthy then (rule M6).
+ * Returns what is known about the page at a service's default `health-check-url`: not checked yet (`untried`), or
+ * absent (`missing`). Returns undefined if the URL was configured or the page is known to exist; only 2xx counts as
+ * healthy then (rule M6).
  */
 export function findStatusPage({ serviceId, core, config, records }: StatusPageInput): StatusPage | undefined {
   if (isHealthCheckUrlChosen(core, config)) return undefined
@@ -61,8 +62,9 @@ export function isHealthCheckUrlChosen({ profile, ...core }: ServiceDescription,
 }
 
 /**
- * Decides whether an instance with this health check status can serve (rule M7). `unsure` means that it can if the
- * status stays the same; an instance that is still starting would soon return another status.
+ * Decides whether an instance can serve, given the HTTP status of its health check (rule M7). `unsure` means that the
+ * instance counts as healthy only if later checks return the same status, because an instance that is still starting
+ * would soon return another one.
  */
 export function judgeHealthStatus(
   status: number,

@@ -57,8 +57,8 @@ export interface Descriptor {
   /** The tokens that the service was resolved from, excluding raw service ids. */
   readonly tokens: readonly SourceToken[]
   /**
-   * The references that keep the service from becoming stale: its tokens, or else raw service ids. Empty for a service
-   * that only headers describe.
+   * The tokens through which the request reached the service, or else the raw service ids that it named. They are used
+   * to decide when the service is stale. Empty for a service that only headers describe.
    */
   readonly reference: readonly SourceToken[]
   /**

@@ -10,7 +10,10 @@ export interface RequestTimeouts {
   readonly streamingTimeoutMs: number
   /** How long an event stream, such as `text/event-stream` or gRPC, may be idle. */
   readonly eventStreamTimeoutMs: number
-  /** The longest idle time of the instance that the token or the request explicitly allows; 0 if neither sets one. */
+  /**
+   * How long the instance may send nothing, according to a timeout that the token or the request sets explicitly; 0 if
+   * neither sets one.
+   */
   readonly allowedSilenceMs: number
   /**
    * The limit on the time from the request's arrival to the end of its response. `Infinity` unless the request sets it.
@@ -72,7 +75,8 @@ export function computeRequestTimeouts(input: RequestTimeoutsInput): RequestTime
     const value = headers.get(name)
     return value === undefined ? fallbackMs : readTimeout({ name, value, fallbackMs, maxMs, warnings: toWarnings })
   }
-  // A timeout header cannot disable the timeout, so 0 means the maximum for headers, or the token's timeout if longer.
+  // A request header cannot disable a timeout. So a header value of 0 selects the longest timeout that headers may set,
+  // or the token's timeout if that is longer.
   const readLimit = (name: string, fallbackMs: number, toWarnings = warnings): number =>
     isZero(headers.get(name))
       ? Math.max(fallbackMs, limits.headerTimeoutMsMax)

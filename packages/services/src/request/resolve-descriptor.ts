@@ -69,7 +69,8 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
 }
 
 /**
- * Returns true if the tokens do not share services with other tokens: their mapping is `exclusive`, or promoted to it.
+ * Returns true if the request's tokens get a service of their own, even if other tokens have the same description. That
+ * holds for `service-mapping: exclusive`, and for `default` in tokens updated after `exclusivePromotionStartTimeMs`.
  */
 export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
@@ -190,7 +191,8 @@ function validate(
   // A known service was validated when it was created, and stays usable even if limits were lowered since.
   const isKnownService = discovery.hasRawServiceId && discovery.names.length === 1 && !headers.isPresent
   if (isKnownService && description['run-as-user'] !== undefined) return ok(description as ServiceDescription)
-  // A token's `min-instances` was validated when it was written. A later change of defaults must not invalidate it.
+  // Validate a token's service under the policy `adaptive`, which allows `min-instances: 0`. The value was validated
+  // when the token was written, and a later change of the cluster's defaults must not invalidate it.
   const defaultPolicy = discovery.records.length > 0 ? 'adaptive' : 'waiter'
   const validated = validateDescription(description, { config, missingRequiredAllowed: false, defaultPolicy })
   if (validated.ok) return validated
@@ -294,7 +296,10 @@ export function redactEnv(description: Readonly<Record<string, unknown>>): Reado
   return { ...rest, env: Object.keys(env) }
 }
 
-/** Builds the reference for a request by service id. It has no version, so it does not mark the service as current. */
+/**
+ * Records that a request named the service by its id (`^SERVICE-ID#…`), in the form of a token reference. The version
+ * is empty, so the reference does not make the service the current version of any token.
+ */
 function rawReference({ names, hasRawServiceId }: Discovery): readonly SourceToken[] {
   return hasRawServiceId ? names.map(token => ({ token, version: '' })) : []
 }

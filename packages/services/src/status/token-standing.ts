@@ -38,7 +38,10 @@ export interface TokenStanding {
   readonly latest: VersionStanding
   /** The version that gets the requests. */
   readonly chosen: VersionStanding
-  /** The version that the latest one takes over from, or splits traffic with: a healthy one, else an idle one. */
+  /**
+   * The earlier version that the latest one replaces or splits traffic with. A healthy version is preferred to an idle
+   * one.
+   */
   readonly predecessor: VersionStanding | undefined
   /** The percentage of requests that the latest version should get. */
   readonly percent: number
@@ -95,7 +98,7 @@ function joinVersions({ versions, services, withdrawals }: StandingInput): reado
       withdrawals.find(one => one.version === etag && one.serviceId === serviceId)?.reason ??
       // Also use the leader's rollout state, because it shows a withdrawal slightly before the store does.
       (succession?.kind === 'withdrawn' ? succession.reason : undefined) ??
-      // An earlier write that describes the same service counts as withdrawn, too.
+      // If a newer write of the token was withdrawn and describes the same service, this write counts as withdrawn too.
       joined.findLast(newer => newer.serviceId === serviceId)?.withdrawal
     joined.push({ ...version, service, isHealthy: (service?.healthy ?? 0) > 0, succession, withdrawal })
   }

@@ -34,7 +34,7 @@ export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError |
   const { live, requester } = input
   const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))
   const mayKeep = isEditor || entitlements.mayRunAs(requester, runAsUser)
-  // A change of owner counts too, so that the old owner's commands do not run as the new one.
+  // Check `run-as-user` again if it or the owner changes, so that the old owner's commands cannot run as the new owner.
   const keepsUsers = live?.owner === owner && live['run-as-user'] === runAsUser
   return keepsUsers && mayKeep ? undefined : findForeignRunAsUser(input)
 }

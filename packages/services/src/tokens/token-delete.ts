@@ -69,6 +69,7 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   // Clients that found no etag for a deleted token send a blank one.
   const isBlank = existing.deleted === true && ifMatch?.trim() === ''
   const conditions = { ifMatch: isBlank ? undefined : ifMatch, ifNoneMatch: input.ifNoneMatch }
-  // For a hard delete, preconditions treat a deleted token as present.
+  // Check `If-Match` and `If-None-Match` as if the token were present, because a hard delete also applies to a token
+  // that is already marked as deleted.
   return findUnmetCondition(conditions, { token, etag: tokenEtag(existing), isPresent: true })
 }

@@ -191,7 +191,10 @@ function readPath(record: TokenRecord, path: string): unknown {
   return value
 }
 
-/** A nested value appears twice: nested, as in the original Waiter, and under its dotted path, as in 0.1.0. */
+/**
+ * Returns the token's values at the given dotted paths. A nested value appears twice: in nested objects, as in the
+ * original Waiter, and under its dotted path as a key, as in release 0.1.0.
+ */
 function showPaths(record: TokenRecord, paths: readonly string[]): JsonObject {
   const shown: Record<string, unknown> = Object.create(null)
   for (const path of paths) {

@@ -26,8 +26,8 @@ export interface TokenPostInput extends Preconditions {
   /** Query parameter `update-mode`: absent or `admin`. */
   readonly updateMode?: string | undefined
   /**
-   * If true, writes even an unchanged token and replaces the stored version, so that retries do not push good versions
-   * out of the history.
+   * True when a user retries a withdrawn version. The token is then written even if it is unchanged, and the write
+   * replaces the stored version instead of adding one, so that retries do not push good versions out of the history.
    */
   readonly isRetry?: boolean
   /** The request's `Host`, which determines the token's cluster. */
@@ -121,8 +121,8 @@ function chooseHistory(input: TokenPostInput, given: PreviousToken | undefined):
   const previous = Object.hasOwn(body, 'previous') ? given : existing
   const kept = isRetry ? (previous?.previous ?? truncateHistory(previous, 0)) : previous
   const history = truncateHistory(kept, config.token.historyLengthMax)
-  // An administrator's write, such as the syncer's, may replace the history. A token from release 0.1.0 stays marked as
-  // such.
+  // An administrator's write, such as one by the token syncer, may replace the history. If release 0.1.0 created the
+  // token, add the marker for that to the new history, so that the fact is not lost.
   return datesFromFirstRelease(existing) ? markFirstRelease(history) : history
 }
 

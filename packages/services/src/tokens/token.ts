@@ -64,7 +64,10 @@ export type PreviousToken = ServiceDescription &
   TokenUserMetadata &
   Partial<TokenSystemMetadata> & { readonly previous?: PreviousToken }
 
-/** Returns true if release 0.1.0 stored this token version. Its service may depend on what that release sent. */
+/**
+ * Returns true if release 0.1.0 stored this token version, which shows in the missing `deleted` field. The token's
+ * service may then depend on request headers that only that release sent by default.
+ */
 export function isOfFirstRelease({ deleted }: PreviousToken): boolean {
   return deleted === undefined
 }

@@ -62,8 +62,8 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
       )
     }
   }
-  // The interstitial page does not need `run-as-user`. Without it the service runs as the requester, who is known
-  // before the page is shown.
+  // `interstitial-secs` (the "service is starting" page) needs all required parameters except `run-as-user`. Without
+  // that one, the service runs as the requester, who is known before the page is shown.
   const missingForPage = missing.filter(name => name !== 'run-as-user')
   if ((merged['interstitial-secs'] ?? 0) > 0 && missingForPage.length > 0) {
     lines.push(`Tokens with interstitial-secs must specify all required parameters: ${sayMissing(missingForPage)}`)

@@ -154,7 +154,8 @@ function readRepeat(reader: Reader, item: Part): Part {
 function repeat(item: Part, min: number, max: number): Part {
   const isOpen = max === Number.POSITIVE_INFINITY
   const states = min * item.states + (isOpen ? item.states + 2 : (max - min) * (item.states + 1))
-  // Drop a repetition of nothing, because RE2 would still count it towards its limit on nested repetitions.
+  // Return the empty pattern for a repetition that can match only the empty string. If it were kept, RE2 would count it
+  // towards its limit on nested repetitions.
   if (states === 0) return EMPTY
   return {
     re2: `(?:${item.re2}){${min},${isOpen ? '' : max}}`,

@@ -32,7 +32,8 @@ export interface VersionChoice {
  */
 export function chooseVersion({ versions, fallbackUntilMs, isHeldBack, nowMs }: ChooseVersionInput): VersionChoice {
   const first = versions.findIndex(version => !version.isWithdrawn)
-  // The oldest version is never withdrawn. If all versions are withdrawn nevertheless, use the newest.
+  // Use the newest version that is not withdrawn. Normally there is one, because the oldest version is never withdrawn;
+  // if there is none, use the newest of all (index 0).
   const newest = Math.max(0, first)
   const isNewestReady = versions[newest]!.isHealthy && !isHeldBack
   const always = Number.POSITIVE_INFINITY

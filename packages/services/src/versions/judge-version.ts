@@ -100,7 +100,8 @@ function findErrors({ candidate, predecessor, config }: JudgeInput): VersionVerd
   if (candidate.finished < config.samplesMin) return undefined
   const before = predecessor.finished < config.samplesMin ? 0 : predecessor.failed / predecessor.finished
   const limit = Math.min(
-    // Keep the threshold below 100 %, or a predecessor that often fails would make it unreachable.
+    // Cap the error rate threshold halfway between the previous version's rate and 100 %. Otherwise, if the previous
+    // version often fails, the threshold could exceed 100 % and never be reached.
     (1 + before) / 2,
     Math.max(before + config.errorShareMargin, before * config.errorShareFactor),
   )

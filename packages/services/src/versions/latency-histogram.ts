@@ -1,4 +1,4 @@
-/** The number of buckets per doubling of latency. Two give a precision of 41 %. */
+/** The number of histogram buckets per doubling of latency. With two, each bucket ends 41 % above its lower bound. */
 const STEPS_PER_OCTAVE = 2
 /** The last bucket begins at 2^20 ms, 17 minutes. */
 export const LATENCY_BUCKETS: number = 20 * STEPS_PER_OCTAVE + 2

@@ -2,7 +2,8 @@ import type { ServiceId } from '@waiter/base'
 import type { SourceToken } from '../tokens/token.ts'
 
 /**
- * The sets of tokens through which a service was requested, oldest first. An empty set stands for description headers.
+ * The sets of tokens through which a service was requested, oldest first. An empty set stands for requests that
+ * described the service in headers instead of naming a token.
  */
 export type TokenSets = readonly (readonly SourceToken[])[]
 

@@ -73,7 +73,7 @@ function findEnd({ token, version }: SourceToken, input: StalenessInput): End {
   const source = history.find(record => tokenEtag(record) === version)
   // The version is older than the stored history, so the last write is the best estimate.
   if (source === undefined) return latest['last-update-time']
-  // Use the newest version that describes the same service.
+  // Later writes may have left the service unchanged, so find the newest token version that still describes it.
   const description = describe(source)
   const position = history.findIndex(record => record.deleted !== true && describe(record) === description)
   const withdrawals = input.findWithdrawals(token)?.withdrawals ?? []
@@ -104,8 +104,9 @@ interface Succeeding {
 }
 
 /**
- * Returns true if a newer version keeps the older one in use. It does if it splits traffic with the older one, or if it
- * was withdrawn in its favour and not retried. Writing the same description again counts as a retry.
+ * Returns true if this token version still sends requests to the version before it. That is so if it splits traffic
+ * with that version, or if it was withdrawn and has not been retried. Writing the same description again counts as a
+ * retry.
  */
 function leadsOn(version: Version, latest: TokenRecord, { since, withdrawals, serviceId }: Succeeding): boolean {
   if (version.deleted === true) return false

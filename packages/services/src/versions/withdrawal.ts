@@ -52,7 +52,8 @@ export function pruneWithdrawals(
 export type FindWithdrawals = (token: string) => WithdrawalRecord | undefined
 
 /**
- * Finds the withdrawal that bars this version from serving. It must name one of its token versions and this service.
+ * Returns the stored withdrawal (an automatic rollback) that bars this service from serving, if there is one. It must
+ * match both the service id and the version of one of the request's tokens.
  */
 export function findWithdrawal(
   { serviceId, tokens }: Pick<Descriptor, 'serviceId' | 'tokens'>,
