@@ -6,8 +6,8 @@ export interface AdoptedClient {
    */
   readonly protocol: 'plain' | 'http/1.1' | 'h2'
   /**
-   * Whether the socket is a paused plain TCP socket that may read into the engine's shared buffer. For other sockets
-   * the engine listens to `'data'`.
+   * Whether the socket is a paused plain TCP socket that may read straight into the one buffer that all sockets share.
+   * Other sockets deliver their input through Node's `'data'` events, which allocate a buffer per read.
    */
   readonly readsStatically: boolean
 }

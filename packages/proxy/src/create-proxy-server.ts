@@ -122,7 +122,7 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
   }
 
   setKeepAlive(isAllowed: boolean): void {
-    // Once the ports are closed, keep-alive stays off.
+    // A server that has closed its listening ports is shutting down, so keep-alive must not be switched on again.
     if (this.#servers.size > 0) this.context.refusesKeepAlive = !isAllowed
   }
 
@@ -154,7 +154,8 @@ class NetProxyServer implements ProxyServer, ConnectionOwner {
     if (this.#connections.size > 0) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#onEmpty = resolve
-      // The deadline uses a plain timer, because it must be exact and there is only one per server.
+      // Use `setTimeout` rather than the coarse timer wheel, because this deadline must be exact, and one such timer
+      // per server costs little.
       const deadline = setTimeout(() => {
         for (const connection of [...this.#connections]) connection.destroy()
       }, deadlineMs)

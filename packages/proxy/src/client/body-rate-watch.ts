@@ -1,7 +1,7 @@
 import type { ProxyLimits } from '../contract/limits.ts'
 import { type TimerWheel, WheelTimer } from '../time/timer-wheel.ts'
 
-/** The request body that a watch measures. */
+/** The request body whose upload rate a `BodyRateWatch` measures. */
 export interface WatchedBody {
   readonly requestBytes: number
   /** Whether the body is paused because the backend is not reading it. */

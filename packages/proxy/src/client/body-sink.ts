@@ -5,7 +5,8 @@ export interface BodySink {
   /** Receives a range of the body. `bytes` is valid only during the call. */
   onRequestBody(bytes: Buffer, start: number, end: number): void
   /**
-   * Called at the end of the body. For a raw chunked body, the decoder reports whether the final CRLF was delivered.
+   * Called at the end of the request body. If a chunked body is delivered with its framing, `BodyDecoder.hasRelayedEnd`
+   * tells whether the closing CRLF was among the delivered bytes.
    */
   onRequestEnd(): void
   onRequestMalformed(detail: string): void

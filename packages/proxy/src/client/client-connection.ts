@@ -20,8 +20,9 @@ import { RequestBody } from './request-body.ts'
 const LINGER_ROUNDS_MAX = 15
 
 /**
- * Applies when a client that sent FIN cannot be probed. A FIN within this time of the request's start means that the
- * client has only finished sending. A later FIN means that it has left.
+ * Decides what a client's FIN means when no probe bytes can be sent to test whether the client is still reading. A FIN
+ * within this time of the request's start means that the client has only finished sending. A later FIN means that it
+ * has disconnected.
  */
 const FINISHING_MS_MAX = 1_000
 
@@ -126,8 +127,8 @@ export class ClientConnection implements SocketListener {
   }
 
   /**
-   * Strips the leading characters of the status line that were sent early to test whether a half-closed client is still
-   * there.
+   * Removes the first characters of a status line if they have already been sent. The proxy sends them early, one at a
+   * time, to test whether an HTTP/1.0 client that sent FIN is still connected.
    */
   #withoutLetters(text: string): string {
     const { letters } = this.#probe!
@@ -445,8 +446,8 @@ export class ClientConnection implements SocketListener {
 
   onEndOfInput(): void {
     this.#hasHalfClosed = true
-    // The client has sent FIN, so shorten the body's idle timeout. The timer then only checks whether all input has
-    // been read.
+    // The client has sent FIN, so no more of the body can arrive. Shorten the body's idle timeout: from now on, its
+    // timer only serves to check whether the remaining input has been read.
     this.body.patienceMs = this.context.limits.halfCloseProbeMs
     if (this.#isTunnel) {
       this.#side?.onTunnelEnd()
@@ -462,7 +463,8 @@ export class ClientConnection implements SocketListener {
   /** Handles the end of the client's input while a request is in progress. */
   #onNothingMore(): void {
     const { wheel, limits } = this.context
-    // A probe cannot be inserted into a body that has a fixed length or is delimited by the close.
+    // Testing whether a client that sent FIN is still connected takes a few harmless extra bytes. They cannot be
+    // inserted into a response body that has a fixed length or that ends when the connection closes.
     const isAskable = !this.hasResponseStarted || this.chunks !== null || this.#input.length > 0
     const hasLeft = !isAskable && wheel.msSince(this.#begunAtTick) > FINISHING_MS_MAX
     if (hasLeft || this.body.isCutShort(this.#input.length)) {

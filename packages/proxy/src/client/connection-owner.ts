@@ -10,7 +10,10 @@ export interface ClientPeer {
   readonly bufferedBytes: number
   /** Whether no request is in progress on this connection. */
   readonly isIdle: boolean
-  /** The oldest request in progress, or null if there is none. It is only compared by identity. */
+  /**
+   * The oldest request in progress, or null if there is none. Callers only compare the object's identity, to see
+   * whether the same request is still running.
+   */
   readonly oldestRequest: object | null
   readonly socket: ClientSocket
   /** Closes an idle connection, or lets a busy one finish first. */

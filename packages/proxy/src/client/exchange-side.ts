@@ -1,4 +1,4 @@
-/** Callbacks from a connection to its current exchange. */
+/** Callbacks from a client connection to the exchange (one request and its response) that it is currently serving. */
 export interface ExchangeSide {
   /** Called at most once, when the client has disconnected. No other callback follows. */
   onGone(): void

@@ -38,7 +38,7 @@ export class HalfCloseProbe {
     this.#intervalMs = firstMs
   }
 
-  /** The number of status line characters that have been sent as probes. */
+  /** How many characters of the status line have been sent early to test whether the client is still connected. */
   get letters(): number {
     return this.#letters
   }
@@ -52,7 +52,8 @@ export class HalfCloseProbe {
 
   beforeResponse(minorVersion: number): string {
     if (minorVersion > 0) return CONTINUE
-    // The space is never sent as a probe, so the remaining text is never empty.
+    // Stop before the space in `HTTP/1.1 `, so that at least one character of this prefix is left to send with the real
+    // response.
     return this.#letters < RESPONSE_START.length - 1 ? RESPONSE_START[this.#letters++]! : ''
   }
 

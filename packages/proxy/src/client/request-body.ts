@@ -117,7 +117,8 @@ export class RequestBody implements WatchedBody {
   }
 
   /**
-   * Passes body bytes to the sink. The sink may call anything, and may even end the exchange.
+   * Passes buffered body bytes to the body's consumer (the sink). The sink's callbacks may call back into the
+   * connection, and may even end the request.
    *
    * @returns false if there were no bytes or no sink
    */
@@ -168,7 +169,10 @@ export class RequestBody implements WatchedBody {
     return decoder.error !== '' || this.#discardedBytes > this.#limits.discardBytesMax ? 'too-much' : 'more'
   }
 
-  /** Whether the rest of this body could be discarded, so that a response that starts now may keep the connection. */
+  /**
+   * Whether the unread rest of the request body could be read and discarded. If so, a response that starts now may keep
+   * the connection open.
+   */
   canBeSkipped(): boolean {
     if (this.isComplete) return true
     // A client that waits for `100 Continue` may or may not send its body, so the connection cannot be reused: the body

@@ -1,7 +1,10 @@
 import type { TakePiece } from '../exchanges/body-reader.ts'
 import type { Outcome } from './outcome.ts'
 
-/** The request line and headers, as views of the parsed text. The object stays valid after the request has ended. */
+/**
+ * The request line and headers. Values are read on demand from the received text. The object stays valid after the
+ * request has ended.
+ */
 export interface RequestHead {
   readonly method: string
   /** The request target as sent: origin-form, absolute-form or `*`. For HTTP/2 it is `:path`. */
@@ -90,8 +93,8 @@ export interface ForwardTarget {
   /** Called with the final status (or 101) before the response headers are sent to the client. */
   onResponseHead?(status: number, get: HeaderGetter, fieldCount: number): void
   /**
-   * Returns header lines that depend on the response. Called right after `onResponseHead`. The lines are added to
-   * `extraResponseHead` and replace nothing.
+   * Returns header lines that depend on the backend's response. Called right after `onResponseHead`. The lines are
+   * appended to `extraResponseHead`, and do not replace any header that the backend sent.
    */
   readonly lateResponseHead?: (() => string) | undefined
   /**
@@ -128,7 +131,10 @@ export interface StreamWriter {
   end(): void
   /** Called when a `write` that returned false has been flushed. */
   onDrain: (() => void) | null
-  /** Called once if the client disconnects, stalls or is disconnected before `end()`. */
+  /**
+   * Called once if the stream closes before `end()`: the client has disconnected or stopped reading, or the proxy has
+   * closed the connection.
+   */
   onClosed: (() => void) | null
 }
 

@@ -20,8 +20,8 @@ export interface ProxyLimits {
    */
   readonly bodyIdleTimeoutMs: number
   /**
-   * Replaces `bodyIdleTimeoutMs` for gRPC, whose streams may wait for an event as long as other requests wait for a
-   * response.
+   * Replaces `bodyIdleTimeoutMs` for gRPC requests. A gRPC stream may be silent while it waits for an event, so it
+   * needs as much time as other requests get to wait for a response.
    */
   readonly grpcBodyIdleTimeoutMs: number
   /**
@@ -31,7 +31,10 @@ export interface ProxyLimits {
    */
   readonly bodyBytesPerSecondMin: number
   readonly bodyRateWindowMs: number
-  /** The input buffered for a queued body or pipelined requests. Above this size the socket is paused. */
+  /**
+   * How many bytes are buffered from a client before they can be used, such as the body of a queued request or
+   * pipelined requests. Above this size the socket is paused.
+   */
   readonly clientInputBytesMax: number
   /** An unread request body up to this size is discarded to keep the connection. A larger one closes the connection. */
   readonly discardBytesMax: number
@@ -52,7 +55,10 @@ export interface ProxyLimits {
   readonly clientConnectionsMax: number
   /** Idle upstream connections kept per host and port. */
   readonly upstreamIdlePerTargetMax: number
-  /** The idle timeout of upstream connections. It is below Node's default of 5 s, so stale connections are rare. */
+  /**
+   * How long an idle connection to a backend is kept. The default is below the 5 s after which a Node server closes
+   * idle connections, so the proxy rarely picks one that the backend has just closed.
+   */
   readonly upstreamIdleTimeoutMs: number
   /**
    * Concurrent requests on one HTTP/2 connection, even if the backend allows more. Further ones open a new connection.
@@ -127,8 +133,9 @@ export const DEFAULT_LIMITS: ProxyLimits = {
 }
 
 /**
- * Fills in the defaults. The minimum upload rate is disabled unless the caller sets it or its window explicitly. Values
- * copied from `DEFAULT_LIMITS` do not count as explicit.
+ * Fills in the default for each limit that is not given. The minimum upload rate stays disabled unless
+ * `bodyBytesPerSecondMin` or `bodyRateWindowMs` is set explicitly. In a full copy of `DEFAULT_LIMITS`, unchanged values
+ * do not count as explicit.
  */
 export function resolveLimits(given: Partial<ProxyLimits> = {}): ProxyLimits {
   const isCopy = Object.keys(DEFAULT_LIMITS).every(name => name in given)

@@ -41,7 +41,10 @@ export class ClientRoom {
     this.#clientsMax = Math.min(clientsMax, Math.floor(openFilesMax * CLIENTS_PART))
   }
 
-  /** Whether another client can be admitted, possibly in place of an idle one. */
+  /**
+   * Whether another client connection fits under the connection limit. At the limit, it first tries to make room by
+   * closing idle connections.
+   */
   admits(pending = 0): boolean {
     const isFull = (): boolean => this.#options.clients.size + pending >= this.#clientsMax
     if (isFull()) this.#make('clients')

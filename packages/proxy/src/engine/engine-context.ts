@@ -49,7 +49,10 @@ export class EngineContext {
   readonly readBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES)
   /** Buffers for connections that stream long bodies. */
   readonly bulkBuffers: BulkBuffers = new BulkBuffers()
-  /** Whether client sockets can read into `readBuffer` too. See `supportsStaticReads`. */
+  /**
+   * Whether client sockets, like backend sockets, can read straight into the shared `readBuffer`. `supportsStaticReads`
+   * tests this at startup.
+   */
   hasStaticReads = false
   isDraining = false
   /** If set, every HTTP/1 connection is closed after its current response. */
@@ -101,7 +104,10 @@ export class EngineContext {
     return spare
   }
 
-  /** Returns a scanner to the pool. Request heads that refer to it stay valid, because they detect when it is reset. */
+  /**
+   * Returns a header scanner to the pool. Parsed request heads that still refer to the scanner remain usable: they
+   * notice that it has been reused, and then look up headers in their own copy of the text.
+   */
   returnScanner(scanner: HeadScanner): void {
     if (this.#spareScanners.length < SPARE_SCANNERS_MAX) this.#spareScanners.push(scanner)
   }

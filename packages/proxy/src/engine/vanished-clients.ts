@@ -3,12 +3,15 @@ import { readTcpTable, type Unacknowledged, type UnacknowledgedSockets } from '.
 import { WheelTimer } from '../time/timer-wheel.ts'
 import type { EngineContext } from './engine-context.ts'
 
-/** A client is disconnected when this many checks in a row find no progress. */
+/** A client is disconnected when this many periodic checks in a row find that it has acknowledged no more TCP data. */
 const CHECKS_MIN = 3
-/** The kernel must also have retransmitted this often, so that a few lost packets never disconnect a client. */
+/**
+ * A client that acknowledges no data is disconnected only after at least this many TCP retransmissions, so that a few
+ * lost packets never disconnect it.
+ */
 const ATTEMPTS_MIN = 3
 
-/** The part of a client's connection that the check needs. */
+/** The members of a client connection that `VanishedClients` uses to detect a client that has lost its network. */
 export interface WatchedClient {
   readonly oldestRequest: object | null
   readonly socket: Pick<ClientSocket, 'remoteAddress' | 'readInode' | 'cutVanished'>
@@ -108,7 +111,10 @@ export class VanishedClients {
         this.#suspects.set(client, { ...row, checks })
         continue
       }
-      this.#context.log.debug({ client: socket.remoteAddress, ...row }, 'closed a client that stopped sending ACKs')
+      this.#context.log.debug(
+        { client: socket.remoteAddress, ...row },
+        'disconnected a client that stopped sending ACKs',
+      )
       socket.cutVanished()
     }
   }

@@ -27,8 +27,8 @@ export class BodyReader implements BodySink {
   #isWhole = false
 
   /**
-   * @param onOver called when reading ends; `isUnusable` if the engine must refuse the request and close
-   * @param handOn receives the pieces instead of the promise
+   * @param onOver called when reading ends; `isUnusable` is true if the engine must reject the request and close
+   * @param handOn if set, receives the body piece by piece, and the promise resolves with an empty body
    */
   constructor(
     limitBytes: number,

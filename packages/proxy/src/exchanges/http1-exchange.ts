@@ -18,7 +18,10 @@ const NO_BODY = Buffer.alloc(0)
 /** A response with a body up to this size is written as one string. */
 const TEXT_BODY_BYTES_MAX = 8 * 1024
 
-/** The chunk state of a streamed local response, which always writes whole chunks. */
+/**
+ * The chunk state of a response that the proxy streams itself. Such a response is written in whole chunks, so its
+ * output always ends at a chunk boundary.
+ */
 const WHOLE_CHUNKS = { isBetweenChunks: true }
 
 /** The exchange of an HTTP/1.x client. */

@@ -39,7 +39,8 @@ export class PieceWriter implements StreamWriter {
     if (bytes.length === 0 || isBodyless) return true
     const isTaken = sink.writePiece(bytes)
     if (sink.writableLength > bufferBytesMax) {
-      // Either the owner ignores back-pressure or the client is dead. The buffer must not grow further.
+      // Too much is unsent: either the code that writes the response ignores back-pressure, or the client has stopped
+      // reading. Treat the client as stalled, so that the buffer stops growing.
       onStalled()
       this.gone()
       return false

@@ -183,7 +183,7 @@ export class BodyDecoder {
     return pos
   }
 
-  /** Whether the current bytes are omitted from the relayed body. */
+  /** Whether the parser is inside a chunk extension or the spaces after a chunk size. Neither is forwarded. */
   #isOmitting(): boolean {
     return this.#phase === BLANKS || this.#phase === EXTENSION
   }

@@ -13,7 +13,10 @@ export const FieldCode = {
   /** The field is not forwarded, because it is hop-by-hop or the header policy drops it. */
   DROP: 8,
   EXPECT_DROP: 9,
-  /** The field is forwarded only if the caller adds it to `extraRequestHead`. */
+  /**
+   * The client's field is not forwarded automatically. The application may check it and then add it to
+   * `extraRequestHead`.
+   */
   WITHHELD: 10,
   REWRITE: 16,
 } as const

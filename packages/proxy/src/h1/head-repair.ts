@@ -10,11 +10,12 @@ const FIELD_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+)[ \t]*:(.*)$/
 const CONTROL_CHARACTERS = /[\0-\x08\x0b-\x1f\x7f]/g
 
 /**
- * Rewrites a response head that the strict scanner refuses, so that applications that work behind nginx and HAProxy
- * work here too. The result is scanned again by the strict rules, so the client never sees the flaws.
+ * Rewrites a backend's response head that the strict scanner rejects, so that applications that work behind nginx and
+ * HAProxy work here too. The result is scanned again by the strict rules, so the client never sees the flaws.
  *
- * It repairs the flaws that both of them tolerate, and those that RFC 9112 requires a proxy to repair (spaces before a
- * colon §5.1, folded lines §5.2). It refuses everything ambiguous: a bare CR, different lengths and unknown codings.
+ * It repairs the flaws that both nginx and HAProxy tolerate, and those that RFC 9112 requires a proxy to repair (spaces
+ * before a colon §5.1, folded lines §5.2). It rejects everything ambiguous: a bare CR, conflicting Content-Length
+ * values and unknown transfer codings.
  */
 export class HeadRepair {
   readonly #bytesMax: number

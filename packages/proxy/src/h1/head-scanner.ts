@@ -65,7 +65,10 @@ export class HeadScanner {
   /** `FieldCode` of each field. */
   codes: Uint8Array
   fieldCount = 0
-  /** Bit N is set when a field name has a length of N modulo 32. */
+  /**
+   * A bit mask of the lengths of the field names: bit N is set if some name has a length of N modulo 32. A lookup uses
+   * it to rule out most absent headers without a search.
+   */
   nameLengths = 0
   /** The offset after the blank line. */
   headEnd = 0
@@ -170,7 +173,7 @@ export class HeadScanner {
     return Scan.BAD
   }
 
-  /** Skips the current byte and enters a phase whose token starts at the next one. */
+  /** Skips the current delimiter byte and switches the parser to `phase`, whose text starts at the next byte. */
   #go(phase: number): number {
     this.#pos += 1
     this.#mark = this.#pos
@@ -253,7 +256,8 @@ export class HeadScanner {
         this.reasonStart = this.#pos + 1
         return this.#go(REASON)
       }
-      // A missing space before an empty reason is common and harmless, because the status line is rendered again.
+      // Accept a status line such as `HTTP/1.1 200`, which lacks the space before its empty reason phrase. That is
+      // common, and harmless because the proxy writes a new status line for the client.
       if (byte !== CR) return this.#bad(400, 'the status is not three digits')
       this.reasonStart = this.#pos
       this.reasonEnd = this.#pos

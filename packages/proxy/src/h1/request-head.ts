@@ -22,8 +22,8 @@ export interface HeadRefusal {
 }
 
 /**
- * A request head that uses the scanner's offsets. After the scanner has moved to the next head, look-ups use a copy of
- * the text. So a head may be kept indefinitely.
+ * A parsed HTTP/1 request head. It finds headers through the offsets that its `HeadScanner` recorded. Once the scanner
+ * is reused for another request, lookups use a copy of the text instead, so a head may be kept indefinitely.
  */
 export class H1RequestHead implements RequestHead {
   text: string

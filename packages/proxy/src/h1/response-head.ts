@@ -126,7 +126,8 @@ export class ResponseHead {
       if (code === FieldCode.CONTENT_LENGTH) {
         if (this.contentLength >= 0 || this.isChunked) return false
         this.contentLength = parseContentLength(this.text, start, end)
-        // A length with leading zeros must not be forwarded verbatim.
+        // A Content-Length that is invalid or has leading zeros must not be forwarded as it is, so return false, which
+        // sends the head to `HeadRepair`.
         if (this.contentLength < 0 || (end - start > 1 && this.text.charCodeAt(start) === 0x30)) return false
       } else if (code === FieldCode.TRANSFER_ENCODING) {
         if (this.contentLength >= 0 || this.isChunked || !equalsLower(this.text, start, end, 'chunked')) return false

@@ -105,7 +105,10 @@ export class Http2Client implements SocketListener, Http2ConnectionOwner, Client
     this.#connection.receive(bytes, 0, length)
   }
 
-  /** HTTP/2 signals "finished sending" with END_STREAM, so a client that closes the connection is gone. */
+  /**
+   * Treats the client's FIN as a disconnect. An HTTP/2 client that has only finished sending says so with END_STREAM,
+   * not by half-closing the connection.
+   */
   onEndOfInput(): void {
     if (!this.#connection.isOver) this.#connection.transportClosed('connection closed')
   }

@@ -1,4 +1,4 @@
-/** How a stream that is no longer in the table ended. */
+/** The ways in which a closed HTTP/2 stream may have ended. This decides how late frames for it are handled. */
 export const Ended = {
   /** The stream is no longer tracked, or the peer skipped its id. */
   UNKNOWN: 0,

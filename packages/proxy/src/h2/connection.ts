@@ -38,7 +38,10 @@ export interface Http2ConnectionOwner {
   onRefused(status: number, detail: string): void
   /** Renders the content of a refusal. Without this method only the status is sent. */
   renderRefusal?(status: number, detail: string, head: Http2RequestHead): RefusalPage
-  /** Called when the capacity for new streams has grown or ended (client role). Check `canRequest`. */
+  /**
+   * Called in the client role when more streams may be opened, or when the connection stops allowing new ones.
+   * `canRequest` tells which.
+   */
   onCapacity(): void
   /** Called once when the connection has closed. No other callback follows. */
   onClosed(end: Http2ConnectionEnd): void
@@ -264,7 +267,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
   // Callbacks from the timer.
 
   onHandshakeTimeout(): void {
-    // A single-threaded server may acknowledge only after it has handled a request. Requests have their own timeouts.
+    // A single-threaded backend may acknowledge our SETTINGS only after it has finished a request. So keep waiting
+    // while requests are open; they have their own timeouts.
     if (this.role === 'client' && (this.#streams.size > 0 || this.settingsAcks.hasWaiters)) this.#timer.start()
     else this.fail(ErrorCode.SETTINGS_TIMEOUT, 'no SETTINGS or no acknowledgement in time')
   }
@@ -284,7 +288,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
       this.destroy('the peer takes no bytes')
       return
     }
-    // As a client, leave the timeout for an unread request body to the caller.
+    // The loop below resets streams whose peer has stopped reading. Skip it on connections to backends, where the code
+    // that sent the request has its own timeout for a body that is not being read.
     if (this.role === 'client') return
     for (const stream of this.#streams.snapshot()) {
       const { sending } = stream
@@ -379,8 +384,8 @@ export class Http2Connection implements InboundOwner, StreamHost {
       return
     }
     this.outbound.applyPeerSettings()
-    // Acknowledge before sending DATA into a larger window. Until then the peer uses its old settings (RFC 9113
-    // §6.5.3).
+    // Acknowledge the peer's SETTINGS before sending DATA that relies on a larger window in them, because the peer
+    // enforces its old settings until the acknowledgement arrives (RFC 9113 §6.5.3).
     this.outbound.output.writeSettingsAck()
     this.#noteControlFrame()
     const change = this.#peer.initialWindowBytes - before
@@ -528,7 +533,10 @@ export class Http2Connection implements InboundOwner, StreamHost {
     this.#countReset()
   }
 
-  /** Counts a reset that the peer provoked toward the same rate limit as the resets that the peer sends. */
+  /**
+   * Counts a stream reset toward the peer's rate limit, and closes the connection if a client exceeds it. Resets that
+   * we send because of the peer's errors count like those that the peer sends.
+   */
   #countReset(): void {
     if (this.role === 'server' && !this.allows('reset')) {
       this.fail(ErrorCode.ENHANCE_YOUR_CALM, 'too many streams reset')

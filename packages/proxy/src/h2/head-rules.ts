@@ -70,7 +70,10 @@ export function readRequestHead(fields: readonly HeaderField[], rules: RequestRu
   return settle(head, host, expectation, rules)
 }
 
-/** Builds a partial head for a request whose head is too large. */
+/**
+ * Builds a partial request head from the valid pseudo-header fields of a request whose headers are too large, so that
+ * the error response can be rendered.
+ */
 export function sketchRequestHead(fields: readonly HeaderField[]): Http2RequestHead {
   const head = new Http2RequestHead(fields)
   for (const field of fields) {

@@ -127,7 +127,7 @@ export class Inbound implements FrameHandler {
         this.#refuse(ErrorCode.PROTOCOL_ERROR, 'PUSH_PROMISE though push is off')
         return
       default:
-        // PRIORITY and unknown frame types (RFC 9113 §5.3.2 and §5.5).
+        // Ignore PRIORITY and unknown frame types (RFC 9113 §5.3.2 and §5.5), but count them toward a rate limit.
         this.#allows('ignored')
     }
   }
@@ -178,7 +178,8 @@ export class Inbound implements FrameHandler {
     if (this.#owner.isIdle(streamId)) return this.#refuse(ErrorCode.PROTOCOL_ERROR, 'DATA on an idle stream')
     const how = this.#owner.closedStreams.howEnded(streamId)
     if (how === Ended.BY_PEER) return this.#refuse(ErrorCode.STREAM_CLOSED, 'DATA on a closed stream')
-    // Frames that were in flight when we reset the stream are not a flood: flow control limits them.
+    // DATA frames that were already in flight when we reset the stream do not count toward the rate limit for ignored
+    // frames, because flow control already limits them.
     return how === Ended.BY_US || this.#allows('ignored')
   }
 

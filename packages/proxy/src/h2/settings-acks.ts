@@ -10,9 +10,10 @@ const SYNCS_BURST = 20
 const SYNCS_PER_SECOND = 2
 
 /**
- * Tracks the acknowledgements of our SETTINGS frames, and uses them to learn when the peer has read all that was sent.
+ * Tracks the acknowledgements of our SETTINGS frames. The peer handles frames in order, so an acknowledgement also
+ * shows that it has read everything that we sent earlier.
  *
- * A PING would do the same, but gRPC servers close the connection after three of those (`too_many_pings`).
+ * A PING would show the same, but gRPC servers close the connection after three PINGs (`too_many_pings`).
  */
 export class SettingsAcks {
   readonly #outbound: Outbound

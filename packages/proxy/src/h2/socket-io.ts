@@ -51,7 +51,8 @@ export function attachSocket(socket: Socket, connection: Http2Connection): void 
   socket.on('data', (bytes: Buffer) => connection.receive(bytes, 0, bytes.length))
   socket.on('drain', () => connection.drained())
   socket.on('end', () => {
-    // After we have ended the connection, the linger timer runs until everything is sent.
+    // Ignore the peer's FIN if we have already ended the connection. Our last frames may still be unsent, and the
+    // linger timeout limits the wait for them.
     if (!connection.isOver) connection.transportClosed('connection closed')
   })
   socket.on('error', error => connection.transportClosed((error as NodeJS.ErrnoException).code ?? error.message))

@@ -49,7 +49,10 @@ export class StreamTable {
     return this.#slots.filter(stream => stream !== null)
   }
 
-  /** Returns the first slot to probe. Stream ids increase by two, so the free slots between them keep probing short. */
+  /**
+   * Returns the hash table slot at which the search for a stream id starts. Stream ids increase by two, so every other
+   * slot stays free, which keeps searches short.
+   */
   #homeOf(id: number): number {
     return id & this.#mask
   }

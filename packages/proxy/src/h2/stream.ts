@@ -202,7 +202,9 @@ export class Http2Stream implements SendSideOwner {
     return this.#window.take(bytes)
   }
 
-  /** Returns credit immediately for octets that are never delivered, such as padding. */
+  /**
+   * Returns flow-control credit to the peer at once for octets that never reach the stream's handler, such as padding.
+   */
   creditUnseen(bytes: number): void {
     this.#creditStream(bytes)
   }

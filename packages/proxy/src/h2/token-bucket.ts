@@ -20,7 +20,10 @@ export class TokenBucket {
     return true
   }
 
-  /** Refills the bucket. This happens only when it is empty, which well-behaved peers never cause. */
+  /**
+   * Adds the tokens that have accrued since the last refill. It runs only when the bucket is empty, so it costs nothing
+   * for peers that stay within the burst limit.
+   */
   #refill(nowMs: number): void {
     const gained = Math.max(0, nowMs - this.#filledAtMs) * this.#perMs
     this.#tokens = Math.min(this.#burst, this.#tokens + gained)

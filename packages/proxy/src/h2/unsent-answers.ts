@@ -1,9 +1,10 @@
 /**
- * Counts the responses that the peer cannot have seen, because they are still buffered here.
+ * Counts replies to the HTTP/2 peer, such as acknowledgements, resets and stream ends, that the peer cannot have seen
+ * because they are still in our write buffer.
  *
- * A transport's buffer may never be empty (with TLS it rarely is), so this class sets a mark at a byte offset.
- * Responses before the mark stop counting once all bytes up to it are sent. The count can be too high by the number of
- * responses since the mark.
+ * The count cannot simply be reset when that buffer is empty, because it may never be (with TLS it rarely is). So this
+ * class marks a byte offset, and replies before the mark stop counting once all bytes up to it are sent. The count can
+ * be too high by the number of replies since the mark.
  */
 export class UnsentAnswers {
   #older = 0

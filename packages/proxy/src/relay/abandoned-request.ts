@@ -22,7 +22,10 @@ export interface AbandonedRequestOptions {
 export class AbandonedRequest implements UpstreamHandler {
   readonly #connection: UpstreamConnection
   readonly #options: AbandonedRequestOptions
-  /** The deadline by which a started response must be complete. */
+  /**
+   * The time at which the proxy stops waiting for the backend to finish a response that has started but is no longer
+   * needed.
+   */
   #answerUntilMs = Number.POSITIVE_INFINITY
   #answerBytes = 0
 
@@ -43,8 +46,9 @@ export class AbandonedRequest implements UpstreamHandler {
   }
 
   /**
-   * Handles a 1xx response. A 100 means that the backend is itself a proxy that is probing our half-close, so the wait
-   * ends. After 102 or 103 the backend is still working.
+   * Handles a 1xx response to an abandoned request. A backend that is itself a proxy sends `100 Continue` after our FIN
+   * to test whether we are still connected, so stop waiting and close. After 102 or 103 the backend is still working,
+   * so keep waiting.
    */
   onInterim({ status }: ResponseHead): void {
     if (status === 100) this.#finish()

@@ -27,7 +27,8 @@ export class DirectClient extends Http1ClientSide<string> implements ChunkWriter
 
   override openBody(sink: RelayBodySink): void {
     super.openBody(sink)
-    // The part of the body that has arrived is sent with the head. The rest may arrive much later.
+    // Send the request head to the backend now, with as much of the body as has arrived, because the rest may arrive
+    // much later.
     this.backend.flush()
   }
 

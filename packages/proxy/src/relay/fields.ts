@@ -22,8 +22,8 @@ interface CommonLines {
 const lines = new Map<string, HeaderField>()
 const commonLines = new Map<string, CommonLines>()
 /**
- * The most recently used block of header lines for each text length, modulo the array size. It is checked before the
- * cache, because comparing a text is cheaper than hashing it.
+ * A small cache in front of the map of parsed header blocks: the most recently used block for each text length, modulo
+ * the array size. Comparing a text with one candidate is cheaper than hashing it for a map lookup.
  */
 const recentLines = new Array<CommonLines | undefined>(251).fill(undefined)
 const statuses: (HeaderField | undefined)[] = new Array<HeaderField | undefined>(STATUS_MAX + 1).fill(undefined)
@@ -60,8 +60,8 @@ export function statusField(status: number): HeaderField {
 }
 
 /**
- * Adds the fields of lines made by `renderHeader`. Usually only the last line, an id, differs between requests. So all
- * earlier lines are looked up together.
+ * Parses header lines from `renderHeader` and appends them to `fields`. Usually only the last line, which holds an id,
+ * differs between requests, so all earlier lines are looked up in the cache as one block.
  */
 export function pushLines(fields: HeaderField[], text: string): void {
   if (text === '') return

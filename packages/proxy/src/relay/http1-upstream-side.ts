@@ -8,8 +8,8 @@ import { AbandonedRequest } from './abandoned-request.ts'
 import type { RelayFailure, RelayHead, RelayResponse, RelayUpstream, RelayUpstreamHandler } from './sides.ts'
 
 /**
- * The base class for HTTP/1.1 backends, with any client protocol. It acquires a connection, and retries on a new one if
- * that was stale.
+ * The base class for sending a request to an HTTP/1.1 backend, whatever the client's protocol. It takes or opens a
+ * connection, and retries on a new one if a pooled connection turns out to be dead.
  */
 export abstract class Http1UpstreamSide<Response = RelayResponse>
   implements RelayUpstream, UpstreamHandler, RelayHead<Response>
@@ -118,8 +118,8 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   }
 
   abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
-    // Nothing has been written, so the backend has no request to finish. The head may be buffered until the body
-    // starts.
+    // If nothing has been written yet, the backend is not working on this request, so there is nothing to wait for.
+    // That can happen because the head may be buffered until the body starts.
     if (this.#writes === 0) return false
     const connection = this.#detach()
     if (connection === null) return false

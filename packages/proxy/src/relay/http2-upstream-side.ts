@@ -146,7 +146,8 @@ export class Http2UpstreamSide implements RelayUpstream, StreamTaker, Http2Strea
   }
 
   /**
-   * Cancels the request with RST_STREAM, which has no reply. The backend counts as busy until it has read that frame.
+   * Cancels the request with RST_STREAM. The backend counts as busy until it has read that frame. RST_STREAM has no
+   * reply, so this waits for the acknowledgement of a SETTINGS frame instead.
    */
   abandon(_isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
     const acks = this.#upstream?.connection.settingsAcks

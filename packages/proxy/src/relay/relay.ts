@@ -39,7 +39,10 @@ const PROGRESS_MS = 10_000
 /** How often to check whether an upload without a time limit has ended, so that the response timeout can start. */
 const UPLOAD_CHECK_MS = 1_000
 
-/** The longest wait for the backend of an event stream whose client became unreachable. It may never write or close. */
+/**
+ * How long to wait for a backend to end an event stream after the stream's client has become unreachable. The wait is
+ * limited, because an idle stream may never write or close, and so never notice.
+ */
 const VANISHED_STREAM_WAIT_MS = 15_000
 
 const Stage = { CONNECTING: 0, WAITING: 1, STREAMING: 2, TUNNEL: 3, OVER: 4 } as const
@@ -76,7 +79,9 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
   #hasReplaced = false
   /** Whether the request may have reached the backend over a connection that then died and was replaced. */
   #mayHaveArrived = false
-  /** Whether the request was retried after it may have reached a backend, which is also allowed once. */
+  /**
+   * Whether the request has already been retried after it may have reached a backend. Only one such retry is allowed.
+   */
   #isRepeated: boolean
   #hasSent = false
   #lastPendingBytes = 0
@@ -152,8 +157,8 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     if (this.#isOver()) return
     const { pendingBytes } = this.#upstream
     if (pendingBytes > this.#bufferBytesMax) this.#client.holdBody()
-    // Each write restarts the backend's timeout. A backend that stops reading the body gets a shorter one, because the
-    // client is paused meanwhile and its disconnect would go unnoticed.
+    // Each write to the backend restarts its timeout. While the backend is not reading the request body, a shorter
+    // timeout applies, because we stop reading from the client meanwhile and would not notice its disconnect.
     const isWaiting = this.#stage === Stage.WAITING
     if (isWaiting) {
       this.#isUploadWatched = pendingBytes > 0
@@ -480,7 +485,10 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     else this.#client.refuse(status, message)
   }
 
-  /** Gives up on a slow backend. Only a target with `abandonedTimeoutMs` expects `onBackendFree` after that. */
+  /**
+   * Ends a request whose backend has timed out. If the target sets `abandonedTimeoutMs`, the relay keeps waiting for
+   * the backend to finish, and then calls `onBackendFree`.
+   */
   #timeOut(outcome: AbandonedOutcome, isExchangeOver: boolean): void {
     if (this.#target.abandonedTimeoutMs === undefined) this.#report(outcome, isExchangeOver)
     else this.#abandon(outcome, isExchangeOver)

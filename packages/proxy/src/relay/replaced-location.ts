@@ -1,6 +1,9 @@
 import type { ForwardTarget } from '../contract/exchange.ts'
 
-/** Returns the lines to append to a response head, and drops the field that one of them replaces. */
+/**
+ * Returns the extra header lines to append to a response. If they include a new Location header, the backend's Location
+ * header is dropped from `head`.
+ */
 export function settleResponseLines(target: ForwardTarget, head: { dropField(lowerName: string): void }): string {
   const { extraResponseHead, replacedLocation } = target
   const lines = extraResponseHead + (target.lateResponseHead?.() ?? '')

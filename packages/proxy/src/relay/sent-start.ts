@@ -1,8 +1,9 @@
 import type { HeaderField } from '../h2/index.ts'
 
 /**
- * This much of a request body is kept until the response begins. A backend that has not processed a stream has not
- * enlarged its window, which is 64 KiB by default. So a retry rarely needs more.
+ * How many bytes of a request body are kept, until the response begins, for a retry on an HTTP/2 backend. A retry
+ * rarely needs more: a backend that has not processed the request has not enlarged the stream's flow-control window,
+ * which is 64 KiB by default.
  */
 const KEPT_BYTES_MAX = 65_536
 

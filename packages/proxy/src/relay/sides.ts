@@ -7,7 +7,10 @@ export interface RelayHead<Response = RelayResponse> {
   /** The number of header fields. Each occurrence of a repeated field counts. */
   readonly fieldCount: number
   readonly get: HeaderGetter
-  /** Renders the forwarded fields and the target's lines for the client. A 1xx response has no target. */
+  /**
+   * Renders the response head for the client: the backend's forwarded headers, plus the extra header lines of `target`.
+   * `target` is null for a 1xx response.
+   */
   render(target: ForwardTarget | null): Response
 }
 

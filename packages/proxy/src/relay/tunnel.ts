@@ -99,7 +99,7 @@ export class Tunnel {
     else this.close('idle')
   }
 
-  /** @param end the cause, unless the tunnel had already begun to close */
+  /** Ends the tunnel. `end` is reported as the cause, unless an earlier cause had already begun to close the tunnel. */
   finish(end: TunnelEnd, isClean = false): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -5,8 +5,8 @@ const BUFFER_BYTES = 128 * 1024
 const SPARES_MAX = 64
 
 /**
- * A pool of buffers for large bodies. Each new buffer costs 32 page faults, and a few hundred trigger a garbage
- * collection.
+ * A pool of buffers for large bodies. They are reused because allocating is expensive: each new buffer costs 32 page
+ * faults, and a few hundred new buffers trigger a garbage collection.
  */
 export class BulkBuffers {
   readonly #spares: Buffer[] = []

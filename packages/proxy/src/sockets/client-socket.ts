@@ -90,7 +90,9 @@ export class ClientSocket {
     this.#writer.deferText(text)
   }
 
-  /** Writes deferred text now, so that `writableLength` is complete. */
+  /**
+   * Writes the text that is waiting for the end of the event loop iteration now, so that `writableLength` includes it.
+   */
   flush(): void {
     this.#writer.flush()
   }

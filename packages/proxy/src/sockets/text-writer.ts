@@ -1,10 +1,16 @@
 import type { Socket } from 'node:net'
 import { flushSoon } from './write-batch.ts'
 
-/** Longer text is written immediately, because deferred text is not counted for back-pressure. */
+/**
+ * The longest text whose write may be deferred to the end of the event loop iteration. Longer text is written
+ * immediately, because deferred text does not count toward back-pressure.
+ */
 const DEFERRED_CHARS_MAX = 16 * 1024
 
-/** Writes to one socket, in order. Short text may wait for a batch: see `flushSoon`. */
+/**
+ * Writes to one socket, in order. Short text may be deferred to the end of the event loop iteration, and is then
+ * written along with that of other sockets: see `flushSoon`.
+ */
 export class TextWriter {
   readonly #socket: Socket
   readonly #isBatched: boolean

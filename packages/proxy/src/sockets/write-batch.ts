@@ -1,4 +1,7 @@
-/** The maximum batch size. Larger batches save no more CPU time, and delay their first write further. */
+/**
+ * The most deferred socket writes that are collected before they are flushed. A larger batch would save no more CPU
+ * time, and would delay its first write further.
+ */
 const WRITES_MAX = 32
 
 interface Writer {

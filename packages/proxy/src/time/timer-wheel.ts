@@ -74,7 +74,10 @@ export class TimerWheel {
     return this.#listedCount
   }
 
-  /** Returns the time since a tick, rounded up to whole ticks. It is valid only while a timer is armed. */
+  /**
+   * Returns the milliseconds since the wheel was at `tick`, rounded up to whole ticks. The result is valid only while
+   * some timer is armed, because an idle wheel stops ticking.
+   */
   msSince(tick: number): number {
     return (this.currentTick - tick + 1) * TICK_MS
   }

@@ -63,7 +63,10 @@ export class Http2UpstreamPool {
     }
   }
 
-  /** Retires a backend that may be unreachable, and fails the requests that wait for a connection to it. */
+  /**
+   * Stops using the connections to a backend that may be unreachable, and fails the requests that are waiting for a
+   * connection to it.
+   */
   suspectTarget(host: string, port: number): void {
     for (const backend of this.#backends()) if (backend.host === host && backend.port === port) backend.suspect()
   }

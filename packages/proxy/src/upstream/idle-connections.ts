@@ -24,7 +24,10 @@ export class IdleConnections {
     return this.#resting.length
   }
 
-  /** The maximum idle time of a connection that is used for a request that cannot be retried. */
+  /**
+   * How long a connection may have been idle and still be used for a request that cannot be retried. After that, the
+   * backend's keep-alive timeout might close it just as the request is sent.
+   */
   get safeAgeMs(): number {
     const fallbackMs = this.#promisedMs === Number.POSITIVE_INFINITY ? KEPT_MS_GUESS : this.#promisedMs
     const keptMs = Math.min(this.#promisedMs, Number.isNaN(this.#keptMs) ? fallbackMs : this.#keptMs)

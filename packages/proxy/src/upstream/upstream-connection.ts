@@ -47,7 +47,10 @@ export interface UpstreamConnectionOwner {
 }
 
 const State = { CONNECTING: 0, IDLE: 1, HEAD: 2, BODY: 3, TUNNEL: 4, CLOSED: 5 } as const
-/** A read of this size switches the connection to its own buffers, which can be written without a copy. */
+/**
+ * Once a single read returns this many bytes, the connection reads into buffers of its own instead of the one that all
+ * sockets share. Their data can be written to the client without a copy.
+ */
 const BULK_READ_BYTES_MIN = 32 * 1024
 
 /** One HTTP/1.1 connection to a backend: at most one request in flight. */
@@ -186,7 +189,10 @@ export class UpstreamConnection {
     this.#writer.writePair(text, bytes)
   }
 
-  /** Counts a write. A deferred first write is flushed separately, so that its failure proves that nothing was sent. */
+  /**
+   * Counts a write of the current request. Deferred text is flushed first, so that the request's first write stays a
+   * separate system call. If that one fails, the backend has received nothing, and a retry is safe.
+   */
   #countWrite(): void {
     this.#writer.flush()
     this.#writeCount += 1
@@ -214,15 +220,17 @@ export class UpstreamConnection {
   }
 
   /**
-   * Whether `bytes` is this connection's own read buffer, so that a range of it may be written without a copy. If that
-   * write stays pending, call `giveBulkAway`.
+   * Whether `bytes` is a read buffer that only this connection uses, rather than the one that all sockets share. If so,
+   * a range of it may be written to the client without a copy. If that write does not complete at once, call
+   * `giveBulkAway`.
    */
   isBulk(bytes: Buffer): boolean {
     return bytes === this.#bulkBuffer
   }
 
   /**
-   * Switches to a new read buffer, because a pending write still uses the old one. The writer returns that to the pool.
+   * Switches to a new read buffer, because a pending write to the client still uses the old one. The code that made
+   * that write returns the old buffer to the pool.
    */
   giveBulkAway(): void {
     this.#bulkBuffer = this.#context.bulkBuffers.take()
@@ -393,7 +401,8 @@ export class UpstreamConnection {
   }
 
   #break(failure: UpstreamFailure): void {
-    // A deferred request has not been sent yet, so report a write failure, which allows a retry on another backend.
+    // If the request is still waiting in our write batch, the backend has received none of it. So report a failed
+    // write, which allows a retry on another backend.
     const cause: UpstreamFailure = this.#writer.hasDeferred ? { ...failure, kind: 'error', syscall: 'write' } : failure
     const handler = this.handler
     this.handler = null

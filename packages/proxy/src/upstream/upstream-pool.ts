@@ -107,7 +107,10 @@ export class UpstreamPool implements UpstreamConnectionOwner {
     this.#forgetTarget(host, port)
   }
 
-  /** Retires a backend that may be unreachable, and fails the requests that are still connecting to it. */
+  /**
+   * Stops reusing the connections to a backend that may be unreachable, and fails the requests that are still
+   * connecting to it.
+   */
   suspectTarget(host: string, port: number): void {
     this.closeTarget(host, port)
     for (const connection of this.connectionsTo(host, port)) if (connection.isConnecting) connection.breakOff()

@@ -72,7 +72,8 @@ export class FrameTracker {
     this.#headerBytes = 0
     this.#remaining = this.#payload
     if (this.#opcode === CLOSE) this.hasClosed = true
-    // This length is impossible. The stream is not a WebSocket stream, or cannot be tracked.
+    // No real frame has a payload this long, so these bytes are not valid WebSocket frames. Give up tracking the frame
+    // boundaries.
     if (!Number.isSafeInteger(this.#payload)) this.#isLost = true
   }
 }

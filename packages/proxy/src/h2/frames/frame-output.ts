@@ -1,7 +1,7 @@
 import { SLAB_BYTES, type TurnScheduler } from '../turn-scheduler.ts'
 import { Flag, FRAME_HEADER_BYTES, FrameType } from './frame-type.ts'
 
-/** GOAWAY's debug data is read by people, so a short text is enough. */
+/** The size limit of the debug text in a GOAWAY frame. Only people read that text, so a short one is enough. */
 const DEBUG_BYTES_MAX = 256
 
 /**
@@ -155,7 +155,10 @@ export class FrameOutput {
     return this.#slabs
   }
 
-  /** Discards the output. Later frames are written to other memory. */
+  /**
+   * Empties the output buffer. Later frames go into new memory blocks, because a pending write may still use the old
+   * ones.
+   */
   clear(): void {
     this.#full = []
     this.#slabs = []

@@ -191,7 +191,10 @@ export class FrameReader {
     return stop
   }
 
-  /** Appends to the stash until it holds `wanted` octets; returns the offset after the consumed bytes. */
+  /**
+   * Appends input to the buffer for a frame that was split across reads, until that buffer holds `wanted` octets.
+   * Returns the offset after the consumed bytes.
+   */
   #gather(bytes: Buffer, start: number, end: number, wanted: number): number {
     if (this.#stash === null || this.#stash.length < wanted) {
       const larger = Buffer.allocUnsafe(Math.max(wanted, FRAME_HEADER_BYTES))

@@ -35,7 +35,10 @@ export class HpackDecoder {
   readonly #integers = new IntegerReader()
   #fields: HeaderField[] = []
   #listBytes = 0
-  /** Fields that count toward the limit. */
+  /**
+   * How many fields of the current header block count toward the limit on the number of fields. All cookies count as
+   * one.
+   */
   #counted = 0
   #hasCookie = false
   /** Names the limit that the header list exceeded. Empty if it exceeded none. */

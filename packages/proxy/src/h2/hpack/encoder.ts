@@ -9,7 +9,10 @@ import { STATIC_COUNT } from './static-table.ts'
 const INITIAL_TABLE_BYTES = 4096
 /** The number of field names for which a connection keeps statistics. */
 const NAMES_MAX = 256
-/** The number of insertions of a name after which its hit rate decides whether it is still indexed. */
+/**
+ * After this many values of one header name have been added to the HPACK table, further values are added only if the
+ * earlier ones were reused at least once on average.
+ */
 const TRIAL_INSERTS = 8
 /**
  * The worst case per field: a bit pattern and two integers of up to 6 octets. The first field may follow two size

@@ -49,7 +49,8 @@ export function huffmanLength(text: string): number {
 /** Encodes `text` (Latin-1) and returns the offset after it. `huffmanLength` gives the required space. */
 export function huffmanEncode(text: string, out: Uint8Array, at: number): number {
   let pos = at
-  // Up to 7 bits remain from the previous symbol, so up to 37 may be pending, which exceeds a 32-bit integer.
+  // Write each code in pieces of at most one octet. A whole code of 30 bits, plus up to 7 bits left over from the
+  // previous symbol, would not fit in a 32-bit integer.
   let pending = 0
   let pendingBits = 0
   for (let i = 0; i < text.length; i++) {
