@@ -16,7 +16,10 @@ export interface Versioned {
 
 export type Outcome =
   | { readonly kind: 'written'; readonly version: Version }
-  /** Another write came first, and nothing was changed. `current` is the current value. */
+  /**
+   * The compare-and-set failed because the key's version was not the expected one, and nothing was changed. `current`
+   * is the key's present entry.
+   */
   | { readonly kind: 'conflict'; readonly current: Versioned | undefined }
 
 export type Change =
@@ -79,12 +82,14 @@ export interface SharedHealth {
  */
 export type Recovery = 'write-back' | 'accept-loss' | 'confirm'
 
-/** Identifies a write permanently, so that it can be retried. */
+/** Identifies a write across all of its retries, so that the store applies it only once. */
 export interface WriteId {
   readonly session: number
   /** The write's sequence number, unique within its session. A retry uses the same number. */
   readonly sequence: number
-  /** No write of this session with a lower sequence number will be retried. */
+  /**
+   * The lowest sequence number that this session may still retry. The store may forget the results of earlier writes.
+   */
   readonly firstPending: number
 }
 
@@ -104,7 +109,10 @@ export interface WriteSessions {
 
 export type OnceOutcome =
   | Outcome
-  /** The session has expired. This attempt changed nothing, but an earlier attempt may have taken effect. */
+  /**
+   * The write was refused because its client session, which detects duplicate writes, has expired. This attempt changed
+   * nothing, but an earlier attempt may have taken effect.
+   */
   | { readonly kind: 'refused'; readonly mayHaveHappened: boolean }
 
 /** A store outside the cluster, which several clusters may use at once. */

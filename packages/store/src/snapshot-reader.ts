@@ -28,8 +28,8 @@ export class SnapshotReader {
   #head: Record<string, unknown> | undefined
   readonly #keys = new Set<string>()
   /**
-   * The first error in the content. It is reported only after the checksum is verified, because corruption would
-   * explain it.
+   * The first error found in the file's content. It is reported only once the checksum has been verified, because if
+   * the file is corrupt, the checksum mismatch is the more useful error.
    */
   #fault: unknown
 
@@ -126,7 +126,7 @@ function parseLine(line: string): Record<string, unknown> {
     const parsed: unknown = JSON.parse(line)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>
   } catch {
-    // The error is reported below.
+    // Invalid JSON gets the same error, below, as JSON that is not an object.
   }
   throw corrupt('a line is not a JSON object')
 }

@@ -13,8 +13,9 @@ export interface SplitStoreOptions {
 }
 
 /**
- * Combines two stores into one. Each has its own versions, so a watch or an atomic write must stay within one of them
- * (`WTR_STORE_SPLIT`). A list across both is consistent only within each store.
+ * Combines the cluster's own store and a store shared between clusters into one, and routes each key by its prefix.
+ * Each store has its own versions, so a watch or an atomic write must stay within one of them (`WTR_STORE_SPLIT`). A
+ * list across both is consistent only within each store.
  */
 export function createSplitStore(options: SplitStoreOptions): KeyValueStore & WriteSessions {
   const { own, shared, sharedPrefixes, clusterId } = options

@@ -23,12 +23,18 @@ import { WriteSession } from './write-session.ts'
 const PATIENCE_MS = 3_000
 /** The timeout of one attempt. A leader that has lost its quorum does not respond. */
 const ATTEMPT_MS = 1_000
-/** The timeouts for large entries, which need longer to reach the disks of a quorum. */
+/**
+ * The total timeout and the timeout per attempt for writing a large Raft log entry, which needs longer to reach the
+ * disks of a quorum.
+ */
 const LARGE_PATIENCE_MS = 30_000
 const LARGE_ATTEMPT_MS = 10_000
 /** The delay before a retry, unless leadership changes sooner. */
 const RETRY_MS = 50
-/** A watch starts from local data if the group does not confirm the read within this time. */
+/**
+ * How long a new watch waits for the Raft leader to confirm that this node's data is up to date. After that, the watch
+ * starts from the local data, which may be stale.
+ */
 const WATCH_BARRIER_MS = 1_000
 
 /** The data is small and rarely changes, so snapshots are taken early to keep the replay at startup short. */
@@ -187,7 +193,8 @@ class Member implements RaftStore {
     if (result.kind === 'written') return { kind: 'written', version: result.version }
     if (result.kind === 'conflict') return { kind: 'conflict', current: result.current }
     assert(result.kind === 'refused', `a write came to ${result.kind}`)
-    // The session was evicted, so the result of an earlier attempt may have been lost with it.
+    // Raft has evicted this client session, along with the results that it kept to detect duplicate writes. So if this
+    // was a retry, an earlier attempt may have been applied.
     return { kind: 'refused', mayHaveHappened: isRetried }
   }
 

@@ -1,7 +1,10 @@
 import { storeUnavailable } from '../errors.ts'
 import { WRITES_QUEUED_MAX } from '../limits.ts'
 
-/** The limit on one node's writes in flight. It is below the 1,024 results that the group keeps per session. */
+/**
+ * The limit on one node's writes in flight. It is below the 1,024 write results that Raft keeps per client session, so
+ * that the result of a write is still there when the write is retried.
+ */
 const WRITES_UNDER_WAY_MAX = 512
 
 /** Limits the writes in flight, admits them in order, and assigns their session sequence numbers. */
@@ -28,7 +31,7 @@ export class WriteGate {
     this.#waiting.shift()?.()
   }
 
-  /** No write with a lower sequence number will be retried. */
+  /** The lowest sequence number that may still be retried. All writes with lower numbers have finished. */
   get firstPending(): number {
     const [first] = this.#underWay
     return first ?? this.#last + 1

@@ -23,7 +23,7 @@ export class WriteSession {
     this.#options = options
   }
 
-  /** No write with a lower sequence number will be retried. */
+  /** The lowest sequence number that may still be retried. All writes with lower numbers have finished. */
   get firstPending(): number {
     return this.#gate.firstPending
   }

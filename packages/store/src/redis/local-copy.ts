@@ -14,7 +14,7 @@ const FORMER_IDS_MAX = 8
 
 type Source = Pick<RedisData, 'readChanges' | 'readEntries'>
 
-/** The store id and the version that a copy was taken from. */
+/** Identifies the state of Redis that a copy was taken from: the id of the data set in Redis, and its version. */
 export interface Origin {
   readonly id: string
   readonly version: Version
@@ -93,7 +93,10 @@ export class LocalCopy {
     return saved.version <= this.#state.version() && (saved.id === this.#id || this.#formerIds.includes(saved.id))
   }
 
-  /** Replaces this copy with a saved one, if that is newer than Redis or shows that Redis has lost data. */
+  /**
+   * Replaces this in-memory copy of Redis with the copy that was saved in the Raft store, if the saved one is newer
+   * than the data in Redis or shows that Redis has lost data.
+   */
   offer(saved: Origin, values: ReadonlyMap<Key, string>): Promise<void> {
     // Errors are ignored here, because the next `catchUp` reports them.
     const tryUpdate = (): Promise<boolean> =>
@@ -113,8 +116,8 @@ export class LocalCopy {
         this.#logDropped(missing)
         return this.#noteFormer(saved.id)
       }
-      // Saved entries have no versions of their own. Epoch 0 makes Redis start a new epoch, which assigns new versions
-      // to all entries.
+      // The copy saved in the Raft store does not record the version of each entry. Setting epoch 0 makes the next call
+      // to Redis start a new epoch, as after a failover, which assigns new versions to all entries.
       this.#epoch = 0
       this.#id = saved.id
       this.#missingAt = ''

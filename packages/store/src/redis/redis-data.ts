@@ -23,7 +23,7 @@ export interface Position {
 
 /** How far this node's in-memory copy has followed Redis. The Lua scripts compare it with the state in Redis. */
 export interface Seen extends Position {
-  /** The id of the store that the caller's entries came from. Empty if it has none. */
+  /** The id of the Redis data set that this node's in-memory copy was loaded from. Empty if that data set has no id. */
   readonly id: string
 }
 
@@ -106,7 +106,10 @@ export class RedisData {
     return { kind: 'conflict', current: field === null ? undefined : toEntry(key, field, epoch) }
   }
 
-  /** Marks the store with this id as confirmed, so that all clusters follow it. Returns false if the id has changed. */
+  /**
+   * Records in Redis that an operator has confirmed the data set with this id, so that all clusters adopt it even if
+   * tokens are missing from it. Returns false if the data in Redis has a different id by now.
+   */
   async confirm(seen: Seen, id: string): Promise<boolean> {
     return (await this.#run<number>(CONFIRM, seen, [id])) === 1
   }

@@ -48,7 +48,10 @@ export interface RedisStoreOptions {
 export interface RedisStore extends SharedStore {
   /** The health as of the last contact with Redis. */
   readonly health: SharedHealth
-  /** Keeps a copy in the cluster's own store. Later calls wait until that copy has been compared with Redis. */
+  /**
+   * Starts saving a copy of the Redis data in the cluster's Raft store. Later reads and writes wait until the
+   * previously saved copy has been compared with Redis.
+   */
   keepCopy(options: SavedCopyOptions): void
 }
 
@@ -190,8 +193,8 @@ class Store implements RedisStore {
   }
 
   /**
-   * Makes one attempt to write. Redis rejects it if its store id differs from the copy's, so no write can hide a data
-   * loss.
+   * Makes one attempt to write to Redis. Redis rejects the write if its data has been emptied or replaced since this
+   * node copied it (the store ids differ), so that new writes cannot mask a data loss.
    */
   async #write(writes: readonly Write[], name: string): Promise<Outcome> {
     if (this.#copy.lost > 0) await this.#copy.catchUp()

@@ -52,7 +52,10 @@ export class SavedCopy {
   readonly ready: Promise<void>
   readonly #parts: Parts
   readonly #mirror: StoreMirror<Stored>
-  /** Entries whose value is known to be saved. This avoids comparing all values at each change. */
+  /**
+   * Maps an in-memory entry to the entry in the Raft store that is known to have the same value. This avoids comparing
+   * all values again after each change.
+   */
   readonly #equals = new WeakMap<Versioned, Stored>()
   #origin: Origin | undefined
   #isBusy = true

@@ -16,7 +16,10 @@ export const REDIS_FORMAT = 1
 export const CHANGES_BYTES_MAX: number = 16 * 2 ** 20
 /** The overhead of a change in Redis, in addition to its key and value. */
 const CHANGE_HEAD_BYTES = 32
-/** The limits of one reply. They are small, because a running script blocks all other Redis clients. */
+/**
+ * The size limits of one page of results from a Lua script. They are small, because a running script blocks all other
+ * Redis clients.
+ */
 const PAGE_BYTES = 2 ** 20
 const PAGE_CHANGES = 1_000
 const PAGE_ENTRIES = 32
