@@ -169,7 +169,10 @@ function takeNeed(leader: Leader, session: RouterSession, need: ServiceNeeded): 
   leader.need(definition, parseSourceTokens(need.sourceTokensJson), session)
 }
 
-/** Serves one router's stream: a hello first, then load reports, start requests and acknowledgements. */
+/**
+ * Serves one router's gRPC stream. The router first identifies itself in a `hello` message, then sends load reports,
+ * requests to start services, and acknowledgements of its assignments.
+ */
 function serveRouter(
   current: () => Leader,
   call: ServerDuplexStream<AttachRequest, AttachResponse>,

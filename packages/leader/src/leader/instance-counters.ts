@@ -2,7 +2,10 @@ import { BoundedMap, createDurations, recordDuration, type ServiceId } from '@wa
 import type { FailureReason, InstanceCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 
-/** The limit on services with counters, which outlive an idle service. The least recently changed are dropped first. */
+/**
+ * The maximum number of services whose start and failure counters are kept. A limit is needed because the counters
+ * remain after an idle service is deleted. The least recently changed are dropped first.
+ */
 export const COUNTED_SERVICES_MAX = 10_000
 const START_SECONDS = [0.1, 0.3, 1, 3, 10, 30, 100, 300]
 
@@ -49,7 +52,8 @@ export class InstanceCounters {
 }
 
 function takeStartReason(counted: Counted, known: Known): StartReason {
-  // The service was deleted after its instances failed, so this start is not a replacement.
+  // A service without any known instance was deleted and created again, so this start does not replace an instance that
+  // failed earlier.
   if (known.size === 0) counted.unreplaced = 0
   if (counted.unreplaced > 0) {
     counted.unreplaced -= 1

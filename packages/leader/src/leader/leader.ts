@@ -161,7 +161,10 @@ export class Leader {
     return this.#lifecycle.status
   }
 
-  /** Waits until a new leader has loaded the tokens of its services. Before that, every token would appear idle. */
+  /**
+   * Returns the status reporter once this leader has loaded which tokens refer to its services. Before that, every
+   * token would appear to have no running service.
+   */
   async completeStatus(): Promise<StatusReporter> {
     await this.#lifecycle.restored
     if (this.#stopped.signal.aborted) throw notLeader('')
@@ -220,7 +223,9 @@ export class Leader {
     return this.#instances.signal(signal)
   }
 
-  /** Sends a question to every attached router and collects the responses. */
+  /**
+   * Sends a query about one topic to every router that is connected to this leader, and collects their JSON responses.
+   */
   async askRouters(question: { topic: string; argumentJson: string }, timeoutMs: number): Promise<GatheredAnswers> {
     return await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
   }
@@ -229,7 +234,10 @@ export class Leader {
     this.#questions.answered(session, questionId, answerJson)
   }
 
-  /** Applies the load that instances report if their clients bypass the routers. @returns true if any report was new */
+  /**
+   * Applies load reports that come from the instances themselves, for services whose clients bypass the routers.
+   * @returns true if any report was new
+   */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): boolean {
     let isUsed = false
     for (const row of rows) {

@@ -31,8 +31,9 @@ export class RouterReports {
   }
 
   /**
-   * Sets the router's load to zero for every service that a complete report does not list. Only the first such report of a
-   * session looks at all services.
+   * Handles a complete load report, which lists every service for which the router has requests: sets the router's load
+   * to zero for all others. The first such report on a connection checks all services; later ones check only those that
+   * have had load.
    */
   clearOtherLoads(session: RouterSession, rows: readonly ServiceLoadRow[]): void {
     const { clock, services } = this.#state

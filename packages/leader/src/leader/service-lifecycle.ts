@@ -32,7 +32,10 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #overrides: StoreMirror<OverridesRecord>
   readonly #versions: ServiceVersions
   readonly #busy: BusyInstances
-  /** Start requests that arrived before the scheduler's first listing. */
+  /**
+   * Requests to start a service that arrived before the scheduler first listed the running services. They are handled
+   * after that listing.
+   */
   readonly #early: {
     readonly definition: ServiceDefinition
     readonly sourceTokens: readonly SourceToken[]
@@ -177,8 +180,8 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /**
-   * Applies overrides, and the detected presence of the default health check page, to a running service. The service's
-   * id and instances do not change.
+   * Recomputes a running service's definition from its overrides and from whether it was found to serve the default
+   * health check page. The service's id and instances do not change.
    */
   redefine(serviceId: ServiceId): void {
     const service = this.#state.services.get(serviceId)
@@ -237,8 +240,8 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   /**
-   * Recreates a deleted service with its former subscribers and load, because routers report a value only when it
-   * changes.
+   * Recreates a deleted service, and copies its subscribed routers and their last reported load. Routers report a value
+   * only when it changes, so they would not send it again.
    */
   #revive(former: ManagedService): void {
     this.#versions.needAgain(former)

@@ -14,7 +14,10 @@ import type { SuccessionController } from '../versions/succession-controller.ts'
 const MS_PER_SECOND = 1_000
 /** The retry delay after the scheduler has refused a service. */
 const REFUSED_RETRY_MS = 5_000
-/** How long the deletion of an idle service waits for routers to acknowledge. No requests are in flight by then. */
+/**
+ * How long the deletion of an idle service waits for routers to acknowledge that they have stopped routing to it. An
+ * idle service has no requests in flight to wait for.
+ */
 const COLLECT_DRAIN_MS = 60_000
 /** How often the leader tells the scheduler that a service is in use. The scheduler considers it unused after 30 s. */
 const USE_MS_MAX = 10_000
@@ -45,7 +48,10 @@ export class ServiceReviewer {
     this.#autoscaler = autoscaler
   }
 
-  /** Starts a new service with at least one instance immediately, regardless of smoothing. */
+  /**
+   * Creates a new service in the scheduler with at least one instance, without waiting for the scaling policy's
+   * smoothed target to rise.
+   */
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
     const count = this.#autoscaler.decideFirst(service, countMin)
@@ -144,13 +150,16 @@ export class ServiceReviewer {
     this.#logFailure(service)
   }
 
-  /** Sends a state change even to routers without requests, because they need it for pings and to choose versions. */
+  /**
+   * Sends a change of the service's state even to routers that have no requests for it, because they need the state to
+   * answer pings and to choose which version of a token to route to.
+   */
   #publishState(service: ManagedService): void {
     // If all instances are about to stop, the service's state will change again soon, so idle routers can wait.
     const isPassing = service.requested > 0 && service.requested === service.pendingRemovals
     const others: RouterId[] = []
     for (const { routerId, wasSentAnything } of service.subscribers.all()) {
-      // A router that has never received this service asks for it on demand, so its update can wait.
+      // A router that has never been sent this service's state asks for it when it needs it, so its update can wait.
       if (isPassing || !wasSentAnything) others.push(routerId)
       else this.#state.sessions.get(routerId)?.markDirty(service.id)
     }
@@ -222,8 +231,8 @@ export class ServiceReviewer {
       scheduler.kill(request, fence).then(
         result => {
           if (result.kind === 'no-such-instance') {
-            // The instance has exited or is unknown, so the scheduler kept its requested count. Restore the leader's
-            // copy.
+            // The instance had already exited or is unknown, so the scheduler did not lower its requested instance
+            // count. Undo the decrement in the leader's copy of that count.
             service.requested += 1
             service.endRemoval(instanceId)
           }

@@ -4,8 +4,8 @@ import type { LeaderState } from '../state/leader-state.ts'
 
 const CHECK_MS = 1_000
 /**
- * How many times the leader checks the instances that an attaching router reports. An unresponsive host is declared
- * lost well before the last check.
+ * How many times the leader checks whether the instances that a newly connected router uses have become unreachable. An
+ * unresponsive host is declared lost well before the last check.
  */
 const CHECKS_MAX = 30
 

@@ -1,7 +1,7 @@
 import type { Clock, RouterId } from '@waiter/base'
 import { isSameWorker, type WorkerId } from './router-registry.ts'
 
-/** The placeholder worker id for a router that only other routers have reported. */
+/** The placeholder node and worker number for a router that this leader knows only from other routers' reports. */
 const UNKNOWN_WORKER: WorkerId = { nodeId: '', worker: 0 }
 /** A lost router that other routers still reach is declared dead after at most this multiple of `deadAfterMs`. */
 const REACHABLE_FACTOR_MAX = 6
@@ -60,7 +60,7 @@ export class LostRouters {
     this.#lost.delete(routerId)
   }
 
-  /** Returns the lost routers that ran as this worker. */
+  /** Returns the disconnected routers that ran on this node with this worker number. */
   at(workerId: WorkerId): readonly RouterId[] {
     return [...this.#lost].filter(([, lost]) => isSameWorker(lost.workerId, workerId)).map(([routerId]) => routerId)
   }

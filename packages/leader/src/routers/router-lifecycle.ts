@@ -20,7 +20,10 @@ export class RouterLifecycle implements SessionSource {
   readonly #lost: LostRouters
   readonly #deaths = new PendingDeaths()
   readonly #registry: RouterRegistry
-  /** The routers that disconnected after draining. Their death is logged without a warning. */
+  /**
+   * The routers that disconnected after draining. This is an orderly shutdown, so no warning is logged when they are
+   * declared dead.
+   */
   readonly #departed = new Set<RouterId>()
   #platforms: readonly PlatformStatus[] = []
 
@@ -192,7 +195,10 @@ export class RouterLifecycle implements SessionSource {
       if (this.#deaths.acknowledge(deadId, session.routerId)) this.#freeSlots(deadId)
   }
 
-  /** Sends the state of the platforms to all routers, including those that attach later. */
+  /**
+   * Sends the status of the platforms that run instances (such as Kubernetes) to all routers, including those that
+   * connect later.
+   */
   reportPlatforms(platforms: readonly PlatformStatus[]): void {
     this.#platforms = platforms
     for (const session of this.#state.sessions.values()) session.reportPlatforms(platforms)
@@ -260,8 +266,8 @@ export class RouterLifecycle implements SessionSource {
   }
 
   /**
-   * Frees a dead router's slots after all routers have acknowledged its death. Its record is removed first, so that no
-   * later leader trusts its slot report if it turns out to be alive.
+   * Frees a dead router's slots after all other routers have acknowledged its death. The router is first removed from
+   * the stored registry, so that if it turns out to be alive, no later leader believes its claim to those slots.
    */
   #freeSlots(deadId: RouterId): void {
     this.#registry.remove(deadId, () => this.#subscriptions.slotsFree(deadId))

@@ -1,12 +1,15 @@
 import { type Clock, type RouterId, WaiterError } from '@waiter/base'
 import type { RouterSession } from '../state/router-session.ts'
 
-/** The limit on pending questions. Users trigger them, so there are few. */
+/**
+ * The maximum number of queries to all routers that may await responses at once. Users trigger these queries, so there
+ * are normally few.
+ */
 const OPEN_MAX = 1_000
 /** The maximum timeout for the routers' responses. */
 const TIMEOUT_MS_MAX = 330_000
 
-/** The routers' unparsed responses to one question. */
+/** The routers' responses to one query from the leader, as unparsed JSON, and the routers that did not respond. */
 export interface GatheredAnswers {
   readonly answers: readonly { readonly routerId: RouterId; readonly answerJson: string }[]
   readonly silentRouterIds: readonly RouterId[]

@@ -20,7 +20,8 @@ export interface RegisteredRouter {
 export interface RouterIntroduction extends RegisteredRouter {
   readonly httpUrl: string
   /**
-   * The ids of the router's host and of the host's current run. A host restart ends all routers of the previous run.
+   * `hostId` identifies the router's host, and `startId` changes whenever that host restarts. A restart ends all
+   * routers that have the previous `startId`.
    */
   readonly hostId?: string
   readonly startId?: string
@@ -47,7 +48,7 @@ interface RouterRecord {
   readonly 'router-id': RouterId
   readonly node: string
   readonly worker: number
-  /** The ids of the router's host and of the host's run. */
+  /** `host` identifies the router's host, and `start` is an id that changes whenever that host restarts. */
   readonly host?: string
   readonly start: string
   /**
@@ -61,7 +62,7 @@ interface RouterRecord {
 export interface RouterRegistryOptions {
   /** The store must reject a deposed leader's writes, because a later leader would trust them. */
   readonly store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
-  /** The current run of this host. Routers from its earlier runs have exited. */
+  /** Identifies the leader's own host and its latest start. Routers from before that start are known to have exited. */
   readonly own: HostStart
   readonly term: Term
   readonly clock: Clock
@@ -140,7 +141,11 @@ export class RouterRegistry {
     else this.#want(key, { ...record, term: this.#options.term, 'given-up': true }, onMarked)
   }
 
-  /** @param onRemoved called once no later leader will wait for or trust the router, unless it reconnects first */
+  /**
+   * Removes a router's record from the store.
+   * @param onRemoved called once the record is gone, so that no later leader will wait for the router or trust its
+   *   slots; not called if the router reconnects first
+   */
   remove(routerId: RouterId, onRemoved: () => void): void {
     const { key, record } = this.#find(routerId)
     this.#keys.delete(routerId)

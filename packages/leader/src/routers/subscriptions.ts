@@ -98,7 +98,8 @@ export class Subscriptions {
   review(service: ManagedService, nowMs: Millis): Millis {
     const { subscribers, ledger, loads } = service
     const { sessions } = this.#state
-    // A lost router cannot acknowledge, so it is unsubscribed when it reconnects or is declared dead.
+    // A disconnected router cannot confirm that it has released its slots, so its expired subscription is renewed until
+    // it reconnects or is declared dead.
     for (const routerId of subscribers.lapsed(nowMs, id => (loads.of(id)?.outstanding ?? 0) > 0))
       if (sessions.has(routerId)) ledger.routerLeaving(routerId)
       else subscribers.note(routerId, nowMs)

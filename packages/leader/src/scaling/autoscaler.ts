@@ -13,7 +13,10 @@ import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
 import { ScalingHistory } from './scaling-history.ts'
 import { snapshotOf } from './snapshot-of.ts'
 
-/** How long to wait after a start for an expected request, such as that of a browser on the interstitial page. */
+/**
+ * How long a newly started instance is kept for a request that has not arrived yet, such as that of a browser which is
+ * still showing Waiter's "service is starting" (interstitial) page.
+ */
 const EXPECT_REQUEST_MS = 30_000
 
 /** Runs each service's scaling policy, limits the result to the service's fair share, and applies it. */
@@ -50,7 +53,8 @@ export class Autoscaler {
   }
 
   /**
-   * Keeps one instance after a router has asked to start the service, even if its load report arrives late or never.
+   * Keeps one instance for a while after a router has asked to start the service, even if the router's load report,
+   * which would show the waiting request, arrives late or never.
    */
   expectRequest({ scaler, definition }: ManagedService): void {
     const startMs = definition.effective['grace-period-secs'] * 1_000

@@ -3,7 +3,8 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderSettings } from '../state/leader-settings.ts'
 
 /**
- * The time between decisions grows by this much per router. Up to ten routers, the default minimum of 100 ms applies.
+ * The minimum time between two scaling decisions for a service is this many milliseconds per router. With up to ten
+ * routers, the default minimum of 100 ms applies instead.
  */
 const GAP_MS_PER_ROUTER = 10
 /** The number of requests per slot above which the load counts as a surge rather than noise. */

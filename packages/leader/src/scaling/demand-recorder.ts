@@ -8,11 +8,14 @@ export const DEMAND_LIMITS = {
   hours: 24,
   tokens: 10_000,
   intervalsPerToken: 8_192,
-  /** The limit on intervals for all tokens together (about 25 MB). */
+  /** The maximum number of recorded time intervals (data points) for all tokens together, which take about 25 MB. */
   intervals: 1_000_000,
 } as const
 const KEPT_MS = DEMAND_LIMITS.hours * 3_600_000
-/** Every series is trimmed about this often, one at a time, so that idle tokens also release their memory. */
+/**
+ * Old data is dropped from each token's recorded demand about this often, one token at a time, so that tokens without
+ * new traffic also release their memory.
+ */
 const SWEEP_MS = 600_000
 
 /** Records the recent demand for each token in the leader's memory, for `waiter simulate --recorded`. */

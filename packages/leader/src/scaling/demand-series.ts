@@ -3,7 +3,10 @@ import type { RecordedDemand } from '@waiter/protocol'
 import type { MeteredTraffic } from '../services/traffic-meter.ts'
 
 export const FINEST_INTERVAL_MS = 1_000
-/** Responses are matched with arrivals at most this many intervals back, which limits the cost of one update. */
+/**
+ * A finished request's duration is added to the time interval in which it arrived. The search for that interval goes
+ * back at most this many intervals, which limits the cost of one update.
+ */
 const LOOK_BACK_MAX = 128
 
 /** A time series of one token's requests, on the leader's clock. Intervals without requests are not stored. */

@@ -33,7 +33,8 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   const { scaler } = service
   if (scaler.isChosen && !scaler.choice.scalesToZero) return false
   if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
-  // A service that is already scaling to zero may stay there: the checks below only keep instances that it has.
+  // A service that has no instances, or is removing all of them, may stay at zero. The checks below only prevent the
+  // removal of a last instance; they must not start one.
   if (service.requested <= service.pendingRemovals) return true
   // Let a start continue after its client disconnects. Otherwise a slow or failing service would never become healthy.
   return service.healthyCount > 0 && mayLoseLast(service, clocks)

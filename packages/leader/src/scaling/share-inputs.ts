@@ -43,8 +43,8 @@ export function countPlaced(service: ManagedService): number {
 }
 
 /**
- * Returns the resources that the platform lacks, but only while instances are missing, because the scheduler's report
- * may be stale.
+ * Returns the scheduler's report of which resources the platform lacks for this service. Returns undefined once all
+ * requested instances are placed, because the report is then out of date.
  */
 export function noRoomOf(service: ManagedService): NoRoom | undefined {
   return service.noRoom !== undefined && countPlaced(service) < service.requested ? service.noRoom : undefined

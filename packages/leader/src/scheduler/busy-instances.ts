@@ -4,8 +4,8 @@ import type { InstanceRecord, Scheduler } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 
 /**
- * An instance that is too busy for health checks is reported to the scheduler again when the time for which it is
- * excused has grown by this much.
+ * The leader tells the scheduler until when a busy instance may miss health checks. It sends an update once that
+ * deadline has moved this much later.
  */
 const NEWS_MS = 1_000
 /** A busy instance is also reported again after this long, because a report may be lost. */

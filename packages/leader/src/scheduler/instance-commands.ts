@@ -5,7 +5,10 @@ import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { mergeOutput } from './merge-output.ts'
 
-/** The timeout for probing a log. Hosts respond within milliseconds, and one slow log must not delay the others. */
+/**
+ * The timeout for checking whether an instance's log has new lines. It is short because hosts respond within
+ * milliseconds, and one slow log must not delay the others.
+ */
 const PROBE_MS_MAX = 250
 
 /** Handles user commands for single instances: stopping them and reading their output. */

@@ -72,8 +72,8 @@ export class LenderLists {
 }
 
 /**
- * Returns true if the lender lists can stay: no slot holder has left, and the lists are full or no holder has joined.
- * Both arguments must be sorted.
+ * Returns true if the lists of routers to borrow slots from need no update: every router that held slots still does,
+ * and either no other router has gained slots or the lists are already full. Both arguments must be sorted.
  */
 function keepsLists(before: readonly RouterId[], now: readonly RouterId[]): boolean {
   if (before.length <= LENDERS_MAX + 1 && now.length !== before.length) return false

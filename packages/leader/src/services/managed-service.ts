@@ -103,7 +103,10 @@ export class ManagedService {
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
   /** The service keeps `size` instances until `untilMs`, in case its successor is rolled back. */
   hold: { readonly untilMs: Millis; readonly size: number } = NO_HOLD
-  /** When the leader last checked for this service's successor. */
+  /**
+   * When the leader last checked whether to keep the newer version that replaces this service running (see
+   * `wantsSuccessor`), or 0 if it never has.
+   */
   succeededAtMs: Millis = 0
   #requested = 0
   readonly scaler: ServiceScaler
@@ -123,7 +126,10 @@ export class ManagedService {
   #startError: StartError | null = null
   /** The resources that the platform lacks to start the missing instances. */
   noRoom: NoRoom | undefined
-  /** The number of instances that the platform has placed, if the scheduler reports more than are running. */
+  /**
+   * The number of instances for which the platform has found a node, including those that are not running yet. It
+   * matters only if it exceeds the number of running instances.
+   */
   placed = 0
   #isGettingRoom = false
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
@@ -133,7 +139,9 @@ export class ManagedService {
   /** True if a request arrived during the deletion. The service is then recreated as soon as it is deleted. */
   isWantedAgain = false
   #hadHealthyAtMs: Millis = 0
-  /** Since when the service has had only failures, and the highest number of hosts with failures. */
+  /**
+   * Set while the service's instances only fail: the highest number of hosts on which they have failed, and since when.
+   */
   #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
   readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
@@ -409,7 +417,7 @@ export class ManagedService {
 
   /**
    * Returns true if routers must be sent each other's queue lengths to enforce `max-queue-length`. That is the case
-   * while the combined queue is at least half full, and once more afterwards.
+   * while the combined queue is at least half full, and for one more call, so that routers learn that it has shrunk.
    */
   observeWaiting(): boolean {
     const wasNearlyFull = this.#isQueueNearlyFull
@@ -486,7 +494,10 @@ export class ManagedService {
     this.ledger.setInstances(shared.map(rowOf))
   }
 
-  /** Diagnoses why instances fail to start. @returns how urgently routers need a new summary */
+  /**
+   * Diagnoses why instances fail to start.
+   * @returns how urgently routers must be sent the service's updated state and instance counts (its summary)
+   */
   reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
     if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return 'none'
     this.#reviewedRevision = this.#revision

@@ -12,8 +12,8 @@ const UNUSED = { inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyn
 const UNUSED_MAX = 4
 
 /**
- * One router's latest load report for one service. It is updated in place, because a replaced object has usually
- * reached the old generation, where garbage collection is expensive.
+ * One router's latest load report for one service. The object is updated in place rather than replaced, because it
+ * usually lives long enough to reach V8's old generation, where collecting garbage is expensive.
  */
 export class RouterLoad implements LoadFigures {
   outstanding = 0
@@ -26,7 +26,10 @@ export class RouterLoad implements LoadFigures {
   slowestSuccessMs = 0
   reportedAtMs: Millis = 0
   latencyCounts: number[] = NONE
-  /** The load per instance. The array may contain stale duplicates, which show no requests and no failures. */
+  /**
+   * The load per instance. Entries are reused between reports, so the array may contain leftover duplicates, which show
+   * no requests and no failures.
+   */
   instances: readonly InstanceLoad[] = NONE
 
   update(row: LoadFigures, nowMs: Millis): void {

@@ -11,7 +11,10 @@ export interface Removal {
   readonly drainUntilMs?: Millis
   /** True once routers were told to close the instance's WebSockets, because its drain time is nearly over. */
   isClosing?: boolean
-  /** True if the removal only saves cost, so in-flight requests have no deadline unless capacity runs short. */
+  /**
+   * True if the instance is removed only to save cost. Its in-flight requests may then take as long as they need,
+   * unless capacity runs short.
+   */
   isPatient?: boolean
   /** True if the instance is killed without a grace period. */
   readonly isHard?: boolean

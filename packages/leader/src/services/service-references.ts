@@ -38,7 +38,8 @@ export class ServiceReferences {
       this.isOnTheFly = true
       return isNew
     }
-    // A request by service id does not show that the service is still current.
+    // A request that names the service by its id does not show that any token still points to the service, so the
+    // reference is kept only for display.
     if (tokens.every(source => source.token.startsWith(RAW_SERVICE_ID_PREFIX))) {
       this.addOthers([tokens])
       return false

@@ -46,7 +46,9 @@ export class ServiceScaler {
     return this.choice.policy
   }
 
-  /** False until the leader knows the service's tokens. */
+  /**
+   * True once the service's scaling policy has been chosen, which happens when the leader knows the service's tokens.
+   */
   get isChosen(): boolean {
     return this.#choice !== undefined
   }
@@ -78,7 +80,10 @@ export class ServiceScaler {
     return this.#memory === undefined ? undefined : POLICIES[this.policyName].learned?.(this.#memory)
   }
 
-  /** Records the start duration of an instance that has become healthy. Instances adopted from earlier are ignored. */
+  /**
+   * Records how long an instance took to become healthy. Instances that started before this leader began to manage the
+   * service are ignored.
+   */
   noteStarted({ startedAtMs, reported }: TrackedInstance): void {
     if (reported.healthyAtMs === null || startedAtMs < this.#createdAtMs - CLOCK_SKEW_MS) return
     this.lastStartSeconds = Math.max(0, reported.healthyAtMs - reported.startedAtMs) / 1_000

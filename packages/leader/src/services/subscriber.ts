@@ -6,16 +6,22 @@ interface SentVersion {
   readonly version: number
 }
 
-/** One router's subscription to one service. Its fields are flat to save memory, as a large cluster has 100,000. */
+/**
+ * One router's subscription to one service. It uses plain fields instead of nested objects to save memory, because a
+ * large cluster has 100,000 subscriptions.
+ */
 export class Subscriber {
   readonly routerId: RouterId
   interestedAtMs: Millis
   /** The routers from which this router may borrow slots. Undefined until they have been chosen. */
   lenderIds: readonly RouterId[] | undefined
-  /** The session to which the following fields refer. */
+  /** Identifies the router's connection to which the definition and versions below were sent. */
   #session: symbol | undefined
   #definition: ServiceDefinition | undefined
-  /** The oldest assignment version that the router may still use, and the stream version that carried it. */
+  /**
+   * The oldest version of this service's slot assignment that the router may still use, and the sequence number (stream
+   * version) of the message that carried it.
+   */
   #version = 0
   #streamVersion = 0
   /** The later versions that were sent, oldest first. */

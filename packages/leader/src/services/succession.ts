@@ -28,7 +28,7 @@ export interface Takeover extends Omit<SuccessionRequest, 'definition'> {
 
 /** A new version that is starting or being evaluated is reviewed at least this often. */
 const LOOK_EVERY_MS = 250
-/** The limit on samples of the request count. It covers two minutes. */
+/** The maximum number of stored samples of how many requests the new version has begun. This many cover two minutes. */
 const SAMPLES_MAX = 512
 
 /**
@@ -171,7 +171,8 @@ export class Succession {
   }
 
   #reviewPending(settings: SuccessionSettings, nowMs: Millis): boolean {
-    // If the predecessor accepts connections, count only the successor's instances that also do.
+    // An instance can pass its health check before it opens its service port. So while the old version accepts
+    // connections, count only those instances of the new version that accept them too.
     const healthy = countListening(this.predecessor) > 0 ? countListening(this.successor) : this.successor.healthyCount
     this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)

@@ -7,7 +7,10 @@ import type { LoadFigures } from './router-load.ts'
  * an overestimate is deducted from later traffic.
  */
 const REPORT_DELAY_MS = 100
-/** The latest request in a router's first report counts as an arrival if it is no older than this. */
+/**
+ * A router's first load report has only lifetime totals, so it does not show recent arrivals. Its latest request still
+ * counts as one new arrival if it is no older than this.
+ */
 const RECENT_MS = 1_000
 
 export interface MeteredTraffic extends Traffic {

@@ -3,7 +3,10 @@ import { estimateMedianMs, LATENCY_BUCKETS, type TrafficFigures } from '@waiter/
 import type { RecentTraffic } from '@waiter/services/status'
 import type { LoadFigures } from './router-load.ts'
 
-/** Traffic snapshots are taken at this interval. Their retention defines "recent" when versions are compared. */
+/**
+ * The request totals are copied at this interval, and `SNAPSHOTS_MAX` copies are kept. The minute that they span is the
+ * recent traffic by which a new version of a token is compared with the old one.
+ */
 const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
 /** The empty histogram that all services share until their first latency is recorded. */
@@ -13,7 +16,10 @@ const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
 export class TrafficTotals implements TrafficFigures {
   finished = 0
   failed = 0
-  /** Since when most requests have been failing. It advances with every snapshot while most requests succeed. */
+  /**
+   * Since when most of the service's requests have been failing. While most succeed, it is regularly moved up to the
+   * present.
+   */
   failingSinceMs: Millis = 0
   #isFailing = false
   #refused = 0

@@ -18,7 +18,10 @@ export interface LeaderOptions {
   readonly host?: HostStart
   readonly scheduler: Scheduler
   readonly store: KeyValueStore
-  /** A store that is fenced by this leader's term: its writes cannot land in a later term. Defaults to `store`. */
+  /**
+   * A view of the store whose writes fail once this leader's Raft term has ended, so that a deposed leader cannot
+   * write. Defaults to `store`.
+   */
   readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
   readonly services: ServicesConfig
   readonly settings: LeaderSettings

@@ -64,7 +64,7 @@ export class LeaderState {
     this.reviews.touch(service)
   }
 
-  /** Sends the service's state to the routers that follow it. */
+  /** Sends the service's state to the routers that subscribe to the service. */
   publish(service: ManagedService, except?: RouterSession): void {
     for (const routerId of service.subscribers.ids()) {
       const session = this.sessions.get(routerId)

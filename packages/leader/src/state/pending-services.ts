@@ -11,7 +11,10 @@ import {
 /** The kind of a postponed change: `counts` affects only instance counts, and `routing` affects requests. */
 export type PostponedChange = 'counts' | 'routing'
 
-/** The services whose changes have not been sent to one router yet. Each is either due or postponed. */
+/**
+ * The services whose changes have not been sent to one router yet. Each is either due, which means that it is sent as
+ * soon as possible, or postponed because it is not urgent.
+ */
 export class PendingServices {
   #due: ReadonlySet<ServiceId> = NO_MEMBERS
   /** The postponed changes, oldest first. */
@@ -39,7 +42,7 @@ export class PendingServices {
     return this.#postponed.get(serviceId) === 'routing'
   }
 
-  /** Makes the oldest postponed services due. */
+  /** Marks up to `count` postponed services as ready to be sent to the router, oldest first. */
   release(count: number): void {
     let left = count
     for (const serviceId of this.#postponed.keys()) {

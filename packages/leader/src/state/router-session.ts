@@ -36,7 +36,10 @@ export interface SessionSource {
   readonly awaitedRouterIds: readonly RouterId[]
 }
 
-/** The approximate encoded size of one instance, and of the fixed part of an assignment. */
+/**
+ * The approximate size in characters of one instance in a message to a router, and (`REST_SIZE`) of the fixed fields of
+ * a service's assignment.
+ */
 const INSTANCE_SIZE = 256
 const REST_SIZE = 1_024
 
@@ -52,7 +55,10 @@ function sizeOf(service: ServiceAssignment | undefined): number {
 const POSTPONE_MS = 250
 /** An overloaded leader postpones changes this many times as long. Further changes to the same services are merged. */
 const STRAINED_PERIODS = 8
-/** The limit on postponed services that all sessions together send per period. More would delay urgent assignments. */
+/**
+ * The maximum number of postponed service updates that are sent to all routers together per postponement period.
+ * Sending more would delay urgent slot assignments.
+ */
 const POSTPONED_PER_PERIOD = 2_000
 
 const NO_INSTANCES: InstanceRef[] = []
@@ -74,7 +80,10 @@ export class RouterSession {
   readonly gossipAddress: string
   /** A draining router gets no slots. */
   isDraining = false
-  /** The services that had requests in or since the router's last complete report. Undefined before its first one. */
+  /**
+   * The services that have had requests at this router in or since its last complete load report (one that lists all
+   * services with requests). Undefined before the first such report.
+   */
   loadedServices: Set<ServiceId> | undefined
   #isIntroduced: boolean
   readonly #stream: SessionStream

@@ -4,7 +4,10 @@ import type { ManagedService } from '../services/managed-service.ts'
 
 /** The limit on services per call, so that a call does not delay the leader's other work. */
 const PAGE_ROWS_MAX = 1_000
-/** The update rate for services of which only the statistics have changed. It bounds the cost in a busy cluster. */
+/**
+ * How many service statuses are refreshed per second when only their statistics have changed. The limit bounds the
+ * leader's work in a busy cluster.
+ */
 export const FIGURE_ROWS_PER_SECOND = 200
 /** The lower update rate for calm services: those with steady load, no queue and no new errors. */
 export const CALM_ROWS_PER_SECOND = 20
@@ -18,7 +21,10 @@ const FIGURE_ROWS_MIN = 20
 const PAUSE_MS_PER_SERVICE = 0.1
 /** The statistics of the last minute are refreshed at this interval, even without traffic. */
 const AGING_MS = 5_000
-/** The feed is replaced after this many removals, because each removal leaves a tombstone entry. */
+/**
+ * Each removed service leaves a tombstone entry in the feed of status changes. After this many, the feed is rebuilt
+ * from scratch to free them.
+ */
 const REMOVALS_MAX = 10_000
 const MS_PER_SECOND = 1_000
 
@@ -68,7 +74,7 @@ export class StatusFeed {
     return this.#removals > REMOVALS_MAX
   }
 
-  /** Marks a service that has stopped or was dropped as changed. */
+  /** Queues a status update for a service that has stopped or that the leader has forgotten. */
   mark(id: ServiceId): void {
     this.#due.add(id)
   }

@@ -10,7 +10,7 @@ import { StatusFeed } from './status-feed.ts'
 /** The limits on stopped services that keep their last status and their history. The oldest are dropped first. */
 export const STOPPED_MAX = 10_000
 export const STOPPED_HISTORIES_MAX = 1_000
-/** The feed is dropped when no router has read it for this long. */
+/** The feed of service status changes is discarded when no router has read it for this long. */
 const FEED_UNUSED_MS = 60_000
 const RECENT_MS = 60_000
 const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }

@@ -2,7 +2,7 @@ import { type KeyValueStore, type StoreMirror, updateRecord } from '@waiter/stor
 
 export interface RecordChange<T> {
   readonly store: KeyValueStore
-  /** The local mirror, which is updated immediately after the write. */
+  /** The leader's in-memory copy of the stored records. It is updated immediately after the write. */
   readonly mirror: StoreMirror<T>
   readonly prefix: string
   readonly name: string

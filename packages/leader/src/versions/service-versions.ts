@@ -58,8 +58,8 @@ export class ServiceVersions {
   }
 
   /**
-   * Returns whether the service's default health check page is untried or missing, which decides which responses count
-   * as healthy.
+   * Returns whether the service has yet to be probed for the default health check page, or is known to lack that page.
+   * The result determines which HTTP responses count as healthy.
    */
   statusPageOf(service: ManagedService): StatusPage | undefined {
     return this.#statusPages.find(service)

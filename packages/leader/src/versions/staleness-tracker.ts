@@ -7,7 +7,10 @@ import type { TokenKnowledge } from './token-knowledge.ts'
  * A router may see a token's newest version before the leader does, so new references count as current for this long.
  */
 const NEWS_DELAY_MS = 2_000
-/** While a superseded service still gets requests, its successor is kept warm at this interval. */
+/**
+ * While an outdated version of a token still gets requests, the leader makes sure at this interval that the newer
+ * version is running.
+ */
 const SUCCESSOR_EVERY_MS = 5_000
 
 /** Tracks which services each token refers to, and rechecks their staleness when it may have changed. */
@@ -85,8 +88,8 @@ export class StalenessTracker {
 export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
-  // Ignore requests that arrived just after the last check, so that they cannot restart the newer version much later,
-  // when it has become idle.
+  // Ignore requests to the old version that arrived just after the last check. Otherwise they could restart the newer
+  // version much later, after it has stopped for being idle.
   const isCovered = service.succeededAtMs > 0 && service.lastUsedMs < service.succeededAtMs + SUCCESSOR_EVERY_MS
   if (isCovered) return false
   service.succeededAtMs = nowMs

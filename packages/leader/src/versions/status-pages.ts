@@ -15,9 +15,15 @@ import { changeRecord } from './change-record.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
-/** The delay before storing whether an application has the page, so that the write does not slow its first request. */
+/**
+ * The delay before storing whether an application serves the default health check page, so that the write does not slow
+ * down the application's first request.
+ */
 const LEARN_DELAY_MS = 1_000
-/** The limit on services whose result is kept in memory, independently of a token. */
+/**
+ * The maximum number of services for which the leader remembers in memory whether they serve the default health check
+ * page. This is separate from the records that are stored per token.
+ */
 const SHOWN_MAX = 1_000
 
 /**
@@ -62,14 +68,15 @@ export class StatusPages {
   }
 
   /**
-   * Returns whether the service's default health check page is untried or missing, which decides which responses count
-   * as healthy.
+   * Returns whether the service has yet to be probed for the default health check page, or is known to lack that page.
+   * The result determines which HTTP responses count as healthy.
    */
   find(service: ManagedService): StatusPage | undefined {
     const { id, definition, references } = service
     const shown = this.#shown.get(id)
     const tokens = tokensOf(service)
-    // Until the tokens of a running service are known, keep the value that its scheduler has.
+    // Whether the health check page exists is stored per token. So until the tokens of a running service are known,
+    // keep the value in the definition that the scheduler listed.
     const isKnown = this.#mirror.isSynced && (tokens.size > 0 || references.isOnTheFly)
     if (shown === undefined && !isKnown) return definition.statusPage
     if (shown) return undefined

@@ -78,7 +78,8 @@ export class SuccessionController {
     succession.resume(momentOf(atMs, clock), startedAtMs + settings.settleMs)
     if (succession.isOver(settings.succession, clock.nowMs())) return
     successor.successions = withEntry(successor.successions, predecessor.id, succession)
-    // Store the takeover again, because a router's report may have overwritten the service's record meanwhile.
+    // Store again that this version has taken over the traffic, because handling a router's report may have overwritten
+    // the service's stored record meanwhile.
     this.#archive.save(successor)
     this.#state.publish(successor)
   }

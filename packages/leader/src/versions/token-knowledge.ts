@@ -79,7 +79,10 @@ export class TokenKnowledge {
     return record?.deleted === true ? undefined : record
   }
 
-  /** Returns undefined until the tokens are loaded, so that no service is wrongly treated as superseded. */
+  /**
+   * Returns how the service is outdated by newer versions of its tokens, if it is. Returns undefined until the tokens
+   * are loaded, so that no service is wrongly treated as superseded.
+   */
   staleness(service: ManagedService): Staleness | undefined {
     if (!this.#tokens.isSynced || !this.#withdrawals.isSynced) return undefined
     return computeStaleness({
