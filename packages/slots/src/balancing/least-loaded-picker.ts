@@ -5,7 +5,10 @@ import type { Picker } from './picker.ts'
 
 /** The weight of the newest response in an instance's moving average of latency. */
 const NEWEST_WEIGHT = 1 / 8
-/** Instances are grouped into classes of similar latency, this many per doubling. Smaller differences are noise. */
+/**
+ * Instances are grouped into classes of similar latency, with this many classes for each doubling of the latency.
+ * Differences within a class are treated as noise.
+ */
 const CLASSES_PER_DOUBLING = 2
 /** A failure counts as a latency of at least this many times the usual one. */
 const FAILURE_FACTOR = 2
@@ -26,7 +29,7 @@ const BOUNDS_MS: Float64Array = Float64Array.from(
 export class LeastLoadedPicker implements Picker {
   readonly #fresh: LoadBuckets
   readonly #expired: LoadBuckets
-  /** The usual latency over all instances. */
+  /** The typical response latency across all instances of the service. */
   #usualMs = 0
 
   constructor(prng: Prng) {

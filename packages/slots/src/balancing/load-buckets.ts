@@ -24,7 +24,7 @@ export class LoadBuckets {
   #count = 0
   /** The sum of the bucket indexes of all listed instances. */
   #load = 0
-  /** The number of instances whose latency is known to be worse than the best class. */
+  /** The number of instances that are known to respond more slowly than the fastest latency class. */
   #slow = 0
   #grants = 0
 

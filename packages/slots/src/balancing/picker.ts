@@ -7,8 +7,9 @@ import { RankPicker } from './rank-picker.ts'
 import { RoundRobinPicker } from './round-robin-picker.ts'
 
 /**
- * Chooses among the instances that have a free slot. The machine reports which those are, and the picker never scans
- * the others, so a grant costs the same with three instances as with three thousand.
+ * Chooses the instance for a request among those that have a free slot. The router's `ReservationMachine` reports which
+ * those are, and the picker never scans the others, so a choice costs the same with three instances as with three
+ * thousand.
  */
 export interface Picker {
   /** Clears the picker. Only `entries` may be added afterwards; each has a distinct `rank` below their count. */

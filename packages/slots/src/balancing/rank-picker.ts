@@ -6,11 +6,13 @@ const WORD_SHIFT = 5
 const BIT_MASK = 31
 
 /**
- * Picks the lowest rank: oldest or youngest, depending on how ranks were dealt.
+ * Picks the instance with the lowest rank that has a free slot. Ranks order the instances oldest first or youngest
+ * first, depending on the load-balancing policy.
  *
- * A tree of bit sets: a bit of the lowest level says "this rank has a free slot", a bit of a higher level "this word is
- * not empty". Finding the first is one count-leading-zeros per level, that is two for up to 1,024 instances, three for
- * up to 32,768. A heap would pay a sift for every instance that fills up or frees a slot.
+ * The ranks are kept in a tree of bit sets. A bit of the lowest level means that its rank has a free slot, and a bit of
+ * a higher level means that the word below it is not zero. Finding the lowest rank takes one count-leading-zeros
+ * operation per level: two for up to 1,024 instances, three for up to 32,768. A heap would have to be reordered
+ * whenever an instance fills up or frees a slot.
  */
 export class RankPicker implements Picker {
   #levels: Uint32Array[] = [new Uint32Array(1)]

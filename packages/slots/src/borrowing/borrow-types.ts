@@ -16,7 +16,10 @@ export interface BorrowedInstance {
 /** Lists a borrower's requests that wait for a slot of one service. It replaces the previous list for that service. */
 export interface SlotNeed {
   readonly serviceId: ServiceId
-  /** The last grant that the borrower had seen. Grants with later ids serve the first entries of `waiting`. */
+  /**
+   * The id of the last lent slot (grant) that the borrower had received when it sent this list. Grants with later ids
+   * were still in transit, and will serve the first entries of `waiting`.
+   */
   readonly lastGrantId: number
   /** The borrower's next waiting requests, at most `NEED_REQUESTS_MAX`. Empty if none are waiting. */
   readonly waiting: readonly NeedingRequest[]
@@ -39,8 +42,8 @@ export interface SlotGrant {
   readonly serviceId: ServiceId
   readonly instance: BorrowedInstance
   /**
-   * The borrower may reuse the slot for requests that have waited longer than this, because no request at another
-   * router has waited as long.
+   * Instead of returning the slot after one request, the borrower may reuse it for its requests that have waited longer
+   * than this. That is fair, because no request at another router has waited as long.
    */
   readonly keepAgeMs: number
 }
@@ -56,11 +59,17 @@ export interface SlotReturn {
 /** The operations that lenders and borrowers need on one of this router's services. */
 export interface SharedService {
   readonly machine: ReservationMachine
-  /** True if this router has had requests for the service, so it opens streams to lenders in advance. */
+  /**
+   * True if this router has had requests for the service. It then connects in advance to the routers from which it may
+   * borrow slots.
+   */
   readonly isAskedFor: boolean
   /** Lends a slot to another router, and returns what the borrower must know about the instance. */
   lend(slot: Slot): BorrowedInstance
-  /** Releases a lent or adopted slot to the reservation machine. */
+  /**
+   * Releases a slot in this router's `ReservationMachine`: either one that was lent to another router, or one that
+   * `adopt` returned.
+   */
   giveBack(slot: Slot, status: ReleaseStatus, latencyMs?: number): void
   /** Counts a borrowed slot's request in the local reservation machine as well, and notifies the leader. */
   adopt(instance: BorrowedInstance): Slot
@@ -73,7 +82,10 @@ export type FindService = (serviceId: ServiceId) => SharedService | undefined
 export const NEED_REQUESTS_MAX = 8
 /** The limit on consecutive reuses of a borrowed slot, because requests at other routers may be waiting by then. */
 export const KEEPS_MAX = 8
-/** The limit on lenders that a router asks per service. More would mostly lend slots that go unused. */
+/**
+ * The maximum number of other routers that a router asks for slots of one service. Asking more would mostly bring in
+ * slots that go unused.
+ */
 export const LENDERS_MAX = 8
 
 /** One lent or borrowed slot, for display. */

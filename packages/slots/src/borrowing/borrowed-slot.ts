@@ -18,7 +18,10 @@ export class BorrowedSlot implements Slot {
   readonly isRetired = false
   /** The slot may be reused for requests that began to wait before this time. */
   readonly keepBeforeMs: number
-  /** The local slot that counts this request too, once the lender may no longer do so (`ReservationMachine.adopt`). */
+  /**
+   * Set once the lending router may have stopped counting this request, for example after a disconnect: the local slot
+   * that counts the request as well (see `ReservationMachine.adopt`).
+   */
   adopted: Slot | undefined
   /** How many times the slot was reused for another request. */
   keeps = 0

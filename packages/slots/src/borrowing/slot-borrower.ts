@@ -46,9 +46,15 @@ interface Lender {
 const NOBODY: readonly RouterId[] = []
 const NOTHING: readonly number[] = []
 
-/** A lender that knows this many of the next requests needs no update for later ones. */
+/**
+ * If a lending router already knows about this many of the requests at the head of the local queue, it is not sent an
+ * update for the requests behind them.
+ */
 const KNOWN_ENOUGH = 2
-/** How long slots of an unreachable instance are rejected. Lenders may still offer them until they learn of it. */
+/**
+ * How long this router rejects borrowed slots of an instance that has become unreachable. Other routers may keep
+ * lending such slots until they also learn that the instance is unreachable.
+ */
 const REFUSED_MS = 3_000
 
 /**
@@ -104,7 +110,10 @@ export class SlotBorrower {
     return news
   }
 
-  /** Handles a newly opened stream to a lender. @returns the grants still in use, which must be sent first */
+  /**
+   * Handles a newly opened stream to a router that lends slots.
+   * @returns the grant ids of the borrowed slots that are still in use, which must be the first message on the stream
+   */
   connected(lenderId: RouterId): readonly number[] {
     const lender = this.#open(lenderId)
     lender.isConnected = true
@@ -184,7 +193,10 @@ export class SlotBorrower {
     for (const { held } of this.#lenders.values()) for (const slot of held.values()) this.#adopt(slot)
   }
 
-  /** Returns true if the stream to a lender can be closed: no slot is borrowed and no need is pending. */
+  /**
+   * Returns true if the stream to a lending router can be closed: no slot is borrowed from it or waiting to be
+   * returned, and it has not been asked for one.
+   */
   isIdle(lenderId: RouterId): boolean {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined) return true

@@ -13,7 +13,10 @@ export interface DealRouter {
   readonly isStarved: boolean
 }
 
-/** Ranks how urgently a router needs one more slot. The higher rank wins, then the larger claim. */
+/**
+ * Ranks how urgently a router needs one more slot, from having enough slots up to having waiting requests and no way to
+ * get a slot (`starved`). The higher rank wins, then the larger claim.
+ */
 const RANK = { satisfied: 0, lacking: 1, empty: 2, starved: 3 } as const
 
 /**

@@ -20,7 +20,10 @@ export interface DistributeInput {
   /** The instances, each with the total number of slots that all routers together may use. */
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number }[]
   readonly routers: readonly DistributeRouter[]
-  /** Any counter. It rotates which starved router comes first. */
+  /**
+   * A counter that rotates priority among the starved routers: those that have waiting requests, but no slot and no way
+   * to borrow one.
+   */
   readonly turn: number
 }
 
@@ -146,8 +149,8 @@ function moveSlots(routers: readonly Party[], slots: number, free: Map<InstanceI
 }
 
 /**
- * Returns how many slots a router must lack before slots are moved to it. The threshold is higher if slots are scarce:
- * all are busy then, so a move must wait for a request to end and for two messages.
+ * Returns how many slots a router must lack before slots are moved to it. The threshold is higher if slots are scarce,
+ * because all are busy then: a move must wait for a request to end, and for two messages between leader and routers.
  */
 function worthMoving({ total }: Party, isScarce: boolean): number {
   return isScarce && total > 0 ? 1 + total / 4 : 1

@@ -1,8 +1,8 @@
 import type { RouterId } from '@waiter/base'
 
 /**
- * The live routers that have not attached to this leader yet, and may hold any slot (rule L5). All ledgers of a leader
- * share one instance, so that no state is needed per service and router.
+ * The live routers that have not connected to this leader yet, and so may hold any slot (rule L5). The slot ledgers of
+ * all services share one object of this class, so that no state is needed per service and router.
  */
 export class ExpectedRouters {
   readonly #ids: Set<RouterId> = new Set()

@@ -10,8 +10,8 @@ export const LARGE_CROWD = 32
  */
 const CROWD_TURNS = 4
 /**
- * With many routers, lacking this many slots or fewer is mostly noise. The router borrows instead, for up to
- * `SMALL_LACK_TURNS` rebalancing turns.
+ * With many routers, a shortage of this many slots or fewer at one router is mostly noise. So no slots are moved to it,
+ * and it borrows from other routers for up to `SMALL_LACK_TURNS` rebalancing turns (about a second each).
  */
 const SMALL_LACK = 2
 export const SMALL_LACK_TURNS = 16
@@ -21,7 +21,8 @@ export const SMALL_LACK_TURNS = 16
  * borrow.
  */
 export function isMoveDue(leases: readonly RouterLease[], lastTurn: number, turn: number): boolean {
-  // Check whether a multiple of `turns` was crossed, not hit, because a service is not rebalanced in every turn.
+  // Check whether the turn counter has passed a multiple of `turns` rather than whether it equals one, because a
+  // service is not rebalanced at every value of the counter.
   const isNewPeriod = (turns: number): boolean => Math.floor(turn / turns) !== Math.floor(lastTurn / turns)
   if (leases.length > EVERYBODY_MAX && !isNewPeriod(CROWD_TURNS)) return false
   const lackMin = leases.length > LARGE_CROWD && !isNewPeriod(SMALL_LACK_TURNS) ? SMALL_LACK + 1 : 0

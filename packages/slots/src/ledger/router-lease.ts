@@ -45,7 +45,10 @@ export class RouterLease {
   waitsFor: readonly InstanceId[] | undefined
   inUse: Shares = NOTHING
   ackedVersion = 0
-  /** The last assignment. Its instances are undefined if none was sent since the router joined. */
+  /**
+   * The version and instances of the last assignment that was sent to the router. `sentInstances` is undefined if none
+   * was sent since the router joined.
+   */
   sentVersion = 0
   sentInstances: readonly AssignedInstance[] | undefined
   #acked: Shares = NOTHING

@@ -34,7 +34,10 @@ const NO_ASSIGNMENTS: readonly RouterAssignment[] = []
 
 /** Up to this many new slots are assigned one by one. More slots, or the first instances, cause a full distribution. */
 const DEALT_SLOTS_MAX = 64
-/** With many routers, this share of the instances may be removed without a full distribution. */
+/**
+ * With many routers, up to this fraction of a service's instances may be removed without redistributing the slots of
+ * the remaining ones.
+ */
 const FEW_GONE_SHARE = 0.1
 
 /** A router with this many unacknowledged versions gets the next one only after an acknowledgement. */
@@ -65,7 +68,9 @@ export class SlotLedger {
   #added: readonly LedgerInstance[] = NO_INSTANCES
   /** True if the targets match the demand, so that another rebalance would change nothing. */
   #isAtRest = false
-  /** Routers with a pending assignment. Another router may have to release slots first. */
+  /**
+   * The routers that are due for a new slot assignment. They may have to wait until another router has released slots.
+   */
   #lacking: ReadonlySet<RouterLease> = NO_MEMBERS
   /** True if routers that are short of slots may be able to get them now. */
   #isSendDue = true
@@ -441,7 +446,7 @@ export class SlotLedger {
     this.#want(lease)
   }
 
-  /** Marks the router as due for a new assignment, as far as slots are available. */
+  /** Marks the router as due for a new assignment, which will give it as many of its target slots as are available. */
   #want(lease: RouterLease): void {
     lease.waitsFor = undefined
     this.#lacking = withMember(this.#lacking, lease)
@@ -476,7 +481,8 @@ export class SlotLedger {
       const instance = this.#instances.get(instanceId)
       assert(instance !== undefined, 'only instances of the ledger are shared out')
       const held = lease.held.get(instanceId) ?? 0
-      // The spare count is negative while a lender and its borrower both count a request. That must not create a lease.
+      // `#spareOf` is negative while a lending router and its borrower both count the same request. That double count
+      // must neither give this router more slots nor take away those that it was already assigned.
       const leased = lease.lastShares.get(instanceId) ?? 0
       const slots = Math.min(wanted, Math.max(leased, held + this.#spareOf(instance)))
       if (slots > 0) instances.push(slots === instance.slots ? instance : { ...instance, slots })

@@ -16,7 +16,7 @@ export class DeadlineHeap {
   #deadlines: number[] = []
   #tickets: number[] = []
 
-  /** @param queue identity of the queue that this heap serves */
+  /** @param queue the queue that owns this heap; the heap only compares it by identity */
   constructor(queue: object) {
     this.#queue = queue
   }

@@ -1,8 +1,9 @@
 import type { QueuedRequest } from './queued-request.ts'
 
 /**
- * A local request goes first unless a remote one has waited at least this much longer, because a local grant saves two
- * messages. This also bounds how far a request can be overtaken.
+ * A request at this router is served first unless one at another router has waited at least this much longer, because
+ * using a slot locally saves the two messages that lend and return it. This also bounds how far a request can be
+ * overtaken.
  */
 export const AGE_SLACK_MS = 20
 

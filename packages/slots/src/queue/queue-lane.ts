@@ -94,7 +94,10 @@ export class QueueLane {
     }
   }
 
-  /** Drops the empty flows whose next turn has come, because they are equivalent to new flows. */
+  /**
+   * Drops the empty per-token queues (flows) that may already be served again in this round-robin round, because a
+   * newly created flow would behave the same.
+   */
   #forgetIdle(): void {
     for (const [key, flow] of this.#byKey) if (flow.position < 0 && flow.round <= this.#round) this.#byKey.delete(key)
   }

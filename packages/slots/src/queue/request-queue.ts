@@ -120,8 +120,9 @@ export class RequestQueue {
   }
 
   /**
-   * Returns when the oldest request of the highest priority began to wait, among local requests and remote ones that
-   * `isOther` accepts. Returns undefined if there is none, and -Infinity if another flow is waiting and may be next.
+   * Returns when the oldest request of the highest priority began to wait, among local requests and those of other
+   * routers that `isOther` accepts. Returns undefined if there is none, and -Infinity if requests of another token (a
+   * flow other than `flowKey`) are waiting and may be served next.
    */
   oldestSinceMs(flowKey: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     for (const { flows } of this.#lanes) {

@@ -11,14 +11,14 @@ export interface EjectionReport {
   readonly untilMs: Millis
 }
 
-/** This many reporters must agree before an instance is ejected on their advice (rule V2). */
+/** This router ejects an instance that others report as failing only if this many of the reporters agree (rule V2). */
 const REPORTERS_MIN = 2
 
 /** Tracks other routers' ejections of one service's instances, and their effect on this router (rules V1–V5). */
 export class Advice {
   readonly #maxMs: number
   #reports: ReadonlyMap<InstanceId, readonly EjectionReport[]> = new Map()
-  /** The instances with an active report. */
+  /** The instances that another router currently reports as failing. */
   readonly doubted: Set<InstanceEntry> = new Set()
 
   /** @param maxMs the maximum lifetime of an ejection report, whatever period it asks for */
@@ -26,7 +26,9 @@ export class Advice {
     this.#maxMs = maxMs
   }
 
-  /** Replaces all reports. Those that are not repeated end. */
+  /**
+   * Replaces the other routers' reports of ejected instances. An earlier report that is missing from `reports` ends.
+   */
   replace(reports: readonly EjectionReport[]): void {
     const byInstance = new Map<InstanceId, EjectionReport[]>()
     for (const report of reports) {

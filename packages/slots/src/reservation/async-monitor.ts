@@ -2,7 +2,10 @@ import type { Millis } from '@waiter/base'
 
 /** The timeout and check interval of an asynchronous request. */
 export interface AsyncTimes {
-  /** The longest time that a result waits for its client, and that status checks may go unanswered. */
+  /**
+   * How long the finished result of an asynchronous request waits for the client to fetch it, and how long the instance
+   * may leave status checks unanswered.
+   */
   readonly requestTimeoutMs: number
   readonly checkIntervalMs: number
 }

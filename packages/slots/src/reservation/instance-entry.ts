@@ -2,7 +2,8 @@ import type { InstanceId, Millis } from '@waiter/base'
 import type { AssignedInstance, Slot } from '../slot.ts'
 
 /**
- * After this long without a request, an instance has had a health check, so earlier unanswered requests are ignored.
+ * When an instance has had no request for this long, its earlier unanswered requests stop counting against it, because
+ * a health check has tested it in the meantime.
  */
 const FORGIVEN_AFTER_MS = 15_000
 
@@ -18,7 +19,10 @@ export class InstanceEntry implements Slot {
   isRetired = false
   /** True if some requests on this instance run on borrowed slots. */
   hasAdopted = false
-  /** True if the instance is assigned, and is either not ejected or the last resort. Its slots may all be in use. */
+  /**
+   * True if the instance is assigned to this router, and either is not ejected or is kept in use because all instances
+   * are ejected. Its slots may all be in use.
+   */
   isUsable = false
 
   /** The number of failures since the last successful request. */
@@ -30,7 +34,10 @@ export class InstanceEntry implements Slot {
   suspectedUntilMs = 0
   definiteUntilMs = 0
 
-  /** Until when any other router reports the instance as failing, and until when enough do (rules V1, V2), or 0. */
+  /**
+   * `doubtedUntilMs` is until when at least one other router reports the instance as failing, and `advisedUntilMs` is
+   * until when enough routers do so to eject it here (rules V1, V2). Each is 0 if that is not the case.
+   */
   doubtedUntilMs = 0
   advisedUntilMs = 0
   /**
@@ -43,7 +50,7 @@ export class InstanceEntry implements Slot {
   rank = 0
   position = -1
   bucket = 0
-  /** The instance's recent latency and its latency class. 0 means unknown. */
+  /** The instance's recent response latency, and the group of similar latencies that it falls into. 0 means unknown. */
   latencyMs = 0
   latencyClass = 0
 
@@ -85,7 +92,10 @@ export class InstanceEntry implements Slot {
     return this.suspectedUntilMs > 0 || this.definiteUntilMs > 0
   }
 
-  /** True if the instance is usable, ignoring the advice of other routers. */
+  /**
+   * True if the instance is assigned and this router has not ejected it. Other routers' reports of failures are
+   * ignored.
+   */
   get isSound(): boolean {
     return this.isAssigned && !this.isEjected
   }

@@ -8,7 +8,10 @@ import type { AssignedInstance, EjectionConfig } from '../slot.ts'
 
 /** The ejection time of a suspected instance doubles at most this many times. */
 const SUSPICION_DOUBLINGS_MAX = 4
-/** Keeps the back-off finite. The resulting time is far above any sensible `connectMaxMs`. */
+/**
+ * The ejection time after repeated refused connections doubles at most this many times, which keeps the number finite.
+ * The result is far above any sensible `connectMaxMs`.
+ */
 const REFUSAL_DOUBLINGS_MAX = 16
 
 export interface InstancePoolOptions {
@@ -32,7 +35,10 @@ export class InstancePool {
   readonly #prng: Prng
   #loadBalancing: LoadBalancing
   #picker: Picker
-  /** The picker for instances that other routers advise against (rule V1). It is created on first use. */
+  /**
+   * Chooses among the instances that other routers report as failing, which are used last (rule V1). It is created on
+   * first use.
+   */
   #lastChoice: Picker | undefined
   readonly #advice: Advice
   /** The assigned instances, in order of preference. */
@@ -105,7 +111,10 @@ export class InstancePool {
     return idle
   }
 
-  /** Restores the slots that were withdrawn while in use, up to the number that are in use now. */
+  /**
+   * Takes back the slots that the leader withdrew from this router while requests were running on them, up to the
+   * number that are still in use.
+   */
   keepInUse(): void {
     let isChanged = false
     for (const entry of this.#entries.values()) {

@@ -23,7 +23,7 @@ export interface ReservationMachineOptions {
 export interface ReservationCounts {
   /** Slots of assigned instances. */
   readonly slotsAssigned: number
-  /** The slots in use, including those of retired instances. */
+  /** The slots in use, including those of instances that the leader has withdrawn but that still run requests. */
   readonly slotsInUse: number
   /** Slots that a `reserve` could take now. */
   readonly slotsAvailable: number
@@ -196,16 +196,17 @@ export class ReservationMachine {
   }
 
   /**
-   * Returns when the oldest request began to wait, among local requests and remote ones that `isOther` accepts. Returns
-   * undefined if there is none, and -Infinity if another flow is waiting and may be next.
+   * Returns when the oldest queued request began to wait, among local requests and those of other routers that
+   * `isOther` accepts. Returns undefined if there is none, and -Infinity if requests of another token (a different
+   * `flow`) are waiting and may be served next.
    */
   oldestSinceMs(flow: number, isOther: (request: QueuedRequest) => boolean): number | undefined {
     return this.#queue.oldestSinceMs(flow, isOther)
   }
 
   /**
-   * Counts a request on a borrowed slot locally as well, because its lender may no longer do so. Call `release` on the
-   * returned slot when the request ends.
+   * Counts a request that runs on a borrowed slot in this router's own slot usage, because the lending router may have
+   * stopped counting it. Call `release` on the returned slot when the request ends.
    */
   adopt(instance: BorrowedInstance): Slot {
     const entry = this.#pool.adopt(instance)
