@@ -1,6 +1,9 @@
 /** The minimum time for which an unresponsive instance is assumed to be working on a request. */
 const UNANSWERED_MS_MIN = 60_000
-/** An unresponsive instance counts as busy for at least this multiple of the slowest recent successful request. */
+/**
+ * An instance that does not respond counts as busy rather than hung for at least this many times the duration of the
+ * service's slowest recent successful request.
+ */
 const SLOWEST_FACTOR = 2
 
 export interface DecideBusyInput {

@@ -70,7 +70,7 @@ export function explainMemory(instance: InstanceFacts, { effective }: ServiceDef
   }
 }
 
-/** Explains a program that crashed or was killed by a signal, also if a shell reports that as an exit code. */
+/** Explains a program that crashed or was killed by a signal, even if a shell reports the signal as an exit code. */
 function explainSignal(instance: InstanceFacts): StartCause | undefined {
   const signal = KILLED.exec(instance.message ?? '')?.[1] ?? signalOfCode(instance)
   if (signal === undefined) return undefined

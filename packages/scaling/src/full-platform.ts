@@ -19,7 +19,8 @@ export interface Contender<Resource extends string> extends Omit<Claim, 'size'> 
 
 export const FULL_PLATFORM_TIMES = {
   /**
-   * A service takes part in sharing for this long after a rejection, because the next rejection takes a few seconds.
+   * After the platform has rejected a service's instance for lack of room, the service competes for capacity for this
+   * long. It must not drop out at once, because the next rejection takes a few seconds to arrive.
    */
   competeMs: 30_000,
   /**
@@ -44,7 +45,10 @@ interface Member {
   refusedAtMs: Millis
   /** The service's instance limit. It is `Infinity` unless capacity is being freed. */
   share: number
-  /** The minimum number of instances to free capacity for, raised when freeing less has not helped. */
+  /**
+   * The minimum number of instances that this service claims capacity for. It is raised when the platform could not
+   * place an instance in the smaller amount that other services freed.
+   */
   wantedMin: number
   /** The deadline by which the platform should have used the freed capacity. */
   dueMs: Millis | undefined
@@ -55,7 +59,10 @@ interface Member {
 
 /** A period of rebalancing, which lasts while a rejected service is below its share. Shares are enforced only then. */
 interface Round {
-  /** The resources to share: the most that the services have held together since the round began. */
+  /**
+   * The amount of each resource to divide among the services: the most that they have held together since this period
+   * of rebalancing began.
+   */
   readonly totals: Amounts
   readonly endsAtMs: Millis
 }
@@ -191,7 +198,8 @@ function waitsInRound(member: Member): boolean {
 }
 
 /**
- * Returns how many instances a service claims. It claims no more if stopping others cannot help, or recently did not.
+ * Returns how many instances a service claims capacity for. It claims no more than it already has if stopping other
+ * services' instances cannot make room for it, or recently failed to.
  */
 function countWanted(member: Member, totals: Amounts, nowMs: Millis): number {
   const { facts, wantedMin, pausedUntilMs, restsUntilMs } = member

@@ -2,8 +2,8 @@ import { computeIdeal } from './policies/waiter.ts'
 import type { ScaleSnapshot, ScaleSpec } from './scaling-policy.ts'
 
 /**
- * Limits a service whose further instances all fail to start while some run (rule L6). One extra instance is requested
- * so that the scheduler keeps retrying, or none if the running ones are enough.
+ * Caps the instance count of a service that has healthy instances but fails to start any more (rule L6). One extra
+ * instance is requested so that the scheduler keeps retrying, or none if the healthy ones are enough.
  */
 export function limitFailingStarts(
   spec: ScaleSpec,

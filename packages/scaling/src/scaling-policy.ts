@@ -47,7 +47,10 @@ export interface ScaleSpec {
   readonly maxInstances: number
   readonly concurrencyLevel: number
   readonly scaleFactor: number
-  /** The share of the gap by which the target rises in one second, between 0 and 1 (exclusive). */
+  /**
+   * The fraction of the gap between the smoothed target and the ideal instance count that is closed in one second when
+   * scaling up, between 0 and 1 (exclusive).
+   */
   readonly scaleUpFactor: number
   readonly scaleDownFactor: number
   /** Differences between the target and the requested count that are smaller than this are ignored. */

@@ -28,7 +28,7 @@ export interface Claim {
   readonly isIdle: boolean
 }
 
-/** One instance of a claim. Instances with a lower `share` are granted first. */
+/** One of the instances that a service asks capacity for. Instances with a lower `share` are granted first. */
 interface Step {
   readonly claim: Claim
   readonly isHeld: boolean

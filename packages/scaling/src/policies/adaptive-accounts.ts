@@ -8,9 +8,12 @@ import { clamp } from './decision.ts'
 export interface Costs {
   /** The cost of one request waiting for one second. */
   readonly price: number
-  /** The cost of starting an instance: its start time plus its wear. */
+  /** The cost of starting an instance: its start time plus a configured extra cost per start (`wear`). */
   readonly start: number
-  /** The cost of starting an instance while a request waits for it. No account holds more than this. */
+  /**
+   * The cost of starting an instance while a request waits for it. This also caps the credit that an instance can earn
+   * by preventing waiting.
+   */
   readonly coldStart: number
 }
 
@@ -59,8 +62,8 @@ function trim(accounts: number[]): void {
 }
 
 /**
- * Caps the credit of instances beyond the first `lasting`, which are needed only until the queue is gone. Each may keep
- * its previous balance, or earn the cost of its start if it has not started yet.
+ * Caps the credit of the instances that only work off the current queue, which are all but the first `lasting`. Each
+ * may keep its previous balance, or earn the cost of its start if it has not started yet.
  */
 export function limitEarnings(
   accounts: number[],

@@ -26,9 +26,12 @@ export interface Demand {
 const LAG_SECONDS_MIN = 5
 /** Caps the averaging time, because requests that never end make the service time grow without limit. */
 const LAG_SECONDS_MAX = 60
-/** The averaging time spans this many service times, because the load takes one service time to change. */
+/**
+ * Demand is averaged over this many times the mean request duration, because the number of in-flight requests takes one
+ * request duration to follow a change in arrivals.
+ */
 const LAG_SERVICE_TIMES = 6
-/** A rise of up to this many standard deviations is treated as noise. */
+/** A rise in demand of up to this many standard deviations is treated as random noise rather than as a trend. */
 const CHANCE_DEVIATIONS = 1.5
 /**
  * The measured variance of the load is rough, so the variance of random (Poisson) arrivals is assumed unless the

@@ -33,7 +33,10 @@ const NEW_START_WEIGHT = 0.2
 const MEAN_SECONDS = 10
 /** The service time is averaged over this many responses, or over `MEAN_SECONDS` if that period has more. */
 const ANSWERS_REMEMBERED = 100
-/** The assumed maximum age of a new request at a scaling decision, because each arrival causes a decision this soon. */
+/**
+ * A request that arrived since the last scaling decision is assumed to be at most this old, because every arrival
+ * triggers a decision within this time.
+ */
 const ARRIVAL_SECONDS = 0.1
 
 type Times = Pick<Estimates, 'startSeconds' | 'coldSeconds' | 'busySeconds' | 'answers'>

@@ -13,7 +13,10 @@ export const PAUSE_BINS = 35
 const BIN_STARTS = Array.from({ length: PAUSE_BINS }, (_, bin) => (bin === 0 ? 0 : 2 ** ((bin - 1) / 2)))
 /** The decay per recorded pause, so that the histogram covers about the last 32 pauses. */
 const FADING = 31 / 32
-/** Pauses shorter than this cause less decay. Otherwise the gaps within a burst would erase those between bursts. */
+/**
+ * Recording an idle period fades the older ones in the histogram, but less so if it is shorter than this. Otherwise the
+ * many short gaps within a burst of requests would erase the long gaps between bursts.
+ */
 const FULL_FADING_SECONDS = 30
 const FADING_SHARE_MIN = 0.01
 /**

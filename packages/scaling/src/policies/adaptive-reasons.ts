@@ -10,7 +10,10 @@ export interface LoadFacts {
   readonly meanLoad: number
   readonly healthy: number
   readonly slots: number
-  /** The waiting cost that the last started instance saves, or that one more would save if none was started. */
+  /**
+   * The cost of the request waiting time that is avoided by the last instance that this decision starts. If it starts
+   * none, the cost that one more instance would avoid.
+   */
   readonly worth: number
   readonly startCost: number
   /** The account balance of the last wanted instance. */

@@ -37,7 +37,8 @@ export const DEFAULT_WEAR = 10
 /** Instances beyond this multiple of the offered load only work off a backlog, and will not be needed after it. */
 const LASTING_LOAD_FACTOR = 1.5
 /**
- * The fraction of the ideal number of instances for a queue that is started. The queue may be gone when they are ready.
+ * Only this fraction of the instances that would be ideal for working off a queue is started, because the queue may be
+ * gone by the time they are ready.
  */
 const BACKLOG_SHARE = 0.5
 /** Some starts are slower than the mean, so a forecast looks this many start times ahead. */
@@ -48,7 +49,10 @@ const FORECAST_FACTOR_MAX = 2
 const FORECAST_ANSWERS_MIN = 10
 /** The interval for repeating a decision that depends on estimates, which change as time passes. */
 const REVIEW_SECONDS = 1
-/** An average load that exceeds the capacity by at most this much counts as fitting. */
+/**
+ * An average number of outstanding requests that exceeds the instances' slots by at most this much still counts as
+ * fitting into them.
+ */
 const LOAD_TOLERANCE = 0.001
 /** A decision that is early by at most this many seconds counts as on time. */
 const TIME_TOLERANCE = 1e-6
@@ -133,8 +137,8 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
   }
   const forecast = forecastLoad(situation)
   const coming = Math.min(INSTANCES_MAX, Math.ceil(forecast / slots))
-  // Require the outstanding requests to grow too. A fixed number of clients sends faster as instances start, which is
-  // not rising demand.
+  // Start instances ahead of a forecast rise only if the outstanding requests are growing too. More arrivals alone do
+  // not show rising demand, because a fixed number of clients sends faster as more instances respond.
   const isAhead = hasArrivals && wanted < coming && outstanding >= before.estimates.demand.peak + 1
   while (isAhead && wanted < coming) bookStart(accounts, ++wanted, true, costs)
   // Keep one more instance if the needed ones are full and the average load is higher still, or a queue would grow.

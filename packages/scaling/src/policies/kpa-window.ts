@@ -6,7 +6,10 @@ export interface MetricWindow {
   readonly now: number
   /** The sum for the current, incomplete second. */
   readonly current: number
-  /** The number of complete seconds without load that are newer than the buckets. They are not stored. */
+  /**
+   * The number of whole seconds without load since the newest entry of `buckets`. These seconds are only counted,
+   * instead of being stored as zeros.
+   */
   readonly zeros: number
   /** The values of complete seconds, newest first. */
   readonly buckets: readonly number[]

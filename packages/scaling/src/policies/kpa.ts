@@ -39,14 +39,19 @@ const OVERRIDES = {
   retention: 'the wait before scaling to zero keeps',
 } as const
 
-/** The result of the last tick. Times are on the clock of the window. */
+/**
+ * The result of the autoscaler's last periodic evaluation (tick). Times are in seconds since the metric window began.
+ */
 interface Tick {
   readonly at: number
   readonly wanted: number
   /** The averages measured at the tick. Undefined before the first tick. */
   readonly measured: Measured | undefined
   readonly override: keyof typeof OVERRIDES | undefined
-  /** Panic mode ends one stable window after this time. */
+  /**
+   * When the load last reached Knative's panic threshold. Panic mode ends one stable window (the long averaging period)
+   * after this time.
+   */
   readonly overThresholdAt: number
   /** The highest instance count since panic mode began, or 0 outside panic mode. */
   readonly panicPeak: number

@@ -1,6 +1,6 @@
 import type { ScaleSnapshot, ScaleSpec } from '../scaling-policy.ts'
 
-/** More unhealthy expired instances than this do not speed up their replacement. */
+/** At most this many expired instances that are also unhealthy count when computing how many replacements to start. */
 export const EXPIRED_UNHEALTHY_MAX = 2
 
 /** Returns how many instances to start as replacements for expired ones, minus the surplus that already runs. */

@@ -3,7 +3,7 @@ import type { Workload } from './workload.ts'
 
 export interface Baseline {
   readonly instanceSeconds: number
-  /** The instances that are needed for no request to wait. */
+  /** The number of instances that are needed at each point in time so that no request has to wait. */
   readonly demand: Float64Array
 }
 

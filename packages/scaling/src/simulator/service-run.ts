@@ -104,7 +104,7 @@ export class ServiceRun {
     this.#deleteAt = NEVER
     this.#assign()
     if (this.#instances.length > 0) return
-    // A new service is created with its minimum, before the policy is asked.
+    // A new service starts with its minimum number of instances, at least one, before the scaling policy first runs.
     if (this.#memory === undefined) {
       this.#start(Math.max(1, this.#setup.spec.minInstances))
       this.#totals.changes += 1
