@@ -71,8 +71,8 @@ function writeToStream(data: string | Uint8Array): Promise<void> {
 }
 
 /**
- * Writes directly to the stdout file. `process.stdout` ignores short writes, so the command would succeed with
- * truncated output.
+ * Writes to stdout when it is redirected to a file. This bypasses `process.stdout`, which ignores partial writes (as on
+ * a full disk), so the command would report success with truncated output.
  */
 async function writeToFile(data: string | Uint8Array): Promise<void> {
   try {

@@ -5,7 +5,8 @@ import { createProcessIo } from './io.ts'
 import { ownHome } from './own-user.ts'
 import { runProgram } from './program.ts'
 
-// Exit if the parent process is killed. The IPC channel itself must not keep this process alive.
+// Exit when the IPC channel closes, which means that the parent process was killed. The channel itself must not keep
+// this process alive.
 process.on('disconnect', () => process.exit(1))
 process.channel?.unref()
 

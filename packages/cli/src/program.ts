@@ -101,7 +101,10 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
   return program
 }
 
-/** Reports "not found" as a normal result. It goes to stdout, unless stdout is reserved for JSON, YAML or a log. */
+/**
+ * Prints a "not found" error as command output, and returns the failure exit code. The message goes to stdout, or to
+ * stderr if stdout carries JSON, YAML or a log.
+ */
 function reportNotFound(io: Io, command: Command, error: unknown): number {
   if (!isNotFound(error)) throw error
   const { json, yaml } = command.opts()

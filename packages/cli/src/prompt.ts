@@ -1,7 +1,8 @@
 import type { Readable } from 'node:stream'
 
 /**
- * The timeout for an answer on a pipe, which a script may leave open without ever writing. A terminal has no timeout.
+ * How long a prompt waits for an answer if stdin is a pipe, which a script may leave open without ever writing. At a
+ * terminal, the prompt waits indefinitely.
  */
 export const PIPED_ANSWER_MS = 3_000
 const ANSWER_CHARS_MAX = 1_024

@@ -7,7 +7,8 @@ export interface AllClustersOptions {
 }
 
 /**
- * Returns true if `--all-clusters` was given and a cluster did not respond. Without the flag, that is only a warning.
+ * Returns true if `--all-clusters` was given and a cluster did not respond. Without the flag, an unreachable cluster
+ * causes only a warning.
  */
 export function hasMissedCluster(
   asked: CommandContext,

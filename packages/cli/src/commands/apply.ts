@@ -140,7 +140,7 @@ function toComparable({ body }: TokenDocument, stored: StoredToken | undefined):
   return Object.fromEntries(Object.entries(stored?.body ?? {}).filter(isCompared))
 }
 
-/** Formats Waiter's refusal with the file lines that it refers to. */
+/** Formats the error with which Waiter rejected a token, and points to the lines of the user's file that caused it. */
 function explain(document: TokenDocument, error: WaiterError): string {
   if (error.status === 412)
     return `${document.token}: somebody else has changed it in this moment. Nothing was changed; look at it and apply again.`

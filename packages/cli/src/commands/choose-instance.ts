@@ -6,9 +6,9 @@ import { choosePrimary, chooseService, type Destination, findDestination, findDe
 
 /** Criteria for selecting an instance. */
 export interface InstanceChoice {
-  /** True if the name is a service id. */
+  /** True if the name on the command line is a service id instead of a token name. */
   readonly isServiceId: boolean
-  /** True if the name is an instance id. */
+  /** True if the name on the command line is an instance id instead of a token name. */
   readonly isInstanceId: boolean
   /** The instance states to search, in order of preference. */
   readonly states: readonly ('active' | 'failed' | 'killed')[]

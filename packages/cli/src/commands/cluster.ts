@@ -34,7 +34,10 @@ export async function transferLeader(context: CommandContext, node: string): Pro
   return EXIT.ok
 }
 
-/** `waiter cluster drain NODE`: the node's routers finish their requests and stay out of rotation until they exit. */
+/**
+ * `waiter cluster drain NODE`: makes the node's routers finish their in-flight requests and stay out of load balancer
+ * rotation until they exit.
+ */
 export async function drainNode(context: CommandContext, node: string): Promise<number> {
   const result = await onlyCluster(context).drain(node)
   context.io.out(printable(result))
@@ -48,7 +51,7 @@ export async function undrainNode(context: CommandContext, node: string): Promis
   return EXIT.ok
 }
 
-/** The polling interval while waiting for a node to leave. */
+/** How often `waiter cluster leave` checks whether the node has left the cluster. */
 const LOOK_MS = 200
 
 /** `waiter cluster leave NODE`: removes a control node, and waits until it is no longer a member. */
@@ -130,7 +133,10 @@ function heardOf(member: Json): string {
   return silentS === 0 ? 'No' : `${silentS} s ago`
 }
 
-/** Formats the instance count of the node's whole host. An unreachable host shows its last known count. */
+/**
+ * Formats the number of instances on the machine that a node runs on. If the machine is unreachable, this is the last
+ * known number.
+ */
 function instancesOf(host: Json): string {
   const count = String(numberOf(host, 'instances'))
   return textOf(host, 'contact') === 'up' ? count : `${count} (${textOf(host, 'contact')})`

@@ -16,7 +16,10 @@ export interface CompareOptions extends FormatOptions {
   readonly user?: string
 }
 
-/** Limits concurrent reads, because the old server is serving production traffic. */
+/**
+ * The most tokens that `waiter compare` reads at once. The limit protects the server being migrated from, which is
+ * still serving production traffic.
+ */
 const READS_AT_ONCE = 8
 
 interface ComparedToken {
@@ -81,7 +84,7 @@ async function compareToken(
 ): Promise<readonly Difference[]> {
   try {
     const [stored, copy] = await Promise.all([source.readToken(token), target?.readToken(token)])
-    // The token may have been deleted since it was listed.
+    // Skip a token that was deleted between listing the tokens and reading this one.
     return stored === undefined ? [] : findDifferences(move, token, stored.body, copy?.body)
   } catch (error) {
     if (!(error instanceof WaiterError) || error.code === ERRORS.unreachable) throw error

@@ -2,7 +2,7 @@ import { askAll, type CommandContext, onlyOne } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { type Json, type StoredToken, textOf, type WaiterApi } from '../http/waiter-api.ts'
 
-/** One cluster's copy of a token. */
+/** A token as one cluster stores it. Several clusters may each store a copy under the same name. */
 export interface Copy {
   readonly kind: 'token'
   readonly api: WaiterApi
@@ -10,7 +10,7 @@ export interface Copy {
   readonly stored: StoredToken
 }
 
-/** A service of one cluster. */
+/** A service, together with the cluster in which it was found. */
 export interface FoundService {
   readonly kind: 'service'
   readonly api: WaiterApi
@@ -33,7 +33,7 @@ async function search<T>(context: CommandContext, ask: (api: WaiterApi) => Promi
   return { found: answers.flatMap(({ value }) => value), reachable: within(context, answers) }
 }
 
-/** Restricts the context to the clusters of these items. */
+/** Returns a command context that contains only the clusters from which `items` came. */
 function within(context: CommandContext, items: readonly { readonly api: WaiterApi }[]): CommandContext {
   return { ...context, apis: [...new Set(items.map(({ api }) => api))] }
 }
@@ -81,7 +81,7 @@ export async function findServices(
 }
 
 /**
- * Finds the primary copy of a token, which receives writes.
+ * Finds a token's primary copy, which is the one in the cluster that receives the token's writes.
  * @throws WaiterError if there is none, or several
  */
 export async function findToken(context: CommandContext, token: string): Promise<Omit<Copy, 'kind' | 'token'>> {
@@ -129,7 +129,9 @@ export function isInUse(service: Json): boolean {
   return textOf(service, 'status') !== 'Inactive'
 }
 
-/** Picks the cluster to write to: the token's own cluster, or the configured default for a new token. */
+/**
+ * Picks the cluster to write a token to: the one with its primary copy, or the configured default if the token is new.
+ */
 export async function chooseTarget(
   context: CommandContext,
   token: string,
@@ -186,7 +188,8 @@ async function primaryOf(group: readonly Copy[]): Promise<Copy> {
 }
 
 /**
- * Returns true if the token's `cluster` is this cluster, by its configured name or by the name that the server reports.
+ * Returns true if the token's `cluster` field names the cluster of `api`, either by the name in the CLI's configuration
+ * or by the name that the server reports.
  */
 export async function belongsTo({ body }: StoredToken, api: WaiterApi): Promise<boolean> {
   const name = textOf(body, 'cluster').toLowerCase()

@@ -15,7 +15,7 @@ import { cliError, EXIT } from '../errors.ts'
 import { convertService, isKnativeService, type ConvertOptions } from '../knative/convert-service.ts'
 import { renderData } from '../output/format.ts'
 
-/** One document, or one item of a `List`. */
+/** An object from an imported file: either a whole YAML document, or one item of a Kubernetes `List`. */
 interface Found {
   readonly value: JsonObject
   readonly placeOf: (path: readonly string[]) => Place

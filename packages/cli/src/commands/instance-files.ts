@@ -109,7 +109,8 @@ async function follow(parts: Following): Promise<void> {
   let failures = 0
   for (let isEnded = instance.isEnded; ; ) {
     try {
-      // Check for the end before reading, so that the instance's final output is not missed.
+      // Note whether the instance has ended before reading its files, so that one more read follows its end and its
+      // final output is not missed.
       const wasEnded = isEnded
       const hasNews = await showNews(parts)
       if (wasEnded && !hasNews) break

@@ -16,7 +16,7 @@ export interface KillOrder {
   readonly name: string
   /** Restricts the kill to one cluster. Undefined means all clusters. */
   readonly only: WaiterApi | undefined
-  /** If true, prompts for each service when there are several. */
+  /** If true and several services match, the user is asked to confirm the kill of each one. */
   readonly asks: boolean
   readonly timeout: number
 }

@@ -24,7 +24,10 @@ type LogQuery = Readonly<Record<string, string | undefined>>
 const LINES_DEFAULT = 200
 /** The most lines that `/logs` returns in one call. */
 const LINES_MAX = 10_000
-/** The long-poll duration. It must stay below the client's read timeout. */
+/**
+ * How long the server may hold a `/logs` request while it waits for new lines. This must stay below the client's read
+ * timeout.
+ */
 const WAIT_SECS = '5'
 
 /** `waiter logs`: prints the output of the instances of a token or a service, including instances that have ended. */
@@ -94,7 +97,8 @@ async function* readPages(api: WaiterApi, query: LogQuery, first: Json, follows:
       page = next
       failures = 0
       yield page
-      // Pause after an empty page, because a draining router responds without long-polling and this loop would spin.
+      // Pause after a response without lines. A draining router responds at once instead of waiting for new lines, so
+      // this loop would otherwise spin.
       if (follows && listOf(page, 'lines').length === 0) await wait(POLL_MS)
     } catch (error) {
       failures += 1

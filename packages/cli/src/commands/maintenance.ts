@@ -74,7 +74,10 @@ export async function stopMaintenance(
   return written.length < down.length || hasMissedCluster(context, reachable, options) ? EXIT.failed : code
 }
 
-/** Finds the copies to write: one primary per sync group. The syncer propagates the change to the others. */
+/**
+ * Finds the copies of the token to write: the primary copy in each sync group (a set of clusters that hold the same
+ * tokens). `waiter token-syncer` copies the change to the rest of the group.
+ */
 async function findPrimaries(context: CommandContext, token: string, options: AllClustersOptions) {
   const { found, reachable } = await findCopies(context, token)
   const isEverywhere = options.allClusters === true || context.isOriginal

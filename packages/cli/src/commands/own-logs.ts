@@ -41,7 +41,9 @@ function isWanted({ level }: LogRecord, options: OwnLogsOptions): boolean {
   return level >= LOG_LEVELS[options.level]
 }
 
-/** Lists the log files, except request logs, which have their own format. */
+/**
+ * Lists Waiter's own log files in the data directory. Request logs are left out, because they have a different format.
+ */
 function findLogs(io: Io, dataDirectory: string): readonly string[] {
   const directory = resolve(io.workingDirectory, dataDirectory, 'logs')
   let names: string[]

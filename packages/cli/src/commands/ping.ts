@@ -118,7 +118,10 @@ function isSuccess(response: Json): boolean {
   return textOf(response, 'result') === 'received-response' && status >= 200 && status < 300
 }
 
-/** Checks whether the application lacks the default status page but Waiter still counts it as healthy. */
+/**
+ * Returns true if the service sets no `health-check-url`, responded to the ping, and counts as healthy. Such an
+ * application works even though it does not serve the default health check path.
+ */
 function servesWithoutPage(answer: Json): boolean {
   const isPageChosen = objectOf(answer, 'service-description')['health-check-url'] !== undefined
   const isHealthy = objectOf(answer, 'service-state')['healthy?'] === true
@@ -154,7 +157,10 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value !== ''
 }
 
-/** Waits until the leader reports the service as running, which may lag behind the first response. */
+/**
+ * Waits until the leader reports the service as running. That can happen some time after an instance has responded to
+ * the ping.
+ */
 async function waitForRunning(api: WaiterApi, serviceId: string, first: string, deadlineMs: number): Promise<string> {
   let status = first
   while (status !== 'Running' && performance.now() < deadlineMs) {

@@ -45,7 +45,9 @@ function toData(found: readonly ClusterAnswer<Found>[]): Json {
   return { clusters: Object.fromEntries(clusters), count: found.length }
 }
 
-/** Keys left out of the field list, because they are shown separately or are of no interest. */
+/**
+ * The token keys that `waiter show` leaves out of its list of fields, because it prints them separately or not at all.
+ */
 const APART = ['cmd', 'env', 'previous']
 
 function renderToken({ api, value: { stored, services = [] } }: ClusterAnswer<Found>, token: string, io: Io): string {

@@ -52,7 +52,10 @@ export async function restoreSnapshot(
   return EXIT.ok
 }
 
-/** `waiter cluster recover`: writes back the tokens that Redis has lost, or accepts their loss. */
+/**
+ * `waiter cluster recover`: after Redis has lost tokens, makes Waiter write them back to Redis. With `--accept-loss`,
+ * Waiter drops them instead.
+ */
 export async function recoverTokens(
   context: CommandContext,
   { acceptLoss = false }: { readonly acceptLoss?: boolean },
@@ -81,12 +84,18 @@ async function checkSnapshot(file: string): Promise<{ readonly header: SnapshotH
   return { header: reader.finish(), bytes }
 }
 
-/** Reads at most `bytes`, so that only the verified part is sent even if the file grows. */
+/**
+ * Streams at most `bytes` bytes of a snapshot file, so that only the verified part is uploaded even if the file grows
+ * afterwards.
+ */
 function readPieces(file: string, bytes: number = Number.POSITIVE_INFINITY) {
   return createReadStream(file, { highWaterMark: PIECE_BYTES, end: bytes - 1 })
 }
 
-/** Reports a failure of `step` as a problem with the file, not with the cluster. */
+/**
+ * Runs `step`, an access to the snapshot file. If it fails, the error names the file, so that the user does not suspect
+ * the cluster.
+ */
 function writing<T>(file: string, step: () => T): T {
   try {
     return step()

@@ -26,8 +26,8 @@ export async function ssh(
   words: readonly string[],
   options: SshOptions,
 ): Promise<number> {
-  // With an instance id, search active, failed and killed instances unless a flag excludes them, because the id is
-  // unambiguous.
+  // Choose the instance states to search. An instance id is unambiguous, so with one, every state is searched unless a
+  // flag excludes it.
   const wanted: InstanceChoice['states'] = (['active', 'failed', 'killed'] as const).filter(
     state => options[state] ?? options.instanceId,
   )

@@ -44,7 +44,10 @@ export interface RestoreOptions {
   readonly force?: boolean
 }
 
-/** `waiter token-syncer restore-tokens FILE`: writes the tokens that are missing or older in the cluster. */
+/**
+ * `waiter token-syncer restore-tokens FILE`: writes each token from a backup file that the cluster lacks, or of which
+ * the cluster has an older version.
+ */
 export async function restoreTokens(context: CommandContext, file: string, options: RestoreOptions): Promise<number> {
   const api = onlyCluster(context)
   const saved = await readDocument(context.io, file, 'json')

@@ -17,7 +17,10 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   version: '--version 1',
 }
 
-/** Lists the required parameters that a token lacks. This is not an error, because requests may supply them. */
+/**
+ * Lists the required parameters that a token lacks. Such a token is still valid, because each request may supply the
+ * missing parameters in its headers.
+ */
 export async function findMissingParameters(api: WaiterApi, body: JsonObject): Promise<readonly string[]> {
   const missing = findMissing(body, createServicesConfig())
   if (missing.length === 0) return missing

@@ -50,7 +50,8 @@ export async function writeToken(
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
   const kept = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
-  // A file replaces each of its top-level keys entirely, while flags are merged into maps.
+  // When updating, a top-level key in the file replaces the stored value entirely. A flag such as `--env.COLOUR`
+  // changes only one entry of the stored map.
   const body =
     kind === 'create' || stored === undefined
       ? mergeDeep(wanted.file, wanted.flags)

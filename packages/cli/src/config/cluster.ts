@@ -38,6 +38,6 @@ export interface CliConfig {
   readonly hasClusters: boolean
   /** The credentials to use with `--url`. */
   readonly credentials: Credentials | undefined
-  /** The file's name, for messages. Undefined if there is no file. */
+  /** The name of the configuration file, for use in messages. Undefined if there is no such file. */
   readonly file: string | undefined
 }

@@ -36,7 +36,10 @@ export async function readConfigFiles(
   return { file: layers.map(({ file }) => file).join(' with '), config }
 }
 
-/** Reads the named file, which must exist, or else the first of the defaults that exists. */
+/**
+ * Reads one configuration file: the one that the user named, which must exist, or else the first default file that
+ * exists.
+ */
 async function readLayer(
   io: ConfigIo,
   named: string | undefined,
@@ -73,14 +76,15 @@ async function mergeAndCheck(layers: readonly Layer[], io: ConfigIo): Promise<Co
   for (const path of unknown.slice(0, MISTAKES_SHOWN_MAX))
     io.err(`waiter: ${locate(layers, path)}: unknown key, ignored`)
   const mistakes = issues.filter(({ code }) => code !== 'unrecognized_keys').slice(0, MISTAKES_SHOWN_MAX)
-  // The input can be returned as is, because the schema applies no defaults and converts nothing.
+  // Return the merged files instead of the schema's output. The two are equal, because the schema applies no defaults
+  // and converts nothing.
   if (mistakes.length === 0) return merged as ConfigFile
   throw cliError('config', mistakes.map(({ path, message }) => `${locate(layers, path)}: ${message}`).join('\n'))
 }
 
 /**
- * Formats a key's location, using the last file that contains the key or its nearest parent. List items are not
- * considered, because lists are not merged.
+ * Formats the location of a key for an error message. It names the last configuration file that contains the key or its
+ * nearest parent. List indexes are ignored, because a list always comes whole from one file.
  */
 function locate(layers: readonly Layer[], path: readonly PropertyKey[]): string {
   const keys = path.map(String)

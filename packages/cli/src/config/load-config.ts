@@ -5,7 +5,10 @@ import { type ConfigIo, readConfigFiles } from './config-files.ts'
 import type { AuthSection, ConfigFile } from './config-schema.ts'
 
 const MS_PER_S = 1000
-/** Limits retries because the delay doubles each time. Ten retries already take over three minutes. */
+/**
+ * The highest retry count that a user may configure. The delay doubles with each retry, so ten already take over three
+ * minutes.
+ */
 const RETRIES_MAX = 10
 const TIMEOUT_S_MAX = 3_600
 

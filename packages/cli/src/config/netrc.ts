@@ -28,7 +28,8 @@ export function findNetrcLogin(
     return user === undefined ? undefined : { kind: 'basic', user, pass: entry?.get('password') ?? '' }
   } catch (error) {
     const { code = '', message } = error as NodeJS.ErrnoException
-    // Ignore these errors silently, because service accounts often have no home directory, or use another user's.
+    // Do not warn if `.netrc` is missing or inaccessible, because service accounts often have no home directory, or use
+    // another user's.
     if (!['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) io.err(`waiter: ignoring ${file}: ${message}`)
     return undefined
   }

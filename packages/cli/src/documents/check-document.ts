@@ -1,7 +1,10 @@
 import { findTokenKeyProblems, type TokenKeyProblem } from '@waiter/services'
 import type { DocumentProblem, TokenDocument } from './token-document.ts'
 
-/** The maps whose values must all be strings. Users often forget to quote ports and booleans in them. */
+/**
+ * The token keys whose values are maps of strings. They are checked because users often forget to quote ports and
+ * booleans, which YAML then does not read as strings.
+ */
 const TEXT_MAPS = ['env', 'metadata']
 
 /** Validates a document locally, before it is sent to Waiter. */

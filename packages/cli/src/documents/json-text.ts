@@ -39,7 +39,10 @@ function findCommonMistake(text: string): { readonly line: number; readonly hint
   }
 }
 
-/** Uses the YAML parser to locate an error, because most invalid JSON is also invalid YAML. */
+/**
+ * Finds the position of a JSON syntax error with the YAML parser. This works because most invalid JSON is also invalid
+ * YAML.
+ */
 async function findYamlProblem(text: string): Promise<number | undefined> {
   const { LineCounter, parseDocument } = await import('yaml')
   const lines = new LineCounter()

@@ -82,7 +82,10 @@ function readOne({ file, document, lines }: Source, node: unknown, expected: str
   }
 }
 
-/** Returns the node (key or list item) of the deepest path segment that exists in the file. */
+/**
+ * Returns the YAML node (a key or a list item) at `path`. If the file lacks part of the path, returns the deepest node
+ * that exists.
+ */
 function keyAt(map: YAMLMap, path: readonly string[]): Node | undefined {
   let found: Node | undefined
   let node: unknown = map

@@ -18,7 +18,7 @@ export async function readText(io: Io, name: string): Promise<string> {
 
 /** @throws {Error} if the file is too large or is not text; file system errors keep their `code` */
 export function readTextFile(path: string, bytesMax: number): string {
-  // A pipe has no size, so the limit is checked again after reading.
+  // The input may be a pipe, whose size `stat` cannot report, so the size limit is checked again after reading.
   const bytes = statSync(path).size > bytesMax ? undefined : readFileSync(path)
   if (bytes === undefined || bytes.length > bytesMax) throw new Error(`it is larger than ${bytesMax} bytes`)
   return decodeText(bytes)

@@ -39,12 +39,13 @@ const NOT_FOUND = 404
 const PARTIAL = 206
 const UNSATISFIABLE = 416
 /**
- * Extra time beyond the ping's timeout: querying all routers takes up to 6 s, and the response needs time to arrive.
+ * How much longer than a ping's timeout the client waits for the response. The server needs up to 6 s to query all
+ * routers, and the response needs time to arrive.
  */
 const PING_SLACK_MS = 15_000
-/** The server waits at most this long in one call. */
+/** The longest time that the server waits within one API call, such as a ping. A longer wait takes several calls. */
 export const CALL_MS_MAX = 3_600_000
-/** The longest time that the server agrees to wait for its routers after a kill. */
+/** The highest timeout that the server accepts when it kills a service and waits for the routers to drop it. */
 const KILL_MS_MAX = 300_000
 
 /** A typed client for Waiter's API. It throws on every unexpected response. */
@@ -346,7 +347,10 @@ function query(parameters: Query): string {
   return search.toString()
 }
 
-/** Checks that a "not found" response comes from Waiter itself, not from another server. */
+/**
+ * Returns true for a 404 with Waiter's error body. Any other 404 may come from a different server, so it does not show
+ * that the object is missing.
+ */
 function isAbsent(answer: ApiAnswer): boolean {
   return answer.status === NOT_FOUND && readWaiterError(answer) !== undefined
 }

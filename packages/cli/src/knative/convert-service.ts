@@ -7,7 +7,10 @@ import { convertTimeouts, convertTraffic } from './convert-traffic.ts'
 import { Fields, type Note } from './fields.ts'
 
 export interface ConvertOptions {
-  /** Knative's domain. If set, the token is named after the service's host there; otherwise after the service. */
+  /**
+   * The domain under which Knative serves its services. If set, the token is named after the service's host name in
+   * that domain. Otherwise it gets the service's name.
+   */
   readonly domain?: string | undefined
   /** The run-as user and the token's owner. The default is the requester. */
   readonly runAsUser?: string | undefined
@@ -73,7 +76,10 @@ function withoutRepeats(notes: readonly Note[]): readonly Note[] {
   return [...new Map(notes.map(note => [JSON.stringify(note), note])).values()]
 }
 
-/** Moves the container that has a port to the front. If none has one, the order is kept. */
+/**
+ * Moves the container that declares a port to the front, because that one is the application and the others are
+ * sidecars. If none declares a port, the order is kept.
+ */
 function choose(containers: readonly Fields[]): readonly Fields[] {
   const serving = containers.find(container => container.has('ports')) ?? containers[0]
   return serving === undefined ? [] : [serving, ...containers.filter(container => container !== serving)]
@@ -84,7 +90,7 @@ function versionOf(revision: string | undefined, { image }: JsonObject): string 
   return revision ?? tag ?? '1'
 }
 
-/** Converts the labels that users search services by. */
+/** Converts the Service's Kubernetes labels to token metadata, except the internal labels of Knative and its tools. */
 function convertLabels(labels: Fields): JsonObject {
   if (labels.text(VISIBILITY) === 'cluster-local')
     labels.note([VISIBILITY], 'whoever reaches a router reaches its services')

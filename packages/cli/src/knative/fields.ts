@@ -144,7 +144,10 @@ function isNothing(value: unknown): boolean {
   return value == null || value === false || (typeof value === 'object' && Object.keys(value).length === 0)
 }
 
-/** Returns the last key of a path. The line number in the message identifies the rest. */
+/**
+ * Names a field by the last key of its path, plus any list indexes. The full path is not needed, because the message
+ * also gives the line number.
+ */
 function nameOf(path: readonly string[]): string {
   const at = path.findLastIndex(step => !/^\d+$/.test(step))
   return path.slice(at).reduce((name, index) => `${name}[${index}]`)

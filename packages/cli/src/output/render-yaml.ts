@@ -26,7 +26,8 @@ export function renderYaml(data: unknown): string {
   visit(document, {
     Scalar: (_, scalar) => {
       const { value } = scalar
-      // Escapes such as `\u009b` work only in double quotes.
+      // Use double quotes for a string that needs escaping or quoting, because YAML interprets escapes such as `\u009b`
+      // only inside double quotes.
       if (typeof value === 'string' && (escaped(value) !== value || NEEDS_QUOTES.test(value)))
         scalar.type = 'QUOTE_DOUBLE'
     },

@@ -17,7 +17,8 @@ const SELF_SIGNED =
 export function planFirstFiles(machine: Machine): readonly Step[] {
   const create = (path: string, what: string, mode: number, render: () => string): Step[] =>
     machine.has(path) ? [] : [{ text: `write ${path}: ${what}`, run: () => machine.write(path, render(), mode) }]
-  // If a server configuration exists, create no API key or certificate, because it would not refer to them.
+  // If a server configuration already exists, do not create an API key or a certificate, because that configuration
+  // would not use the new files.
   if (machine.has(SERVER_CONFIG)) return []
   return [
     ...create(CERTIFICATE, 'a self-signed certificate', 0o640, () => execute('openssl', ...SELF_SIGNED.split(' '))),

@@ -3,7 +3,10 @@ import { existsSync, lstatSync, mkdirSync, readFileSync, readlinkSync, renameSyn
 import { dirname, join } from 'node:path'
 import { replaceFile } from '@waiter/base/node'
 
-/** The timeout for a command. It exceeds the systemd unit's timeout for a reload. */
+/**
+ * The timeout for a program that setup runs. It is longer than the systemd unit's reload timeout, so that setup does
+ * not interrupt a slow reload.
+ */
 const COMMAND_MS_MAX = 660_000
 
 /** One step of a setup plan. Every step can safely be repeated after a crash. */

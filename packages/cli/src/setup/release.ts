@@ -1,4 +1,7 @@
-/** A release is a copy of this Waiter's build and its Node. npm can then replace the original while the copy runs. */
+/**
+ * Installs releases. A release is a private copy of Waiter's build and of the Node binary, so that npm can replace the
+ * original package while the copy keeps running.
+ */
 import { createHash } from 'node:crypto'
 import { cpSync, globSync, lstatSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +31,8 @@ export function nameRelease(): string {
 }
 
 export function copyRelease(target: string): void {
-  // Waiter runs from its TypeScript sources only if `dist` may be missing or out of date, so refuse to copy it.
+  // Refuse to install a Waiter that is running from its TypeScript sources, because its build in `dist` may then be
+  // missing or out of date.
   if (THIS_RELEASE.entry.endsWith('.ts'))
     throw new Error(
       'this checkout is not built. Make it writable and run packages/cli/bin/waiter.mjs, or install a package.',
@@ -36,7 +40,8 @@ export function copyRelease(target: string): void {
   for (const file of listOwnFiles()) cpSync(join(ROOT, file), join(target, 'waiter', file))
   cpSync(process.execPath, join(target, 'bin/node'))
   writeFileSync(join(target, 'bin/waiter'), COMMAND, { mode: 0o755 })
-  // Root runs these files, so the owner of the originals must not own the copies.
+  // Make root the owner of the copied files. Root runs them, so the user who owns the originals must not be able to
+  // change them.
   execute('chown', '-hR', '0:0', target)
   execute('chmod', '-R', 'a+rX,go-w', target)
   execute(join(target, 'bin/waiter'), 'up', '--help')

@@ -25,7 +25,7 @@ export interface Source extends Trace {
 type Conditions = Pick<Setup, 'startSeconds' | 'startSpread' | 'seed'>
 
 export interface Outcome extends Variant, Omit<Run, 'waits'> {
-  /** Instance-seconds relative to the baseline. */
+  /** The total running time of this policy's instances, relative to that of the baseline policy. */
   readonly cost: number
   readonly waits: Waits
   /** The average number of scaling changes per service and hour. */

@@ -28,7 +28,10 @@ export interface TraceOptions {
   /** Mean durations by service, from `parseDurations`. */
   readonly durations?: ReadonlyMap<string, number> | undefined
   readonly durationSecondsMax?: number | undefined
-  /** The factor by which each interval of a rate profile is lengthened. */
+  /**
+   * The factor by which time is stretched in a trace that gives a request rate per interval. With 2, each interval
+   * lasts twice as long.
+   */
   readonly stretch?: number | undefined
 }
 

@@ -25,7 +25,10 @@ const UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(?:mins?|minutes?)$/, 60],
   [/^(?:h|hours?)$/, 3_600],
 ]
-/** Larger timestamps must be in a smaller unit than seconds, because this many seconds since 1970 is the year 5138. */
+/**
+ * The largest Unix timestamp that is read as seconds. It falls in the year 5138, so a larger number must be in a
+ * smaller unit, such as milliseconds.
+ */
 const EPOCH_SECONDS_MAX = 1e11
 
 export interface Column {
@@ -35,7 +38,10 @@ export interface Column {
 }
 
 export type Columns = { readonly [Role in keyof typeof NAMES]?: Column } & {
-  /** In a table with one row per service: the columns with the counts of consecutive minutes. */
+  /**
+   * The indexes of the columns that hold the request counts of consecutive minutes. Used for traces with one row per
+   * service.
+   */
   readonly minutes: readonly number[]
   /** The names of the unrecognized columns. */
   readonly unknown: readonly string[]

@@ -37,7 +37,8 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
   const lines = [screen.style('bold', lineOf('NAME', HEAD))]
   let shown = 0
   for (const row of services) {
-    // A long name gets a line of its own, so that it can be copied.
+    // A service name that is too long for its column gets a line of its own instead of being truncated, so that users
+    // can copy it.
     const isLong = row.name.length > nameWidth
     const line = lineOf(isLong ? '' : row.name, cells[shown]!)
     const figures =
@@ -69,7 +70,7 @@ function cellsOf(row: ShownRow, versionWidth: number, nowMs: number): readonly s
     String(row['waiting-requests']),
     medianMs === null ? '-' : renderMs(medianMs).replace(' ', ''),
     String(row.errors ?? '-'),
-    // The router's clock may be ahead of this one.
+    // The router's clock may be ahead of this machine's, so treat a request time in the future as an age of zero.
     last === null ? '-' : renderAge(last, Math.max(nowMs, Date.parse(last))).replaceAll(/ ago| /g, ''),
   ]
 }

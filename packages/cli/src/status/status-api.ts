@@ -30,7 +30,7 @@ interface Answers {
   'POST /token-restart': Restart
 }
 
-/** These calls may first stop instances, which can take up to 300 s. */
+/** The API calls that need a longer timeout, because they may first stop instances, which can take up to 300 s. */
 const SLOW_CALLS: readonly (keyof Answers)[] = ['POST /token-retry', 'POST /token-restart']
 const SLOW_CALL_MS = 340_000
 const PASSING_STATUSES = [502, 503, 504]

@@ -18,7 +18,10 @@ export interface StatusOptions extends FormatOptions {
 type Overviews = readonly ClusterAnswer<Overview>[]
 type Query = Parameters<typeof ask>[2]
 
-/** Moves the cursor to the top, and erases the screen from there. No mode changes, so Ctrl-C leaves nothing to restore. */
+/**
+ * The escape sequence that moves the cursor to the top left and erases the screen. It changes no terminal mode, so
+ * nothing needs restoring after Ctrl-C.
+ */
 const REDRAW = '\u001b[H\u001b[J'
 const MS_PER_SECOND = 1_000
 

@@ -13,8 +13,8 @@ import { poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './w
 /** The length of a displayed etag, which is enough to distinguish a token's versions. */
 const ETAG_CHARS = 8
 /**
- * Limits the polls that find the service idle. A failing service is briefly idle during a restart; one that stays idle
- * was scaled to zero.
+ * The CLI stops waiting for a service after this many polls find it idle. A failing service is idle only briefly, while
+ * it restarts, so one that stays idle was scaled to zero.
  */
 const IDLE_POLLS_MAX = 5
 
