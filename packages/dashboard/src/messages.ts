@@ -26,7 +26,10 @@ export interface ServiceView {
   readonly baseUrl: string
 }
 
-/** The view that a viewer has open. Viewers of the same view get the same messages. */
+/**
+ * The dashboard screen that a browser has open, such as the service list. Browsers with the same view get the same
+ * messages.
+ */
 export type View = ListView | ServiceView | { readonly kind: 'cluster' }
 
 export interface Listing {
@@ -67,7 +70,10 @@ export interface Members {
   }[]
 }
 
-/** The first message of a stream has all parts of its view. Later messages have the parts that changed. */
+/**
+ * The data of a dashboard view, divided into parts that are updated separately. The first message of a stream has all
+ * parts, and later messages have only those that changed.
+ */
 export interface Parts {
   /** The router's clock, in milliseconds since the epoch. */
   readonly time?: number
@@ -79,12 +85,12 @@ export interface Parts {
   readonly status?: StatusRow
   readonly explanation?: Omit<Explanation, 'status'>
   readonly url?: string | null
-  /** True if the viewer is the owner, the editor or an administrator. */
+  /** True if the logged-in user is the token's owner or editor, or an administrator. */
   readonly isOwn?: boolean
   readonly cluster?: Members
 }
 
-/** The session data that the document passes to its script. */
+/** The details of the logged-in user's session, which the HTML page passes to the dashboard's script. */
 export interface Session {
   readonly user: string
   readonly isAdministrator: boolean

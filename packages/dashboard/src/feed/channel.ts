@@ -1,8 +1,8 @@
 import type { Parts } from '../messages.ts'
 
-/** The response stream of one viewer. */
+/** The HTTP response through which one open dashboard page receives its updates. */
 export interface Output {
-  /** Returns false if the caller must wait for `onDrain`. */
+  /** Writes to the response. Returns false if its buffer is full; the next write must then wait for `onDrain`. */
   write(piece: Uint8Array): boolean
   end(): void
   onDrain: (() => void) | null
@@ -12,7 +12,9 @@ export interface Output {
 interface Viewer {
   messagesLeft: number
   isBlocked: boolean
-  /** True if the viewer has received every change so far. */
+  /**
+   * True if this browser has received every update so far, so that it needs only the changes instead of the whole view.
+   */
   isCurrent: boolean
 }
 

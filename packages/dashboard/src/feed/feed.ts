@@ -6,7 +6,7 @@ import { openReader, type Reader, type Sources } from './readers.ts'
 import { RowIndex } from './row-index.ts'
 
 export const VIEWERS_MAX = 500
-/** The update interval. Figures that change more often are hard to read. */
+/** How often the dashboard sends updates to browsers. Numbers that change more often are hard to read. */
 export const UPDATE_MS = 2_000
 /**
  * The number of messages after which an event stream ends, which takes five minutes. The page then reconnects, and its
@@ -23,7 +23,10 @@ const SLOW_LEADER = { message: 'The router is waiting for the leader.', isMissin
 interface Topic {
   readonly channel: Channel
   readonly reader: Reader
-  /** The number of updates that have come due since the current read began, or 0 if no read is running. */
+  /**
+   * How many update intervals have passed while the view's data is still being read, or 0 if no read is running. It is
+   * used to detect a slow leader.
+   */
   due: number
 }
 
@@ -33,7 +36,7 @@ interface Following {
   stop(): void
 }
 
-/** Keeps all viewers of one router up to date. It does nothing while there are none. */
+/** Streams updates to all dashboard pages that are connected to this router. It does no work while none is open. */
 export class Feed {
   readonly #sources: Sources
   readonly #log: Logger
@@ -102,7 +105,7 @@ export class Feed {
     if (this.#prune() === 0 && ++this.#idleUpdates >= LINGER_UPDATES) this.stop()
     for (const topic of [...this.#topics.values()]) {
       if (topic.channel.size > 0) void this.#publish(topic)
-      // Yield between views, so that they do not delay requests to services.
+      // Yield to the event loop after each dashboard view, so that updating many views does not delay proxied requests.
       await nextTurn()
     }
   }
@@ -121,7 +124,8 @@ export class Feed {
 
   async #publish(topic: Topic): Promise<void> {
     topic.due += 1
-    // Report a slow leader. Without any message, the page would assume that its connection to this router is broken.
+    // Tell the browser when a read from the leader has taken over two update intervals. Without any message, the page
+    // would assume that its connection to this router is broken.
     if (topic.due > 2) topic.channel.publish({ problem: SLOW_LEADER })
     if (topic.due > 1) return
     const parts = await this.#read(topic.reader)

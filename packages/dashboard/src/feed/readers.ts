@@ -8,7 +8,7 @@ export interface Sources {
   readonly overview: {
     readonly rows: ReadonlyMap<string, StatusRow>
     readonly warnings: readonly string[]
-    /** False until a leader has responded. Until then there are no rows. */
+    /** False until this router has received service status from a leader. Until then it has no status rows to show. */
     readonly isInformed: boolean
     refresh(): Promise<void>
     subscribe(listener: (change: RowChange) => void): () => void
@@ -32,7 +32,7 @@ export interface Reader {
  * limit.
  */
 const EXPLANATION_READS_MAX = 30
-/** The maximum number of reads for which the cached list of cluster members is reused. */
+/** The cached list of cluster members is reused for at most this many dashboard updates before it is fetched again. */
 const MEMBERS_READS_MAX = 3
 const EXPLAINED = ['state', 'needs-attention', 'instances', 'wanted-instances', 'service-id', 'wanted-version'] as const
 

@@ -1,6 +1,9 @@
 import { compareRows, type StatusRow } from '@waiter/services/status'
 
-/** A mutable holder of a row. It is reused as long as the row's owner and sort position stay the same. */
+/**
+ * Holds one service's status row in the sorted lists. An update replaces the row in place, unless it changes the
+ * service's owner or sort position.
+ */
 export interface Cell {
   row: StatusRow
   /** The row's position in the sort order, or `REMOVED`. */
@@ -63,7 +66,7 @@ export class RowIndex {
     this.#byName.delete(name)
   }
 
-  /** Inserts the added cells and sorts again. The lists are almost sorted, so this takes linear time. */
+  /** Adds new rows to the sorted lists and sorts them again. The lists are almost sorted, so this takes linear time. */
   #reorder(added: readonly Cell[]): void {
     const join = (old: readonly Cell[], fresh: readonly Cell[]) =>
       old.concat(fresh).filter(cell => cell.rank !== REMOVED)

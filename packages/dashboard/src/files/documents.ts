@@ -37,7 +37,8 @@ function renderDocument(head: (nonce: string) => readonly string[], body: string
   const nonce = randomBytes(16).toString('base64')
   const policy = [
     "default-src 'none'",
-    // Use a nonce instead of 'self', because responses of services can have this origin too.
+    // Allow scripts by nonce instead of by 'self'. Proxied services can respond on the dashboard's origin, so 'self'
+    // would allow their scripts too.
     `script-src 'nonce-${nonce}'`,
     `style-src 'nonce-${nonce}'`,
     "connect-src 'self'",

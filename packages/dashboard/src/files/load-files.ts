@@ -25,7 +25,10 @@ export interface PageFiles {
   /** The path of each library, by the name that imports use. */
   readonly libraries: Readonly<Record<string, string>>
   readonly entry: string
-  /** The entry module's static imports. Browsers preload them together instead of level by level. */
+  /**
+   * The modules that the page's entry script imports statically. The browser preloads them all at once, instead of
+   * discovering them one level of imports at a time.
+   */
   readonly preloads: readonly string[]
 }
 

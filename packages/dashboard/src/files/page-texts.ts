@@ -1,4 +1,7 @@
-/** Reads the scripts and styles of the page. The build replaces this module with the values that it exports. */
+/**
+ * Reads the dashboard's scripts and styles from disk. The build replaces this module with the values that it exports,
+ * so a built Waiter does not need the source files.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'

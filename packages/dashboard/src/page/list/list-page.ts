@@ -8,7 +8,9 @@ import { changed, go, link } from '../state/address.ts'
 import type { PageProps } from '../state/stream.ts'
 import { serviceTable } from './service-table.ts'
 
-/** The debounce delay of the search box, because each search opens a new stream. */
+/**
+ * The debounce delay of the search box. Each search opens a new event stream, so the page waits for a pause in typing.
+ */
 const TYPING_MS = 150
 const FILTERS: readonly (readonly [Filter, string])[] = [
   ['all', 'All'],

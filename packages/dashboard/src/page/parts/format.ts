@@ -1,6 +1,9 @@
 export const NONE = '–'
 
-/** Ages below this are shown as "just now". Rows lag by a few seconds, so exact values would only flicker. */
+/**
+ * Ages below this are shown as "just now". The dashboard's data is a few seconds old anyway, so exact ages would only
+ * flicker.
+ */
 const JUST_NOW_MS = 10_000
 const UNITS = [
   ['d', 86_400_000],

@@ -14,7 +14,9 @@ const histories = new Map<string, readonly Sample[]>()
 const Plot = lazy(async () => (await import('./plot.ts')).Plot)
 
 export interface TrendProps {
-  /** The key under which the samples are cached. It identifies what the values describe. */
+  /**
+   * Identifies what the plot measures, such as one service. It is the key under which the plot's samples are cached.
+   */
   readonly subject: string
   readonly title: string
   readonly time: number

@@ -7,7 +7,10 @@ import { callApi, describeFailure, pause, useLoop } from '../state/requests.ts'
 const LINES_MAX = 1_000
 /** The long-poll duration, which stays below the timeouts of common load balancers. */
 const WAIT_SECS = 25
-/** The pause between reads, which limits polling of a service that logs continuously. */
+/**
+ * The pause between two requests for log lines. Without it, the page would poll nonstop while a service logs
+ * continuously.
+ */
 const PAUSE_MS = 2_000
 /** The log scrolls automatically while the user is within this many pixels of its end. */
 const END_PX = 24
@@ -89,7 +92,8 @@ function useLog(selection: Record<string, string>): Shown {
         const piece: Piece = await (await callApi(path + next, { signal })).json()
         lines = next === '' ? piece.lines : [...lines, ...piece.lines].slice(-LINES_MAX)
         setShown({ lines, warnings: piece.warnings })
-        // If the page has fallen behind, skip to the end of the log.
+        // If more lines are waiting than one response holds, drop the cursor, so that the next request skips to the end
+        // of the log.
         next = next !== '' && piece.more ? '' : `&wait=${WAIT_SECS}&cursor=${encodeURIComponent(piece.cursor)}`
         await pause(PAUSE_MS)
       },

@@ -39,7 +39,8 @@ export function Timeline({ decisions, events }: History): ComponentChild {
 }
 
 /**
- * Returns the healthy and wanted instance counts after each entry. For an idle token, it uses the most recent service.
+ * Returns the numbers of healthy and wanted instances after each timeline entry. If the token is idle and so has no
+ * current service, the numbers are those of its most recent service.
  */
 export function instanceHistory(history: History, serviceId: string | null): Sample[] {
   const entries = newestFirst(history)

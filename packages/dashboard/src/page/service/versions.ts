@@ -93,7 +93,7 @@ interface History {
   readonly problem?: string
 }
 
-/** Reads the history again whenever one of `causes` changes. */
+/** Fetches a token's version history, and fetches it again whenever a value in `causes` changes. */
 function useHistory(query: string, causes: readonly unknown[]): History {
   const [history, setHistory] = useState<History>({ versions: [] })
   useEffect(() => {

@@ -38,8 +38,8 @@ export interface Loop {
 }
 
 /**
- * Repeats a request while the tab is visible, until `key` changes or the user is refused. Hidden tabs must pause,
- * because all tabs of a browser share six connections to a router.
+ * Repeats a request while the tab is visible, until `key` changes or the user is denied access. Hidden tabs must pause,
+ * because a browser allows only six connections to a router across all its tabs.
  */
 export function useLoop(key: string, open: () => Loop): void {
   useLayoutEffect(() => {

@@ -4,7 +4,10 @@ import { callApi, describeFailure, pause, Refusal, useLoop } from './requests.ts
 
 /** The router sends a message every few seconds, so a connection that is idle for this long is treated as broken. */
 const SILENCE_MS_MAX = 20_000
-/** The delay before reconnecting. A router that shuts down ends all its streams at the same time. */
+/**
+ * The delay before the page reopens an event stream that has ended. A router that shuts down ends all its streams at
+ * once, so browsers should not reconnect immediately.
+ */
 const RECONNECT_MS = 500
 
 export type Connection = 'connecting' | 'live' | 'lost'
@@ -28,7 +31,10 @@ interface Stream extends Pick<PageProps, 'parts' | 'source'> {
 
 const NOTHING: Stream = { page: '', parts: {}, source: '', connection: 'connecting' }
 
-/** Subscribes to the view for this query. While `page` stays the same, the old data is kept until new data arrives. */
+/**
+ * Subscribes to updates of the dashboard view that `query` selects. If the query changes within the same `page`, as in
+ * a search, the old data stays visible until new data arrives.
+ */
 export function useStream(query: string, page: string): Stream {
   const [stream, setStream] = useState(NOTHING)
   const ofPage = (known: Stream): Stream => (known.page === page ? known : { ...NOTHING, page })
