@@ -18,7 +18,7 @@ export interface SigningKey {
   readonly publicKey: KeyObject
 }
 
-/** A pending authorization request. */
+/** An OAuth authorization code that was issued and has not been exchanged for a token yet. */
 interface Grant {
   readonly clientId: string
   readonly redirectUri: string
@@ -177,8 +177,8 @@ export class TestIdentityProvider implements AsyncDisposable {
   }
 
   /**
-   * Checks that the client identifies itself in one way only: by Basic credentials if it has a secret, otherwise in the
-   * form.
+   * Checks that the OAuth client authenticates in exactly one way: with Basic credentials if it has a secret, and
+   * otherwise with `client_id` in the form body.
    */
   #isClient({ headers }: IncomingMessage, form: URLSearchParams, clientId: string): boolean {
     if (this.clientSecret === undefined)

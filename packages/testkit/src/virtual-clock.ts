@@ -55,7 +55,7 @@ export class VirtualClock implements Clock {
     this.#wallShiftMs += byMs
   }
 
-  /** Runs promises and the tasks given to `soon` until none is left. */
+  /** Runs pending promise callbacks and the tasks queued with `soon` until none is left. Time does not advance. */
   async settle(): Promise<void> {
     for (let turn = 0; turn < TURNS_MAX; turn++) {
       for (const task of this.#soon.splice(0)) task()
@@ -65,7 +65,10 @@ export class VirtualClock implements Clock {
     throw new Error(`tasks are still being queued after ${TURNS_MAX} turns`)
   }
 
-  /** Advances the clock. Each timer fires at its own time, and the clock settles after each. */
+  /**
+   * Advances the clock by `ms`. Each timer fires at its due time, and the promise callbacks and queued tasks that it
+   * triggers run before the next timer fires.
+   */
   async advance(ms: number): Promise<void> {
     const due = this.#takeDue(this.#nowMs + ms)
     await this.settle()
@@ -75,7 +78,10 @@ export class VirtualClock implements Clock {
     }
   }
 
-  /** Advances the clock and fires the due timers, without settling. */
+  /**
+   * Advances the clock and fires the due timers synchronously. Promise callbacks and queued tasks do not run in
+   * between.
+   */
   advanceSync(ms: number): void {
     for (const task of this.#takeDue(this.#nowMs + ms)) task()
   }

@@ -10,7 +10,10 @@ export interface WaitOptions {
  * The default timeout of a wait. It lets a hung test report what it waits for before the runner kills it after 240 s.
  */
 const WAIT_MS_MAX = 60_000
-/** The pause between two polls grows with the wait: constant polling costs more CPU time than most tests themselves. */
+/**
+ * The shortest pause between two polls. The pause grows during a long wait, because polling at this rate would cost
+ * more CPU time than most tests do.
+ */
 const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 250
 

@@ -1,7 +1,7 @@
 /** The parameters of a call to `/async/request`. */
 export interface AsyncOrder {
   readonly requestId: string
-  /** How long "processing" takes. */
+  /** How long the test backend reports the async request as still processing. */
   readonly delayMs: number
   /** How long the result is kept after processing ends. */
   readonly storeMs: number

@@ -11,7 +11,7 @@ export interface KitchenState {
   readonly 'total-ws-requests': number
 }
 
-/** The state that pages and WebSockets share. */
+/** The test backend's state, which its HTTP handlers and WebSocket handlers share. */
 export interface KitchenContext {
   readonly options: KitchenOptions
   readonly asyncRequests: AsyncRequests
@@ -25,6 +25,8 @@ export interface KitchenContext {
    * 200.
    */
   defaultStatus(visit: Visit): number
-  /** Exits the process. An in-process kitchen closes all connections instead. */
+  /**
+   * Exits the test backend's process. A backend that runs inside the test process closes all its connections instead.
+   */
   exit(code: number): void
 }

@@ -10,7 +10,7 @@ try {
   const kitchen = createKitchen(parseKitchenFlags(process.argv.slice(2)))
   const url = await kitchen.listen()
   process.stdout.write(`kitchen is listening on ${url}\n`)
-  // Flush now, because Node writes the cache only on exit, and tests kill their kitchens.
+  // Write the compile cache to disk now. Node would write it only on a normal exit, and tests kill this process.
   nodeModule.flushCompileCache()
 } catch (error) {
   process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`)

@@ -8,7 +8,10 @@ export interface Bulk {
   readonly chunks: Iterable<Buffer> | AsyncIterable<Buffer>
 }
 
-/** A page's response, before the requested headers, chunks, delays and failures are applied. */
+/**
+ * The response that a handler of the test backend returns, before the `x-kitchen-` request headers add their headers,
+ * chunking, delays and failures.
+ */
 export interface Reply {
   readonly status: number
   readonly headers?: Readonly<Record<string, string>>

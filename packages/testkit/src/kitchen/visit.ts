@@ -12,7 +12,10 @@ export interface Visit {
   wishNumber(name: string, otherwise: number): number
   /** Returns true if `x-kitchen-<name>` is present and not `false`. */
   wishFlag(name: string): boolean
-  /** The number of body bytes received. It is final when the page handler runs, except for an echo. */
+  /**
+   * The number of request body bytes received so far. The whole body is read before the handler runs, unless the
+   * handler echoes the body as a stream.
+   */
   requestBytes: number
 }
 

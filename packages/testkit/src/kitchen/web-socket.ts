@@ -37,7 +37,7 @@ export async function serveWebSocket(kitchen: KitchenContext, { request, socket,
   const cid = request.headers['x-cid']
   if (cid !== undefined) server.on('headers', lines => lines.push(`x-cid: ${String(cid)}`))
   server.handleUpgrade(request, socket, head, client => {
-    // After a protocol error, the library closes the connection with the matching code.
+    // Ignore protocol errors, because the `ws` library already closes the connection with the matching close code.
     client.on('error', () => undefined)
     client.on('message', (data: Buffer, isBinary) => {
       const bytesMax = isBinary ? wsMaxBinaryMessageSize : wsMaxTextMessageSize

@@ -116,7 +116,10 @@ export class ObjectStore {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Returns the events after `version`, or the lowest version for which they are still known. */
+  /**
+   * Returns the events after the resource version `version`. If some were already discarded, returns instead the oldest
+   * version from which a watch can resume.
+   */
   eventsAfter(resource: Resource, version: number): readonly StoreEvent[] | { readonly oldest: number } {
     const { history, floor } = this.#of(resource)
     if (version < floor) return { oldest: floor }
@@ -131,7 +134,10 @@ export class ObjectStore {
     }
   }
 
-  /** Simulates a restore of etcd: versions restart, so the versions that clients hold are in the future. */
+  /**
+   * Simulates restoring etcd from a backup: the resource version counter restarts, so clients hold higher versions than
+   * the server has reached.
+   */
   rewindVersions(): void {
     this.#version = 1
     for (const collection of this.#collections.values()) {

@@ -239,7 +239,10 @@ export class FakeCluster implements AsyncDisposable {
   }
 }
 
-/** The API server's port is below both the ephemeral port range and the ports that Waiter's tests claim. */
+/**
+ * The fake API server's port. It lies below both the ephemeral port range and the ranges that Waiter's tests claim, so
+ * that neither can take it.
+ */
 const API_PORT = 10_443
 
 /** Starts a dedicated cluster for a test: `await using cluster = await startFakeCluster({ images })`. */

@@ -61,7 +61,10 @@ export class FakeApp {
     return this.#context.ports.length < this.definition.portDefinitions.length ? 'InsufficientPorts' : undefined
   }
 
-  /** Replaces the current deployment. If that one has not begun, the tasks that it would have killed keep running. */
+  /**
+   * Starts a deployment that replaces the one in progress. If the replaced deployment has not begun yet, the tasks that
+   * it would have killed keep running.
+   */
   deploy(definition: AppDefinition, victims: readonly string[] = []): { deploymentId: string; version: string } {
     this.definition = definition
     this.deployment = { id: randomUUID(), version: this.#now() }

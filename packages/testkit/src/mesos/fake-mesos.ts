@@ -21,7 +21,7 @@ export interface AgentSize {
 export interface FakeMesosOptions extends FakeAgentOptions {
   /** The number of masters; the default is one. The first is the leader. */
   readonly masters?: number
-  /** The agents; the default is one. Each has 150 ports, in ranges of three. */
+  /** The size of each agent; by default there is one agent. Each offers 150 ports, split into ranges of three ports. */
   readonly agents?: readonly AgentSize[]
   readonly seed?: number
 }

@@ -125,7 +125,8 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
         const ends = view.inState('f', 'failed').map(({ endedAtMs }) => endedAtMs ?? 0)
         return Math.max(0, ...ends) > seenMs && Math.max(...ends)
       })
-      // Retry after each failure, because `lower` can cancel an instance only between its failure and its restart.
+      // Retry after each failure of the instance, because `lower` (which reduces the instance count) can cancel an
+      // instance only between its failure and its restart.
     } while (!(await lower('f', 1)))
     await view.until('the lower count', () => (view.services.get('f')?.requested ?? 3) < 3)
     assert.equal(view.inState('s', 'failed', 'killed').length, 0)

@@ -33,12 +33,15 @@ export async function findFirstFailure(
 export interface MutantTotals {
   readonly planted: number
   readonly found: number
-  /** The highest seed that a search needed. */
+  /** The most seeds that had to be tried before any one of the deliberately planted bugs was found. */
   readonly slowestSeed: number
   readonly missed: readonly string[]
 }
 
-/** Searches for each planted bug, and prints one line about it. A missed bug shows a gap in the simulator. */
+/**
+ * Runs the simulator against each mutant (a deliberately planted bug), and prints whether it was detected. An
+ * undetected bug shows a gap in the simulator's checks.
+ */
 export async function searchMutants<Mutant extends { readonly name: string }>(
   mutants: readonly Mutant[],
   search: (mutant: Mutant) => Promise<SeedResult | undefined>,

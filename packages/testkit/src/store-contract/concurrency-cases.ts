@@ -63,7 +63,10 @@ async function distinctVersions(store: KeyValueStore): Promise<undefined> {
   )
 }
 
-/** Checks that a listing is consistent: `b` is always written after `a`, so no listing may show a newer `b`. */
+/**
+ * Checks that a listing is a consistent snapshot. Key `b` is always written after key `a`, so no listing may show a
+ * newer value for `b` than for `a`.
+ */
 async function consistentList(store: KeyValueStore): Promise<undefined> {
   let isDone = false
   const write = async (): Promise<void> => {

@@ -47,8 +47,8 @@ async function noGap(store: KeyValueStore): Promise<undefined> {
     let version: Version = 0
     for (let count = 0; count < WRITES; count++) {
       version = await put(store, `key-${name}`, String(count), version)
-      // Yield to the watchers. An in-memory store would do all writes in one turn of the event loop, and they would
-      // lag.
+      // Let the watchers run between writes. Otherwise an in-memory store would do all writes in one event loop
+      // iteration, and the watchers would fall too far behind.
       if (count % 4 === 0) await new Promise(setImmediate)
     }
   }

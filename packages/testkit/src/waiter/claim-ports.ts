@@ -9,7 +9,7 @@ export interface ClaimedPorts {
   release(): void
 }
 
-/** Test ports are allocated in slices below the system's ephemeral port range. */
+/** The first port that tests may claim. Ports are handed out in blocks, all below the system's ephemeral port range. */
 const PORT_FIRST = 11_000
 const PORTS_PER_SLICE = 200
 const SLICES = 100

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 
 /** A process that cleans up if a test dies before its own cleanup. */
 export interface Guard {
-  /** Call this when the test has done its own cleanup. */
+  /** Cancels the guard process's cleanup. Call this once the test has cleaned up after itself. */
   dismiss(): void
 }
 

@@ -40,7 +40,7 @@ export function residentBytes(pid: number): number | undefined {
 
 function readProcess(pid: number): ListedProcess | undefined {
   const stat = readText(`/proc/${pid}/stat`)
-  // The name in parentheses may contain anything, so fields are counted from its end.
+  // The process name in parentheses may contain spaces or parentheses, so the fields are counted from the last `)`.
   const [state, parent, group, , , , flags] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   if (stat === '' || state === 'Z' || state === 'X') return undefined
   if (Number(flags) & KERNEL_THREAD) return undefined

@@ -59,7 +59,7 @@ export interface StartedWaiter extends AsyncDisposable {
   readonly port: number
   /** The port of each router. */
   readonly ports: readonly number[]
-  /** The pid of the launcher. */
+  /** The pid of the launcher, which is the process that starts and supervises Waiter's other processes. */
   readonly pid: number
   readonly nodes: ReadyLine['nodes']
   readonly dataDirectory: string
@@ -112,8 +112,8 @@ export async function startWaiter(options: StartWaiterOptions = {}): Promise<Sta
   const dataDirectory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'waiter-test-'))
   mkdirSync(dataDirectory, { recursive: true })
   const configFile = join(dataDirectory, 'test-config.yaml')
-  // A restarted Waiter keeps its configuration and ports unless it gets a new configuration. The ports are released
-  // with the directory, or at the end of the test.
+  // A Waiter that restarts on an existing data directory keeps its configuration file and instance ports, unless the
+  // test passes a new configuration. The ports are released when the directory is removed or the test ends.
   const isConfigured = options.config === undefined && existsSync(configFile)
   const ports = isConfigured ? undefined : await claimPorts()
   if (ports !== undefined) writeFileSync(configFile, JSON.stringify(fitToTests(options, ports)))
@@ -347,7 +347,10 @@ function killInstances(dataDirectory: string): void {
   }
 }
 
-/** Sets only the number of workers and the ports. All other settings keep Waiter's defaults. */
+/**
+ * Adds one worker and the claimed instance port range to the test's configuration, unless it sets them itself. All
+ * other settings keep Waiter's defaults.
+ */
 function fitToTests({ config = {} }: StartWaiterOptions, ports: ClaimedPorts): Record<string, unknown> {
   const scheduler = (config['scheduler-config'] ?? {}) as { readonly process?: Readonly<Record<string, unknown>> }
   return {

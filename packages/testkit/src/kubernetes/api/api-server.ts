@@ -24,7 +24,7 @@ export interface AnsweredRequest extends ApiRequest {
 }
 
 const REQUEST_LOG_MAX = 10_000
-/** The real server keeps idle connections this long. */
+/** How long an idle connection stays open. The value is that of the real Kubernetes API server. */
 const IDLE_MS = 90_000
 
 export interface ApiServerOptions {
@@ -79,8 +79,8 @@ export class ApiServer {
   }
 
   /**
-   * Simulates SIGTERM: refuses requests at once, but leaves watches open and silent, even after the next server has
-   * started.
+   * Simulates SIGTERM: refuses new requests at once, but leaves existing watches open without events, even after a
+   * replacement API server has started.
    */
   shutDown(): void {
     this.#server?.close()

@@ -29,7 +29,7 @@ interface Refusal extends RefusalOptions {
 
 /** Injects failures into valid API requests. */
 export class Faults {
-  /** How often each seeded fault has happened. */
+  /** How many times each kind of randomly injected fault has occurred. */
   readonly counts: Map<Fault, number> = new Map()
   readonly #watches: Watches
   #refusals: Refusal[] = []

@@ -9,7 +9,7 @@ import type { Target } from './parse-path.ts'
 import { renderList, renderObject } from './render.ts'
 import { readScale } from './scale.ts'
 
-/** The remaining items of a list with a `limit`. */
+/** The items that a paginated list (one with a `limit`) has not returned yet. */
 interface Rest {
   readonly version: number
   readonly objects: readonly KubeObject[]
@@ -67,7 +67,7 @@ export class Reads {
     const page = {
       resourceVersion: String(version),
       continue: token,
-      // A list with a selector has no count of remaining items.
+      // As in Kubernetes, omit `remainingItemCount` if the list is filtered by a selector.
       ...(isFiltered ? {} : { remainingItemCount: objects.length - limit }),
     }
     return renderList(resource, page, objects.slice(0, limit))

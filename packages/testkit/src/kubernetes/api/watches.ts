@@ -113,7 +113,10 @@ class Watch {
   readonly #resource: Resource
   readonly #matches: ObjectTest
   readonly #response: ServerResponse
-  /** Events up to this version are not sent, so a watch from a future version is silent. */
+  /**
+   * Only events after this resource version are sent. A watch that asks for a version that the store has not reached
+   * yet therefore gets no events until then.
+   */
   readonly #after: number
 
   constructor(resource: Resource, matches: ObjectTest, after: number, response: ServerResponse) {

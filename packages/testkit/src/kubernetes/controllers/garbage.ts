@@ -61,7 +61,10 @@ export class GarbageCollector {
     }
   }
 
-  /** Removes an owner in foreground or orphan deletion once its dependents have been deleted or released. */
+  /**
+   * Finishes deleting an owner object that waits for its dependents: once they are deleted (foreground deletion), or no
+   * longer refer to it (orphan deletion).
+   */
   #finishOwners({ resource, object }: StoreEvent): void {
     this.#finishOwner(resource, object)
     for (const { kind, name } of object.metadata.ownerReferences ?? []) {

@@ -27,8 +27,8 @@ export class ReplicaSetController {
   /** Pods by the UID of the ReplicaSet that controls them. */
   readonly #podsByOwner = new Map<string, Map<string, Pod>>()
   /**
-   * The controller's writes that its informer has not seen yet, by ReplicaSet UID. A set with pending writes is not
-   * scaled.
+   * The pod changes that this controller has made but not yet seen in its cache, by ReplicaSet UID. A ReplicaSet is not
+   * scaled while it has any, because its cached pod count is out of date.
    */
   readonly #expected = new Map<string, Set<string>>()
 

@@ -41,7 +41,8 @@ export class AddressPool {
   }
 
   take(): string {
-    // Prefer an unused address, so that a client with an old address does not reach another pod.
+    // Reuse released addresses only once the unused ones have run out, so that a client with a deleted pod's address
+    // does not reach another pod.
     if (this.#last >= 65_000) {
       const oldest = this.#released.shift()
       if (oldest === undefined) throw new Error(`no address of 127.${this.#network}.0.0/16 is left for a pod`)

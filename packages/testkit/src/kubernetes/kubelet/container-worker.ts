@@ -205,7 +205,7 @@ export class ContainerWorker {
       ...image.env,
       ...environment,
       POD_IP: ip,
-      // The test's cleanup finds leftover processes by this variable.
+      // The test's cleanup finds leftover container processes by searching their environments for this variable.
       WAITER_SANDBOX: directory,
     }
     const [program, ...args] = image.command

@@ -17,7 +17,7 @@ export type FakeImage =
        * listener the container runs, but never opens its port.
        */
       serve(container: { readonly pod: Pod; readonly env: Labels; readonly root: string }): RequestListener | undefined
-      /** How long the container takes to start. The time scale of the cluster applies. */
+      /** How long the container takes to start. It is multiplied by the fake cluster's `timeScale`. */
       readonly startMs?: number
       readonly ignoresSigterm?: boolean
     }

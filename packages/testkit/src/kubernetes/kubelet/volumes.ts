@@ -6,8 +6,8 @@ import { CONFIG_MAPS, EVENTS, SECRETS } from '../resources.ts'
 import { readData } from './environment.ts'
 
 /**
- * Writes the Secrets and ConfigMaps that a container mounts below `root`. As in a real cluster, a missing one is
- * reported only in an event.
+ * Writes the Secrets and ConfigMaps that a container mounts as files below `root`. As in a real cluster, a missing
+ * Secret or ConfigMap is reported only in a Kubernetes Event.
  *
  * @returns whether all are mounted
  */

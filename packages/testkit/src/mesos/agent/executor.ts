@@ -18,7 +18,10 @@ export function imageOf({ container }: TaskInfo): string | undefined {
   return container?.docker?.image ?? container?.mesos?.image?.docker?.name
 }
 
-/** Runs a task as the command executor does. Mesos sets no variable for the ports of the task. */
+/**
+ * Runs a task as Mesos's command executor does. As in Mesos, the task gets no environment variable with its assigned
+ * ports.
+ */
 export function execute(task: TaskInfo, sandbox: string, images: Images): Execution {
   const [program, ...args] = commandLineOf(task, images)
   const { promise: ended, resolve } = Promise.withResolvers<string>()
@@ -61,7 +64,7 @@ export function execute(task: TaskInfo, sandbox: string, images: Images): Execut
 function commandLineOf(task: TaskInfo, images: Images): readonly string[] {
   const { shell = true, value, arguments: argv = [] } = task.command ?? {}
   if (shell) return ['/bin/sh', '-c', value ?? 'exit 1']
-  // The first argument is the name of the program.
+  // In Mesos, `arguments` begins with the program's own name (argv[0]), so skip that element.
   if (value !== undefined) return [value, ...argv.slice(1)]
   return images[imageOf(task) ?? '']?.command ?? []
 }

@@ -23,7 +23,7 @@ export interface AgentTask {
   readonly frameworkId: string
   readonly info: TaskInfo
   readonly updates: UpdateStream
-  /** The latest state. The framework may not have received it yet. */
+  /** The task's latest state on the agent. The framework may not have received the status update yet. */
   state: string
   execution?: Execution
   /** The final status to report. It is set when the agent stops the task. */

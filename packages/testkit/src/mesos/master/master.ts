@@ -12,7 +12,9 @@ import { findFrameworkError, findTaskError } from './validate.ts'
 
 const HEARTBEAT_SECS = 15
 const ALLOCATION_INTERVAL_MS = 1_000
-/** A master marks an agent unreachable after five unanswered pings. */
+/**
+ * How long after losing an agent the master marks it unreachable. In Mesos, this is the time of five unanswered pings.
+ */
 const UNREACHABLE_AFTER_MS = 90_000
 
 /** A leading master, from its election to its death. */

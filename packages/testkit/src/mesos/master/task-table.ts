@@ -13,7 +13,8 @@ interface MasterTask {
 }
 
 /**
- * The state that the master reports for an unknown task, by the state of the named agent. Undefined means no report.
+ * The task state that the master reports when asked about a task that it does not know. The key is the connection state
+ * of the agent that the request names. Undefined means that the master sends no report.
  */
 const STATE_OF_UNKNOWN: Readonly<Record<AgentLink, string | undefined>> = {
   connected: 'TASK_GONE',

@@ -186,7 +186,10 @@ export class MemoryMachine {
       this.#after(this.#restartMs, () => this.reconcile(instance.serviceId))
   }
 
-  /** Moves an instance to another state, with the given findings. Returns false if it is not running. */
+  /**
+   * Moves an instance to another state, and copies the fields of `findings` into its record. Returns false if the
+   * instance is not running.
+   */
   become(instance: InstanceRef, state: InstanceState, findings: Partial<InstanceRecord> = {}): boolean {
     const before = this.services.get(instance.serviceId)?.running.get(instance.instanceId)
     if (before === undefined) return false

@@ -41,7 +41,10 @@ export class MemoryScheduler implements Scheduler {
     machine.subscribe(event => this.#hub.publish(event))
   }
 
-  /** Called before an order is executed. Subclasses can reject the order by throwing, or delay it. */
+  /**
+   * Called before each state-changing scheduler call is executed. A subclass can reject the call by throwing, or delay
+   * it by returning a promise.
+   */
   protected receive(_order: MemoryOrder): Promise<void> | undefined {
     return undefined
   }
@@ -115,7 +118,7 @@ export class MemoryScheduler implements Scheduler {
     return { content: written.subarray(offset, offset + length), size: written.length }
   }
 
-  /** Executes an order synchronously, unless `receive` delays it. */
+  /** Executes a state-changing scheduler call. It runs synchronously, unless a subclass delays it in `receive`. */
   async #carryOut<T>(order: MemoryOrder, fence: Fence, work: () => T): Promise<T> {
     const delay = this.receive(order)
     if (delay !== undefined) await delay
