@@ -42,7 +42,10 @@ export class StoreMirror<T> {
   readonly #options: StoreMirrorOptions<T>
   readonly #entries = new Map<string, Mirrored<T>>()
   readonly #stopped = new AbortController()
-  /** The watch has delivered all changes up to this version. An older entry that is missing here has been deleted. */
+  /**
+   * The store's watch has delivered all changes up to this version. So if an entry with this or a lower version is not
+   * in the cache, it has since been deleted.
+   */
   #watchedVersion: Version = 0
   /** The highest version seen so far. */
   #highestVersion: Version = 0
@@ -76,7 +79,7 @@ export class StoreMirror<T> {
         // A change of leader interrupts every watch for a few hundred milliseconds. That needs no warning.
         const level = retryMs < WARN_FROM_MS ? 'info' : 'warn'
         const cause = error instanceof Error ? error.message : String(error)
-        log[level]({ cause, prefix, retryMs }, 'store watch lost; using cached data')
+        log[level]({ cause, prefix, retryMs }, 'lost the watch on the store; serving cached data and retrying')
       }
       await pause(retryMs, this.#stopped.signal)
       retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
@@ -103,7 +106,7 @@ export class StoreMirror<T> {
     for (const [name, { value }] of this.#entries) yield [name, value]
   }
 
-  /** Applies an entry from this process's own read or write, ahead of the watch. */
+  /** Caches an entry that this process has just read or written, without waiting for the watch to deliver it. */
   learn(name: string, text: string | undefined, version: Version): T | undefined {
     const isOutdated = version <= this.#watchedVersion && !this.#entries.has(name)
     if (isOutdated) return undefined
