@@ -18,7 +18,7 @@ export type CancelTimer = () => void
 export interface Clock extends Clocks {
   /** Runs `task` once after `delayMs`. */
   schedule(delayMs: Millis, task: () => void): CancelTimer
-  /** Runs `task` at the end of the current turn of the event loop. */
+  /** Runs `task` at the end of the current event loop iteration. */
   soon(task: () => void): void
 }
 
@@ -35,7 +35,10 @@ export function wallTimeOf(momentMs: Millis, clocks: Clocks): Millis {
   return clocks.wallMs() - (clocks.nowMs() - momentMs)
 }
 
-/** The smallest change that counts as a jump of the wall clock. Smaller ones come from slewing. */
+/**
+ * The smallest change that counts as a jump of the wall clock. Smaller changes come from gradual clock corrections
+ * (slewing).
+ */
 const SET_MS_MIN = 1_000
 
 /** Detects jumps of the wall clock, for code that stores wall-clock times. */

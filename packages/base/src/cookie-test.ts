@@ -1,6 +1,7 @@
 /**
- * Tests a cookie's name as browsers read it. Whitespace around the name is ignored. So is a leading `=`, because a
- * cookie without a name is sent back as its value alone.
+ * Returns whether the cookie in `text` has one of the wanted names, reading the name as a browser would. Whitespace
+ * around the name is ignored. A leading `=` is also ignored, because a browser sends a nameless cookie `=a=b` back as
+ * `a=b`.
  */
 export type CookieTest = (text: string, start?: number) => boolean
 

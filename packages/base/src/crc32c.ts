@@ -1,7 +1,10 @@
 const POLYNOMIAL = 0x82f63b78
 const WORD_BYTES = 4
 const BLOCK_WORDS = 4
-/** Shorter input is processed byte by byte, because creating a word view would cost more than it saves. */
+/**
+ * Input shorter than this is checksummed byte by byte, because creating an `Int32Array` view to read four bytes at a
+ * time would cost more than it saves.
+ */
 const WORDS_FROM_BYTES = 64
 
 // The slicing-by-16 tables. `Tn[b]` is the CRC contribution of byte `b` when `n` more bytes follow it.

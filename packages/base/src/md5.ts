@@ -9,6 +9,6 @@ declare const process: {
  * Service ids and etags use this hash. It is not for security.
  */
 export function md5(text: string): string {
-  // A static import would load the module in every program that uses this package.
+  // Load `node:crypto` on first use, because a static import would load it in every program that uses this package.
   return process.getBuiltinModule('node:crypto').hash('md5', text)
 }

@@ -4,7 +4,10 @@ export interface HttpRequest extends RequestOptions {
   /** Selects HTTPS. */
   readonly isSecure: boolean
   readonly body?: string | undefined
-  /** Limits the wait for the response headers. The wait for a free connection of the agent does not count. */
+  /**
+   * Limits the wait for the response headers. Time spent waiting for a free connection in the HTTP agent's pool does
+   * not count.
+   */
   readonly responseTimeout?: { readonly ms: number; createError(): Error }
 }
 

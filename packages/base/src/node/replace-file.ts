@@ -56,8 +56,8 @@ export class FileReplacement implements Disposable {
     const { mode, isDurable } = this.#options
     fchmodSync(this.#descriptor, mode)
     if (isDurable) fsyncSync(this.#descriptor)
-    // Keep the old file open across the rename, and close it in the thread pool. Linux frees a file when its last
-    // descriptor closes, and that can block on the disk.
+    // Keep the old file open across the rename, and close it in the thread pool. Linux frees a file's blocks when its
+    // last reference goes, so the rename itself could otherwise block the event loop on the disk.
     const old = openIfPresent(this.#path)
     try {
       renameSync(this.#temporary, this.#path)

@@ -26,6 +26,7 @@ export const systemClock: Clock = {
 }
 
 /**
- * The real clock, with `nowMs` counted from the epoch, so that the leader and the schedulers can use 0 for "long ago".
+ * The real clock, with the monotonic `nowMs` counted from the Unix epoch instead of the process's start. The leader and
+ * the schedulers can therefore use the time 0 to mean "long ago".
  */
 export const epochClock: Clock = { ...systemClock, nowMs: () => timeOrigin + performance.now() }
