@@ -1,6 +1,6 @@
 import type { MemberAddress } from '@waiter/protocol'
 
-/** The limit on announced addresses. It is above the size of any real group. */
+/** The maximum number of addresses kept from control nodes' announcements. No real Raft group has this many members. */
 const ANNOUNCED_MAX = 64
 
 /**
@@ -14,7 +14,10 @@ export class AddressBook {
   readonly #announced = new Map<number, MemberAddress>()
   #recorded: ReadonlyMap<number, MemberAddress> = new Map()
 
-  /** Sets the members that the store lists. Members that it no longer lists are removed. */
+  /**
+   * Sets the members and addresses that the replicated store lists. Members that have dropped out of that list are
+   * removed from this address book.
+   */
   setRecorded(members: readonly MemberAddress[]): void {
     const before = this.#recorded
     this.#recorded = new Map(members.map(member => [member.id, member]))

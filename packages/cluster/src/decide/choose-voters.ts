@@ -1,13 +1,19 @@
 import type { NodeId } from 'raft-ts'
 
-/** Group sizes are odd: an even size tolerates no more failures than the odd size below it. */
+/**
+ * The allowed numbers of Raft voters. They are odd, because four voters, for example, tolerate no more failures than
+ * three.
+ */
 const SIZES = [1, 3, 5]
 
 /** A control node that may vote. */
 export interface Candidate {
   readonly id: NodeId
   readonly hostId: string
-  /** Current voters are preferred, then members that could vote at once. */
+  /**
+   * The preference for choosing this node: current voters come first, then members that are ready to vote at once, then
+   * all others.
+   */
   readonly rank: 'voter' | 'ready' | 'other'
 }
 

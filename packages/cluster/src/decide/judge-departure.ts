@@ -5,8 +5,8 @@ import type { HostState } from '@waiter/protocol'
  */
 const LEADERLESS_MS_MAX = 5_000
 /**
- * How long a stopping host waits for another host that can take its instances. A new leader may not have reached the
- * other hosts yet.
+ * How long a stopping host waits for another host to become available for its instances. The wait is needed because a
+ * newly elected leader may not have connected to the other hosts yet.
  */
 const NOWHERE_MS_MAX = 1_000
 
@@ -22,7 +22,9 @@ export type DepartureEnd =
 /** The state of each host, as reported by the leader. */
 export type HostStates = readonly Pick<HostState, 'hostId' | 'drains' | 'isEvacuating' | 'instances'>[]
 
-/** The state that is kept between two polls of the leader. */
+/**
+ * The state that a draining host keeps between two polls, in which it asks the leader whether its instances have moved.
+ */
 export interface DepartureWatch {
   readonly leaderlessSinceMs: number | undefined
   readonly nowhereSinceMs: number | undefined

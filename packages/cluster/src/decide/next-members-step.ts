@@ -79,9 +79,9 @@ export function nextMembersStep(
 }
 
 /**
- * Returns the members that must not vote: learners that have been unreachable for too long, and the voter that has been
- * unreachable the longest. That voter is included only if enough others are reachable and up to date. Voters are
- * replaced one at a time.
+ * Returns the members that must not be chosen as voters: learners that have been unreachable for too long, and the
+ * voter that has been unreachable the longest. That voter is included only if enough other members are reachable and up
+ * to date. Only one voter is returned, so that voters are replaced one at a time.
  */
 function chooseDead(conf: ConfState, wanted: readonly WantedMember[], status: GroupStatus): ReadonlySet<NodeId> {
   const { silence, id: leader, progress } = status
@@ -139,7 +139,8 @@ function toCandidates(
     return learners.includes(id) && isCaughtUp && (row?.isRecentlyActive === true || id === leader) ? 'ready' : 'other'
   }
   const known = wanted.filter(({ state }) => state === 'staying')
-  // A voter that the store does not list yet remains a candidate, so that it is not dropped for lack of a record.
+  // A current Raft voter that has no member record in the store yet may still be chosen, so that it does not lose its
+  // vote merely because the record is missing.
   const unknown = voters.filter(id => !wanted.some(one => one.id === id)).map(id => ({ id, hostId: `of member ${id}` }))
   return [...known, ...unknown].map(({ id, hostId }) => ({ id, hostId, rank: rankOf(id) }))
 }

@@ -2,7 +2,10 @@
 export interface StoredMember {
   readonly id: number
   readonly node: string
-  /** Whether the member has ever run. If so, it must not rejoin under this id after losing its directory. */
+  /**
+   * Whether the member has ever run. If so, it must not rejoin under this id after losing its Raft log, because it
+   * would have forgotten its votes.
+   */
   readonly 'has-started': boolean
 }
 
@@ -14,9 +17,12 @@ export interface MembersFile {
   /** The ids of the members that founded the Raft group in `first-term`. Empty if another host founded the group. */
   readonly 'first-members': readonly number[]
   readonly 'first-term': number
-  /** Always false. It is kept because earlier releases read it after a rollback. */
+  /**
+   * Always false and unused by this release. The field is still written because earlier releases read it after a
+   * rollback.
+   */
   readonly 'has-first-state': boolean
-  /** The lowest member id that, as far as this host knows, is above every id ever assigned. */
+  /** The next unused member id as far as this host knows: one above the highest id that was ever assigned. */
   readonly 'next-id': number
   /** The members on this host. */
   readonly members: readonly StoredMember[]
@@ -40,7 +46,10 @@ export interface MembersPlan {
   /** The file to write before any member starts. */
   readonly file: MembersFile
   readonly newcomers: readonly Newcomer[]
-  /** Surplus nodes. Their members keep running until the group has removed them. */
+  /**
+   * Nodes on this host that are no longer wanted as control nodes. They keep running until the Raft group has removed
+   * them.
+   */
   readonly unwanted: readonly string[]
 }
 
@@ -68,7 +77,10 @@ export function planMembers(
   facts: {
     readonly founding: () => Founding
     readonly hasDirectory: (id: number) => boolean
-    /** Whether other hosts have members, which may form a quorum. */
+    /**
+     * Whether other hosts also run members of the Raft group. If so, a quorum may remain even if this host has lost its
+     * Raft logs.
+     */
     readonly hasOthers: boolean
   },
 ): MembersPlan | MembersLost {

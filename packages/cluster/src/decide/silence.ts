@@ -12,7 +12,10 @@ export class Silence {
     this.#sinceMs = nowMs
   }
 
-  /** Records which members are active. Call it often, because Raft resets the activity flags every half second. */
+  /**
+   * Records which members have recently responded to the leader. Call it often, because Raft clears its
+   * `isRecentlyActive` flags every half second.
+   */
   note(nowMs: Millis, progress: readonly Pick<ProgressStatus, 'id' | 'isRecentlyActive'>[]): void {
     const ids = new Set(progress.map(({ id }) => id))
     for (const id of this.#activeAtMs.keys()) if (!ids.has(id)) this.#activeAtMs.delete(id)

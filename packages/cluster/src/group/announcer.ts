@@ -26,8 +26,8 @@ export interface AnnouncerOptions {
 
 /**
  * Announces this member's address until every other member has confirmed it, so that a member with a new address can be
- * found without a leader. It keeps announcing while it has no leader, because only a response can tell it that it was
- * removed.
+ * found without a leader. A member that has no leader keeps announcing, because a response to an announcement is its
+ * only way to learn that it was removed from the group.
  */
 export class Announcer {
   readonly #options: AnnouncerOptions

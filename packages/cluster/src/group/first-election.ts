@@ -1,7 +1,10 @@
 import type { RaftStore } from '@waiter/store'
 import { NONE } from 'raft-ts'
 
-/** Campaigns are repeated for two seconds, because the other control processes start listening within that time. */
+/**
+ * The interval between attempts to start the first election. They continue for two seconds, because the other control
+ * processes start listening within that time.
+ */
 const CAMPAIGN_EVERY_MS = 100
 const CAMPAIGNS_MAX = 20
 

@@ -49,7 +49,7 @@ export async function keepMembers(member: RaftMember, nextId: number, options: K
       isSettled = await look(member, options)
     } catch (error) {
       if (signal.aborted) return
-      log.warn({ err: error }, 'membership change failed; retrying')
+      log.warn({ err: error }, 'could not change the members of the control group; retrying')
     }
     await pause(isSettled ? IDLE_LOOK_MS : LOOK_MS, signal, wake =>
       isSettled ? member.onMembersChange(wake) : undefined,
@@ -57,7 +57,11 @@ export async function keepMembers(member: RaftMember, nextId: number, options: K
   }
 }
 
-/** Checks the members and takes one step. @returns whether there is nothing to do */
+/**
+ * Compares the Raft membership with the member records in the store, and makes at most one step toward them.
+ *
+ * @returns whether there is nothing to do
+ */
 async function look(member: RaftMember, options: KeepOptions): Promise<boolean> {
   const { signal, mayLeave, replaceAfterMs, log } = options
   const { node } = member.store
@@ -89,8 +93,8 @@ async function look(member: RaftMember, options: KeepOptions): Promise<boolean> 
 }
 
 /**
- * Stores the next unused member id if the store has none. The key is never deleted, so only a group's first leader
- * writes it here.
+ * Stores the next unused member id if the store has none. That key is never deleted, so this function writes only on
+ * the first leader that a group ever has.
  */
 async function ensureNextId(member: RaftMember, nextId: number): Promise<void> {
   if ((await member.store.get(NEXT_ID_KEY)) !== undefined) return

@@ -13,14 +13,14 @@ const STATES = ['joining', 'member', 'leaving'] as const
 export interface MemberRecord {
   readonly node: string
   readonly host: string
-  /** Empty until the member has announced itself. */
+  /** The member's gRPC address. It is empty until the member has announced its address to the others. */
   readonly grpc: string
   readonly raft: string
   readonly 'since-ms': number
   readonly release: string
   /** `joining`: has an id and waits to be added. `member`: belongs to the group. `leaving`: waits to be removed. */
   readonly state: (typeof STATES)[number]
-  /** Whether the member is removed without waiting for it or for a replacement. */
+  /** Whether the removal is forced: the leader then waits neither for this member nor for a replacement. */
   readonly 'is-forced': boolean
 }
 
@@ -41,12 +41,15 @@ export function toAddress({ id, record }: StoredRecord): MemberAddress {
 }
 
 /**
- * The members according to this node's copy of the store, which may lag. They are kept while there is no leader.
- * `version` shows which of two copies is newer.
+ * The member records according to this node's copy of the replicated store, which may lag behind the leader's. The
+ * records stay available while there is no leader. `version` shows which of two nodes has the newer copy.
  */
 export class MemberRecords {
   readonly #mirror: StoreMirror<Omit<StoredRecord, 'id'>>
-  /** A copy of the records in `#mirror`, so that a half-read listing of the store never looks like a smaller group. */
+  /**
+   * A copy of the records in `#mirror`. The mirror is incomplete while it lists the store, and reading it directly at
+   * that time would make the group look smaller than it is.
+   */
   #records = new Map<number, StoredRecord>()
   #version: Version = 0
 
@@ -88,7 +91,7 @@ export class MemberRecords {
     return this.all.find(({ record }) => record.node === nodeId)
   }
 
-  /** Follows the store until `stop`. */
+  /** Watches the store and keeps the member records up to date until `stop` is called. */
   run(): Promise<void> {
     return this.#mirror.run()
   }

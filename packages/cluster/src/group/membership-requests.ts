@@ -57,7 +57,8 @@ export class MembershipRequests {
     const { member } = this.#options
     this.#checkCaller(caller)
     if (group !== this.#options.group || self === undefined) throw wrongGroup()
-    // Only log a store mismatch, because rejecting the announcement would not keep the member out of Raft.
+    // If the caller uses a different token store, only log it. Rejecting this address announcement would not stop
+    // the caller from taking part in Raft.
     const mismatch = this.#findStoreMismatch(caller)
     if (mismatch !== undefined) this.#options.log.error({ member: self.nodeId }, mismatch)
     const { node } = member.store
@@ -143,7 +144,10 @@ export class MembershipRequests {
       )
   }
 
-  /** Assigns an id to a node. An id that was assigned to it earlier but never used is returned again. */
+  /**
+   * Assigns a Raft member id to a joining node. If an earlier attempt assigned it an id that it never used, it gets
+   * that id again.
+   */
   async #take({ nodeId, replaces }: JoiningNode, hostId: string, release: string): Promise<number> {
     const { store } = this.#options.member
     const records = await this.#readAll()

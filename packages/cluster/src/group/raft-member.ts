@@ -33,8 +33,8 @@ const KEY_BYTES = 32
 /** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
 /**
- * How many ticks the leader polls to see which members are active. It exceeds a heartbeat interval plus an election
- * timeout, after which Raft resets the activity flags.
+ * For how many ticks the leader watches to see which members respond. Raft clears its activity flags at each election
+ * timeout, so the watch lasts longer than an election timeout plus a heartbeat interval.
  */
 const LISTEN_LOOKS = RAFT.electionTicks + RAFT.heartbeatTicks + 1
 
@@ -47,13 +47,13 @@ export interface RaftStart {
   readonly directory: string
   readonly firstMembers: readonly number[]
   readonly firstTerm: number
-  /** The lowest member id that, as far as this host knows, is above every id ever assigned. */
+  /** The next unused member id as far as this host knows: one above the highest id that was ever assigned. */
   readonly nextId: number
 }
 
 /** The listen address. Port 0 lets the system choose a port. */
 interface Bind extends HostAndPort {
-  /** Whether the port is configured, which forbids falling back to another one. */
+  /** Whether the operator configured the port. If so, a port that is in use is an error, and no other port is tried. */
   readonly isFixed?: boolean
 }
 
@@ -68,7 +68,10 @@ export interface RaftMemberOptions {
   readonly log: Logger
 }
 
-/** The calls that a member handles itself. `MembershipRequests` handles joining and leaving. */
+/**
+ * The part of `ClusterNode` that `RaftMember` implements. `MembershipRequests` implements the calls for joining and
+ * leaving.
+ */
 type MemberNode = Omit<ClusterNode, 'join' | 'announce' | 'leave' | 'members'>
 
 /** This process as a member of the Raft group. It holds the store, the peer addresses and the current leader. */
@@ -89,7 +92,7 @@ export class RaftMember implements MemberNode {
   readonly records: MemberRecords
   /** Tracks how long the other members have been unreachable while this node leads. */
   readonly silence: Silence = new Silence()
-  /** The releases that members reported in their announcements to this node. */
+  /** The Waiter version of each member, as that member reported it when announcing its address to this node. */
   readonly releases: Map<NodeId, string> = new Map()
   readonly #following: Promise<void>
   #isIntroduced = false

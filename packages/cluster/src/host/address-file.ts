@@ -10,7 +10,10 @@ const MODE = 0o600
 
 const knownFile = z.strictObject({
   format: z.literal(1),
-  /** The store version of the list. A higher version wins. */
+  /**
+   * The version of the replicated store at which this list of addresses was read. A list with a higher version replaces
+   * one with a lower version.
+   */
   version: z.int().min(0),
   members: z.array(
     z.strictObject({
@@ -83,7 +86,7 @@ export class AddressFile {
     try {
       replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, { mode: MODE, isDurable: true })
     } catch (error) {
-      this.#log.warn({ err: error, file: this.#file }, 'cannot save the addresses of the control nodes')
+      this.#log.warn({ err: error, file: this.#file }, 'could not save the addresses of the control nodes')
     }
   }
 }

@@ -10,15 +10,22 @@ const MODE = 0o600
 
 /** The syntax of host names, and therefore of node names. */
 export const HOST_NAME: RegExp = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
-/** The prefix of the node names on the founding host, unless that host has a name. */
+/**
+ * The default prefix of node names on the host that created the cluster. It applies unless that host was given a name.
+ */
 const FOUNDER_NAME = 'node'
 
 const hostFile = z.strictObject({
   format: z.literal(1),
   'host-id': z.string().regex(/^[0-9a-f]{16}$/),
-  /** The prefix of this host's node names. Defaults to the founding host's prefix. */
+  /**
+   * The prefix of this host's node names. If absent, `FOUNDER_NAME` is used, as on the host that created the cluster.
+   */
   name: z.string().regex(HOST_NAME).optional(),
-  /** Whether another host founded the cluster, and whether its nodes have all left. */
+  /**
+   * `has-joined`: this host joined a cluster that another host created. `has-left`: all nodes of this host have since
+   * left that cluster.
+   */
   'has-joined': z.boolean().optional(),
   'has-left': z.boolean().optional(),
 })

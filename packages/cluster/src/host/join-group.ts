@@ -3,7 +3,10 @@ import { type Logger, WaiterError } from '@waiter/base'
 import type { Caller, ClusterCalls, JoinRequest, JoinResponse } from '@waiter/protocol'
 import type { Newcomer } from '../decide/plan-members.ts'
 
-/** The timeout for joining. If all hosts start together, the seeds need this time to come up and elect a leader. */
+/**
+ * The timeout for joining a cluster. If all hosts start together, the seed nodes (those named by `--join`) need this
+ * time to come up and elect a leader.
+ */
 const PATIENCE_MS = 30_000
 const RETRY_MS = 300
 /** Error codes for which a join is not retried. */
@@ -19,7 +22,10 @@ const WRONG_SECRET = /wrong cluster secret/
 export interface ClusterAccess {
   readonly hostId: string
   readonly caller: Caller
-  /** Loads the client on demand, so that the launcher of an existing host stays small. */
+  /**
+   * Loads the gRPC client on demand, so that the launcher of a host that has already joined does not spend memory on
+   * it.
+   */
   readonly connect: () => Promise<ClusterCalls>
 }
 
@@ -62,7 +68,7 @@ export async function leaveGroup(options: JoinOptionsFor<readonly string[]>): Pr
           await calls.leave(onlyControl(seed), { nodeIds: [...nodes], force: false })
           return
         } catch (error) {
-          log.info({ err: error, seed, nodes }, 'request to leave the cluster failed')
+          log.info({ err: error, seed, nodes }, 'could not leave the cluster through this control node')
           if (performance.now() > giveUpAtMs) throw error
         }
       }
@@ -90,7 +96,7 @@ async function askUntilTaken(calls: ClusterCalls, options: JoinOptions): Promise
       } catch (error) {
         throwIfFinal(seed, error)
         failures.push({ seed, error })
-        log.info({ reason: reasonOf(error).reason, seed }, 'request to join the cluster failed')
+        log.info({ reason: reasonOf(error).reason, seed }, 'could not join the cluster through this seed node')
       }
     }
     if (performance.now() > giveUpAtMs) throw unreachable(failures)
@@ -109,7 +115,10 @@ function throwIfFinal(seed: string, error: unknown): void {
   if (FINAL.has(error.code)) throw new WaiterError(`${seed}: ${error.message}`, { code: error.code, cause: error })
 }
 
-/** Explains the gRPC errors of unusable seeds. Each reason is reported once, however many seeds have it. */
+/**
+ * Maps gRPC errors to the reason why a seed node cannot be used, and to advice. Each reason is reported once, even if
+ * it applies to several seeds.
+ */
 const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: string])[] = [
   [
     /ECONNREFUSED/,
@@ -134,7 +143,10 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string, advice: stri
   ],
 ]
 
-/** Explains why a seed is unusable. gRPC only relays the system error, whereas an error from a node has more detail. */
+/**
+ * Explains why a call to a seed node failed. A connection failure carries only the system error, whereas an error that
+ * the seed node itself returned has more detail.
+ */
 function reasonOf(error: unknown): { readonly reason: string; readonly advice?: string } {
   if (!(error instanceof WaiterError)) return { reason: String(error) }
   const details = (error.cause as { details?: unknown } | undefined)?.details

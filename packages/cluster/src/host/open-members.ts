@@ -28,7 +28,10 @@ export interface Members {
   directoryOf(id: number): string
   /** Records the id that the group has assigned to a node. */
   add(id: number, node: string): void
-  /** Records that all members have started. From now on, a member that loses its directory needs a new id. */
+  /**
+   * Records that all members on this host have started. After this call, a member that loses its Raft log must rejoin
+   * under a new id.
+   */
   haveStarted(): void
   /** Deletes the data of a member that the leader has removed. Its id is never reused. */
   forget(id: number): void
@@ -40,7 +43,10 @@ export interface OpenMembersOptions {
   readonly nodes: readonly string[]
   /** The group to join. If absent, the group recorded in the directory is used, or a new one is founded. */
   readonly group?: string | undefined
-  /** Whether other hosts have members, which may form a quorum. */
+  /**
+   * Whether other hosts also run members of the Raft group. If so, a quorum may remain even if this host has lost its
+   * Raft logs.
+   */
   readonly hasOthers: boolean
 }
 

@@ -37,7 +37,10 @@ export class ClusterFleet {
   readonly scheduler: FleetScheduler
   readonly #options: ClusterFleetOptions
   readonly #remotes = new Map<string, RemoteHost>()
-  /** For each leaving host that still runs instances, the time of the first check. */
+  /**
+   * For each leaving host that still runs instances, when `mayLeave` first found it so. `moveMsMax` counts from that
+   * time.
+   */
   readonly #leavingSinceMs = new Map<string, number>()
   readonly #unsubscribe: () => void
 
@@ -65,7 +68,7 @@ export class ClusterFleet {
     this.scheduler.setDraining(draining)
   }
 
-  /** Whether a leaving host has no movable instances left, or its time has run out. */
+  /** Whether a leaving host may be removed: it has no instances left that can be moved, or `moveMsMax` has passed. */
   mayLeave(hostId: string, nowMs: number): boolean {
     const host = this.scheduler.describeHosts().find(one => one.hostId === hostId)
     const isBusy = host?.isEvacuating === true && host.contact === 'up' && host.instances > 0
@@ -86,7 +89,8 @@ export class ClusterFleet {
     const { local, source, term, auth, log } = this.#options
     const members = source.places()
     const addresses = addressesByHost(members.filter(({ hostId }) => hostId !== local.hostId))
-    // Remove no host while any member's host is unknown, because that member could be on any of them.
+    // Remove no host while the host of any control node is unknown, because a host that seems to have no control node
+    // could be running that one.
     const isComplete = members.every(({ hostId }) => hostId !== '')
     const gone = [...this.#remotes.values()].filter(({ hostId }) => isComplete && !addresses.has(hostId))
     for (const { hostId } of gone) this.#remotes.delete(hostId)

@@ -13,9 +13,10 @@ export interface HostKeeperOptions {
 }
 
 /**
- * Runs this host's scheduler for a leader on another host. The keeper is the control process that the leader watches,
- * and it keeps running without a leader. If two processes claim the directory (`DirectoryOwnership`), the higher term
- * wins, then the later claim, and the other process stops.
+ * Runs this host's scheduler on behalf of a leader on another host. Of the host's control processes, the one that the
+ * leader connects to (the keeper) runs the scheduler, and continues to do so while there is no leader. If two processes
+ * claim the scheduler's directory (`DirectoryOwnership`), the claim with the higher term wins, or the later claim if
+ * the terms are equal. The loser stops its scheduler.
  */
 export class HostKeeper implements HostSchedulerProvider {
   readonly #options: HostKeeperOptions
@@ -55,7 +56,9 @@ export class HostKeeper implements HostSchedulerProvider {
     })
   }
 
-  /** Rejects all further takeovers and scheduler calls. */
+  /**
+   * Rejects all further scheduler calls, and all further requests from a leader to run the scheduler in this process.
+   */
   close(): void {
     this.#isClosed = true
   }
@@ -76,7 +79,8 @@ export class HostKeeper implements HostSchedulerProvider {
       this.#kept.admit(fence)
       return true
     } catch (error) {
-      // Another process has taken the directory over meanwhile.
+      // Another control process of this host has taken over the scheduler's directory, so this process no longer owns
+      // the scheduler.
       if (error instanceof WaiterError && error.code === 'WTR_SCHEDULER_STOPPED') return false
       throw error
     }

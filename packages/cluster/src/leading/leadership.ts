@@ -17,14 +17,14 @@ export interface LeadershipOptions<R extends LeaderSession> {
   readonly begin: (term: Term, signal: AbortSignal) => Promise<R>
   /** Called with the active session, or with undefined if this node is not, or not yet, serving as the leader. */
   readonly onChange: (session: R | undefined) => void
-  /** Defaults to the system timer. */
+  /** Waits before a failed start is retried. Defaults to a real timer. */
   readonly pause?: (ms: number) => Promise<void>
   readonly log: Logger
 }
 
 /**
- * Runs one leader session at a time while this node leads. A session starts only after the previous one has fully
- * stopped. Losing leadership halts the session synchronously.
+ * Runs the leader's components (a session) while this node is the Raft leader. A session starts only after the previous
+ * one has fully stopped. Losing leadership halts the session synchronously.
  */
 export class Leadership<R extends LeaderSession> {
   readonly #options: LeadershipOptions<R>
@@ -85,7 +85,7 @@ export class Leadership<R extends LeaderSession> {
         session.halt()
       } catch (error) {
         if (wanted.end.signal.aborted) continue
-        log.error({ err: error, term: wanted.term }, 'cannot start as leader; retrying')
+        log.error({ err: error, term: wanted.term }, 'could not start as leader; retrying')
         await pause(RETRY_MS)
       }
     }

@@ -10,7 +10,10 @@ import type {
 import type { Fence, HostCapacity, Scheduler, SchedulerEvent } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** The heartbeat interval. If the leader misses a few heartbeats, it tries another process of the host. */
+/**
+ * The interval of the heartbeats that a host sends on the leader's event stream. If the leader misses a few, it
+ * connects to another control process of that host.
+ */
 export const SIGN_OF_LIFE_EVERY_MS = 500
 
 /** A host's scheduler, as the control process that runs it (the keeper) exposes it to the leader. */
@@ -150,7 +153,10 @@ async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Pr
   }
 }
 
-/** Encodes an event. A listing contains all services of the host, so its size grows with their number. */
+/**
+ * Encodes a scheduler event for the leader. An event that lists all services of the host can be large, so it is split
+ * into pieces if the leader can join them (`joinsPieces`).
+ */
 function* renderEvent(event: SchedulerEvent, joinsPieces: boolean): Iterable<WatchHostResponse> {
   const json = JSON.stringify(event)
   if (!joinsPieces || json.length <= PIECE_SIZE) {

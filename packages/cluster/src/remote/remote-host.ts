@@ -36,17 +36,32 @@ import type {
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
-/** After this long without a message (four heartbeats), another process of the host is tried. */
+/**
+ * If the host's event stream is silent for this long (four heartbeats), the leader connects to another control process
+ * of that host.
+ */
 const SILENT_MS_MAX = 2_000
-/** The timeout of a command. A start only writes one entry to disk, so a slower host has a disk problem. */
+/**
+ * The timeout of a call to the remote scheduler. Starting an instance only needs one disk write before the response, so
+ * a host that takes longer has a disk problem.
+ */
 const ORDER_MS_MAX = 5_000
-/** The time allowed after the grace period for SIGKILL to take effect. */
+/**
+ * The extra time that a call to stop an instance may take beyond the instance's grace period, so that SIGKILL can take
+ * effect.
+ */
 const KILL_SLACK_MS = 15_000
-/** The timeout of a delete. It exceeds any grace period; the connection's keep-alive detects a lost host sooner. */
+/**
+ * The timeout of a call that deletes a service. It is longer than any grace period for stopping instances. A lost host
+ * is detected sooner, by the connection's keep-alive.
+ */
 const DELETE_MS_MAX = 900_000
-/** Usage reports within this time are batched into one message. */
+/** How long the leader collects the ids of services that are in use before it sends them to the host in one message. */
 const USE_BATCH_MS = 100
-/** The interval between usage reports for one service. Hosts check a service less often after 30 s without use. */
+/**
+ * How often the leader tells the host again that a service is in use. Without such a report for 30 s, the host checks
+ * that service less often.
+ */
 const USE_AGAIN_MS = 5_000
 /** The capacity assumed for a host that has not reported its own. */
 const UNKNOWN_CAPACITY: HostCapacity = { cpus: 1, memMb: 1024 }
@@ -78,9 +93,12 @@ export class RemoteHost implements FleetHost, Scheduler {
   #keeper: string | undefined
   #capacity = UNKNOWN_CAPACITY
   #drains = false
-  /** The instances in this leader's first listing. Undefined until that listing arrives. */
+  /** The instances in the first full list that the host sent to this leader. Undefined until that list arrives. */
   #firstIds: ReadonlySet<InstanceId> | undefined
-  /** Services whose use was reported recently or is pending, and the subset that is still pending. */
+  /**
+   * `#used` has the services whose use was recently reported to the host or is about to be. `#unsaid` has those that
+   * are not reported yet.
+   */
   readonly #used = new Set<ServiceId>()
   readonly #unsaid = new Set<ServiceId>()
   readonly #unsaidBusy = new Map<InstanceId, BusyInstance>()
@@ -121,14 +139,17 @@ export class RemoteHost implements FleetHost, Scheduler {
   }
 
   /**
-   * Whether the instance is unknown to all earlier leaders. That holds if it started after this leader's first listing,
-   * because the host then stops sending events to earlier leaders.
+   * Whether no earlier leader can know of the instance. That holds if it started after the host sent its first full
+   * list of instances to this leader, because the host then stops sending events to earlier leaders.
    */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return this.#firstIds?.has(instanceId) === false
   }
 
-  /** Queues a usage report. It must be cheap, because it is called on every review of a service. */
+  /**
+   * Queues a report that tells the host that a service is in use. This method must be cheap, because the leader calls
+   * it whenever it re-evaluates a service.
+   */
   noteUse(id: ServiceId): void {
     if (this.#used.has(id)) return
     this.#used.add(id)
@@ -184,8 +205,8 @@ export class RemoteHost implements FleetHost, Scheduler {
       )
       return isLowered
     } catch (error) {
-      // A host of an earlier release lacks this call, so report that the requested count was not lowered. Such a host
-      // lowers it only by stopping instances.
+      // A host that runs an earlier release does not implement this call, so report that its wanted instance count was
+      // not lowered. Such a host lowers the count only when it is told to stop instances.
       if (isUnimplemented(error)) return false
       throw error
     }
@@ -269,7 +290,7 @@ export class RemoteHost implements FleetHost, Scheduler {
       const request = { order: this.#order(), serviceIds, busy }
       await this.#call((client, ...rest) => client.noteHostedUse(request, ...rest))
     } catch (error) {
-      // The failed report is sent again with the next use of the service.
+      // The report did not reach the host. Forget these services, so that their next use is reported again.
       for (const id of serviceIds) this.#used.delete(id)
       this.#options.log?.debug({ err: error, hostId: this.hostId }, 'cannot report service usage to a host')
     }
