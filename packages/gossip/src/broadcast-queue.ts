@@ -34,7 +34,7 @@ export class BroadcastQueue {
     this.#queued.clear()
   }
 
-  /** Returns the most urgent claims that fit into `bytes`, and counts them as sent. */
+  /** Returns the membership updates that fit into `bytes`, least sent first, and counts them as sent. */
   take(terms: { readonly bytes: number; readonly sizeOf: (claim: Claim) => number; readonly limit: number }): Claim[] {
     const taken: Claim[] = []
     if (this.#queued.size === 0) return taken

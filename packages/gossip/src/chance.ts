@@ -17,7 +17,7 @@ export function sample<T>(items: readonly T[], count: number, random: Prng): T[]
   return items.length <= count ? [...items] : shuffled(items, random).slice(0, count)
 }
 
-/** Returns 0.9 to 1.1 times the interval, so that members do not synchronize. */
+/** Returns 0.9 to 1.1 times the interval, so that the periodic timers of different members do not all fire together. */
 export function jittered(intervalMs: number, random: Prng): number {
   return intervalMs * (0.9 + random.next() * 0.2)
 }

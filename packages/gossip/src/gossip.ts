@@ -55,15 +55,15 @@ const JOIN_RETRY_MS = 1_000
  */
 const MISMATCH_SYNC_GAP_MS = 2_000
 /**
- * S3: when a member that was declared dead responds, it is contacted again after this delay. The delay lets the members
- * on its side of a partition refute the claims that they are dead.
+ * S3: when a member that was declared dead responds, a network partition may have healed, and the member is contacted
+ * again after this delay. The delay gives the other members on its side time to announce that they are alive too.
  */
 const HEAL_FOLLOW_UP_MS = 1_000
 /** S2: about this many members of the group try to reach a seed or a dead member in each heal interval. */
 const HEALERS_WANTED = 3
 /**
- * The number of dead members to contact in each attempt to heal a partition. Several are tried, because many never
- * return.
+ * How many members that were declared dead are contacted in each attempt to heal a network partition. Several are
+ * tried, because many of them have really exited and will not answer.
  */
 const HEAL_TARGETS = 3
 const REAP_CHECK_MS = 5_000
@@ -152,7 +152,8 @@ export class Gossip {
       this.#nextSweepAtMs,
       this.#spreader.nextAtMs,
     )
-    // Never return a time before the last input, or an old deadline would look like a pause of this process (H3).
+    // Never return a time before the last input. The next `tick` would seem to be late, which H3 would mistake for a
+    // pause of this process.
     return Math.max(at, this.#lastMs)
   }
 
@@ -219,12 +220,18 @@ export class Gossip {
     this.#seeds = seeds
   }
 
-  /** H2: reports the event loop's delay to the local health score. */
+  /**
+   * H2: adds the event loop's delay to this member's health score, so that an overloaded member is slower to suspect
+   * others.
+   */
   noteLoopDelay(delayMs: number): void {
     this.#health.noteLoopDelay(delayMs)
   }
 
-  /** Writes an entry of this member's row. It reaches all members within a few rounds. */
+  /**
+   * Writes an entry of this member's row (the key-value state that it publishes). The entry reaches all members within
+   * a few gossip rounds.
+   */
   set(key: string, value: string, when: { readonly nowMs: number; readonly ttlMs?: number }): WriteOutcome {
     this.#noticeTime(when.nowMs)
     const outcome = this.#rows.set(key, value, when)
@@ -254,7 +261,7 @@ export class Gossip {
     return [...this.#membership.table.all()]
   }
 
-  /** R5: returns the current row of a member, or undefined if the member is dead. */
+  /** R5: returns the key-value state (row) that a member publishes, or undefined if the member is dead. */
   row(id: MemberId, nowMs: number): ReadonlyMap<string, string> | undefined {
     if (id !== this.id && !isPresent(this.#membership.table.get(id)?.state ?? 'dead')) return undefined
     return this.#rows.values(id, nowMs)
@@ -325,8 +332,8 @@ export class Gossip {
   }
 
   /**
-   * D7: starts a full exchange if the view hashes differ while no update is queued, because an update must have been
-   * lost.
+   * D7: starts a full state exchange with a peer whose hash of the member list differs from ours. It does so only if no
+   * update is waiting to be sent, because the difference then means that an update was lost.
    */
   #compareViews(view: number, from: MemberId, nowMs: number): void {
     if (view === this.#membership.viewHash() || this.#queue.size > 0) return
@@ -341,7 +348,10 @@ export class Gossip {
     this.#emit({ kind: 'stream', to, message: this.#syncMessage(false) })
   }
 
-  /** B1–B4: sends updates to a few members, including recently dead ones so that they can refute their death. */
+  /**
+   * B1–B4: sends membership updates to a few members. Those recently declared dead are included, so that they can
+   * object if they are in fact alive.
+   */
   #gossip(nowMs: number): void {
     const { settings } = this
     if (this.#membership.hasLeft && this.#leaveRoundsLeft > 0) {

@@ -1,7 +1,7 @@
 /**
- * H1: Lifeguard's local health score, from 0 (healthy) to `max − 1`. It rises when this member misses acknowledgements
- * or has to refute its own death. All timeouts are multiplied by score + 1, so an unhealthy member is slower to suspect
- * others.
+ * H1: the local health score of Lifeguard (an extension of SWIM), from 0 (healthy) to `max − 1`. The score rises when
+ * this member's probes go unanswered, or when it has to refute a claim that it is dead. All timeouts are multiplied by
+ * score + 1, so an unhealthy member is slower to suspect others.
  */
 export class LocalHealth {
   readonly #max: number

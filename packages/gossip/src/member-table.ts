@@ -45,7 +45,10 @@ export class MemberTable {
     return undefined
   }
 
-  /** D7: hashes the ids and incarnations of the present members. Suspicion does not affect the hash. */
+  /**
+   * D7: hashes the ids and incarnation numbers of the members that are alive or suspect. The hash is the same for
+   * either state.
+   */
   hash(): number {
     if (this.#hash === undefined) {
       this.#hash = 0

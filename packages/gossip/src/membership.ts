@@ -39,7 +39,7 @@ export class Membership {
     return this.#hasLeft
   }
 
-  /** The number of present members, including this one. */
+  /** The number of members that are alive or suspect, including this one. */
   get presentCount(): number {
     return this.table.present().length + 1
   }
@@ -73,7 +73,8 @@ export class Membership {
 
   #hearOfOther(claim: Claim, nowMs: number): void {
     const known = this.table.get(claim.id)
-    // M6: the death of an unknown member is ignored. Otherwise a reaped member would return.
+    // M6: ignore the news that an unknown member is dead or has left. Otherwise late gossip would add a member back to
+    // the table after it was removed.
     if (known === undefined && !isPresent(claim.state)) return
     if (known === undefined && this.table.size >= this.#context.settings.membersMax) return
     if (known !== undefined && !this.#context.rules.isNews(claim, known)) {
@@ -124,7 +125,10 @@ export class Membership {
     }
   }
 
-  /** H3: extends all suspicions by the time for which this process was paused. */
+  /**
+   * H3: extends the timeout of every suspected member by the time for which this process was paused, because it could
+   * not receive their refutations then.
+   */
   postponeSuspicions(byMs: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.postpone(byMs)
   }
@@ -174,7 +178,8 @@ export class Membership {
     const members = this.presentCount
     const bounds = suspicionBounds(settings, members)
     const wanted = settings.suspicionMultiplier - 2
-    // F2: if too few members could confirm, the minimum timeout applies from the start.
+    // F2: confirmations from other members shorten the suspicion timeout. If the group is too small to provide enough
+    // of them, use the minimum timeout from the start.
     const confirmationsWanted = members - 2 < wanted ? 0 : wanted
     this.#suspicions.set(member.id, new Suspicion(nowMs, reporter, { ...bounds, confirmationsWanted }))
   }

@@ -31,7 +31,10 @@ export type StreamMessage =
       readonly digest: Digest
     }
   | { readonly kind: 'rows'; readonly from: MemberId; readonly rows: readonly RowDelta[] }
-  /** Requests rows after a gap in their versions. The digest has the known position of each. */
+  /**
+   * Asks a peer for members' published state (rows) after the sender has missed some versions. The digest says which
+   * version of each row the sender has.
+   */
   | { readonly kind: 'want'; readonly from: MemberId; readonly digest: Digest }
   | { readonly kind: 'ping'; readonly from: MemberId; readonly to: MemberId; readonly sequence: number }
   | { readonly kind: 'pong'; readonly from: MemberId; readonly sequence: number }

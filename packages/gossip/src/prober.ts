@@ -22,7 +22,10 @@ interface Relay {
   hasNacked: boolean
 }
 
-/** The limit on concurrent indirect probes. Further requests are ignored; the requester also asks two other members. */
+/**
+ * The maximum number of probes that this member runs at once on behalf of others. Further requests are ignored, which
+ * is tolerable because the requester also asks two other members.
+ */
 const RELAYS_MAX = 64
 /**
  * A member that probes on behalf of another sends it a nack (no answer yet) after this fraction of the probe timeout,
@@ -30,7 +33,10 @@ const RELAYS_MAX = 64
  */
 const NACK_SHARE = 0.8
 
-/** Sends a packet and fills its remaining space with claims. `first` is always included (Lifeguard's buddy system). */
+/**
+ * Sends a packet and fills its remaining space with membership updates. The update `first` is always included; it tells
+ * a suspected recipient that it is suspected (Lifeguard's buddy system).
+ */
 export type SendPacket = (to: Address, packet: PacketBody, first?: Claim) => void
 
 /** A packet before claims are added. */
@@ -104,7 +110,10 @@ export class Prober {
     this.#send(relay.requester, { kind: 'ack', sequence: relay.sequence, view: this.#membership.viewHash() })
   }
 
-  /** P4: handles a nack. The relay got no response either, which shows that this process's own network works. */
+  /**
+   * P4: handles a nack: a member that probed the target on our behalf reports that it got no response either. Receiving
+   * the nack shows that this process's own network works.
+   */
   onNack(sequence: number): void {
     if (this.#probe?.sequence === sequence) this.#probe.nacksWanted = Math.max(0, this.#probe.nacksWanted - 1)
   }
@@ -181,7 +190,8 @@ export class Prober {
   #fail(probe: Probe, nowMs: number): void {
     this.#probe = undefined
     this.failures++
-    // H1: missing nacks suggest that the fault is with this process, so they worsen its local health score.
+    // H1: if the members asked to probe on our behalf sent neither an ack nor a nack, this process's own network may be
+    // at fault. Each missing nack therefore worsens its health score.
     this.#context.health.worsen(probe.relays === 0 ? 1 : probe.nacksWanted)
     const member = this.#membership.table.get(probe.target.id)
     if (member?.incarnation !== probe.target.incarnation) return

@@ -11,7 +11,10 @@ export interface Rules {
   isNews(claim: Claim, known: Member): boolean
   /** M3: a member refutes false claims about itself. */
   refutes(): boolean
-  /** M5: a member that a full exchange reports as dead is only marked as suspect. */
+  /**
+   * M5: if a peer's full member list reports a member as dead, that member is only marked as suspect here, so that it
+   * can still refute the claim.
+   */
   stateBySync(claim: Claim): Claim['state']
   /** P2: whether indirect probes are tried before a member is suspected. */
   asksOthers(): boolean
@@ -21,7 +24,9 @@ export interface Rules {
   heals(): boolean
   /** R4: a delta applies only if it leaves no gap in the versions. */
   connects(delta: { readonly base: number }, known: RowPosition): boolean
-  /** R2: a later generation replaces the row, whatever the version. */
+  /**
+   * R2: whether row position `a` is later than `b`. A higher generation is later even if its version number is lower.
+   */
   isLater(a: RowPosition, b: RowPosition): boolean
   /** R3: after a restart, a member's row continues at a higher generation than its peers have seen. */
   goesAboveEarlierLife(): boolean

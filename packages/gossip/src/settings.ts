@@ -18,13 +18,16 @@ export interface GossipSettings {
   readonly suspicionMaxFactor: number
   readonly gossipIntervalMs: number
   readonly gossipFanOut: number
-  /** Dead members are notified of their death for this long, so that they can refute it. */
+  /**
+   * For this long after a member is declared dead, gossip is still sent to it, so that it can object if it is in fact
+   * alive.
+   */
   readonly gossipToDeadMs: number
   /** The interval of full state exchanges with a random member. It is scaled up in groups of more than 32 members. */
   readonly pushPullIntervalMs: number
   /** The interval at which about three members of the group try to reach a seed or a dead member. */
   readonly healIntervalMs: number
-  /** How long dead members are kept before they are reaped. */
+  /** How long a dead member stays in the member list before it is removed. */
   readonly reapAfterMs: number
   readonly awarenessMax: number
   /** If an input arrives this long after `tick` was due, this process is considered to have been paused (H3). */
@@ -35,14 +38,20 @@ export interface GossipSettings {
   readonly packetBytesMax: number
   readonly membersMax: number
   readonly rowIntervalMs: number
-  /** Up to this many members, each owner sends its row directly to all others. */
+  /**
+   * In a group of up to this many members, each member sends its published state (row) directly to all others. Larger
+   * groups relay rows through random peers.
+   */
   readonly fullMeshMax: number
   readonly rowFanOut: number
   readonly rowEntriesMax: number
   readonly rowBytesMax: number
   readonly keyBytesMax: number
   readonly valueBytesMax: number
-  /** How long tombstones are kept. This spans more than two full exchanges. */
+  /**
+   * How long the marker of a deleted entry (tombstone) is kept. It outlasts two periodic full state exchanges, so that
+   * peers have time to learn of the deletion.
+   */
   readonly tombstoneMs: number
 }
 

@@ -25,7 +25,10 @@ export const SENT_BYTES_MAX = 1_232
 const TAKEN_BYTES_MAX = 1_400
 /** The maximum difference between a packet's timestamp and the receiver's clock, in either direction. */
 const AGE_MS_MAX = 60_000
-/** The limit on stored nonces. After an eviction, only packets newer than the evicted ones are accepted. */
+/**
+ * The maximum number of packet nonces that are remembered to detect replays. Once old nonces are evicted, packets as
+ * old as theirs are rejected, because a replay could no longer be recognized.
+ */
 const NONCES_MAX = 65_536
 
 /** Why a packet was dropped. */

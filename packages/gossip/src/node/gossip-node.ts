@@ -66,7 +66,8 @@ export interface GossipNodeStatus extends GossipStatus {
 }
 
 /**
- * The rate limit per source. Further packets are dropped unread. A member of a large group sends about 100 per second.
+ * The maximum number of UDP packets per second from one source address. Further packets are dropped unread. Even in a
+ * large group, a member sends only about 100 per second.
  */
 const PACKETS_PER_SECOND_MAX = 2_000
 /** The number of attempts to find a port that is free for both UDP and TCP. */
@@ -173,7 +174,9 @@ export class GossipNode implements AsyncDisposable {
     return this.#gossip.members()
   }
 
-  /** The current row of a member. Undefined if the member is unknown or gone. */
+  /**
+   * Returns the key-value state (row) that a member publishes. Undefined if the member is unknown, dead or has left.
+   */
   row(id: MemberId): ReadonlyMap<string, string> | undefined {
     return this.#gossip.row(id, performance.now())
   }
@@ -341,8 +344,8 @@ export class GossipNode implements AsyncDisposable {
   }
 
   /**
-   * Closes the stream to a member that is gone. If the member returns, the old connection is dead, and TCP could take a
-   * minute to notice.
+   * Closes the TCP stream to a member that is dead or has left. If the member came back, it could not be reached over
+   * the old connection, and TCP could take a minute to notice that.
    */
   #endStream(id: MemberId): void {
     const member = this.#gossip.members().find(other => other.id === id)

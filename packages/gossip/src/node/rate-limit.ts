@@ -1,4 +1,6 @@
-/** The number of sources with their own counter. All others share one. */
+/**
+ * The maximum number of source addresses that get their own packet counter. All further addresses share one counter.
+ */
 const SOURCES_MAX = 1_024
 
 /** Limits the packets per second from each source address. It applies before all other checks. */

@@ -75,7 +75,10 @@ export class StreamServer {
     if (this.#pending.size > PENDING_MAX) oldest?.destroy()
   }
 
-  /** Removes an authenticated connection from the pending ones, so that it cannot be evicted. */
+  /**
+   * Removes a connection that has authenticated from the list of unauthenticated ones, so that it is not closed when
+   * that list overflows.
+   */
   #release(secure: TLSSocket): void {
     for (const socket of this.#pending) {
       const isSame = socket.remotePort === secure.remotePort && socket.remoteAddress === secure.remoteAddress

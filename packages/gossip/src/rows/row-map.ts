@@ -24,7 +24,10 @@ export interface RowMapOptions {
 /** The result of a write, or why it was rejected. */
 export type WriteOutcome = 'written' | 'unchanged' | 'key-too-long' | 'value-too-long' | 'row-full'
 
-/** R1–R8: the rows of all members. Each row has one writer, so a merge keeps the newer version. */
+/**
+ * R1–R8: the key-value state that each member publishes (its row). Only the owner writes a row, so a merge simply keeps
+ * the newer version.
+ */
 export class RowMap {
   readonly #options: RowMapOptions
   readonly #rules: Rules
@@ -101,8 +104,9 @@ export class RowMap {
   }
 
   /**
-   * R3: handles a peer that has a later version of our row, written by an earlier process. Our generation jumps above
-   * it by a random step, so that two processes do not pick the same generation.
+   * R3: handles a peer that has a later version of this member's published state (row), written before a restart. The
+   * row's generation number is raised above the peer's, so that the current content wins. The step is random, so that
+   * two processes do not pick the same generation.
    */
   noteOwn(position: RowPosition | undefined): boolean {
     if (position === undefined || !this.#rules.isLater(position, this.#own.position)) return false

@@ -11,8 +11,9 @@ import type { Digest, RowDelta, RowPosition } from './row-types.ts'
 const MESSAGE_BYTES_WANTED = 262_144
 const ROW_OVERHEAD_BYTES = 128
 /**
- * The maximum number of unknown members that are remembered, so that their refused rows can be requested later. A row
- * may arrive before the news of its owner when many members join at once.
+ * The maximum number of unknown members whose ids are remembered. When many members join at once, a member's published
+ * state (row) may arrive before the news that it has joined. The row is then refused, and requested again once the
+ * member is known.
  */
 const STRANGERS_MAX = 1_024
 
@@ -66,7 +67,8 @@ export class RowSpreader {
     for (const { id, address } of targets) {
       for (const message of this.#messagesFor(id, owners, nowMs)) effects.push({ kind: 'stream', to: address, message })
     }
-    // In a large group, keep sending until a round finds no peer that is behind. The full exchange repairs the rest.
+    // In a large group, keep sending rows until the peers picked in a round are all up to date. The periodic full state
+    // exchange reaches any peer that was missed.
     this.isDirty = !isMesh && effects.length > 0
     return effects
   }

@@ -23,7 +23,10 @@ export interface RowDelta {
   readonly generation: number
   readonly base: number
   readonly version: number
-  /** For a whole row, the oldest version from which deltas can be computed. */
+  /**
+   * If this delta carries the whole row: the oldest version from which the receiver can compute deltas for its own
+   * peers.
+   */
   readonly floor: number
   readonly entries: readonly WireEntry[]
 }
@@ -34,7 +37,7 @@ export interface RowPosition {
   readonly version: number
 }
 
-/** The known position of every row. */
+/** For each member, the generation and version of its published state (row) that the sender of the digest has. */
 export type Digest = ReadonlyMap<MemberId, RowPosition>
 
 /** The result of merging a delta. */
