@@ -54,7 +54,8 @@ export function onAppendResponse(machine: Machine, message: MsgAppResp, progress
   if (progress.state === 'probe') progress.becomeReplicate()
   else if (progress.state === 'replicate') progress.inflights.freeUpTo(message.index)
   else if (progress.match + 1 >= machine.log.firstIndex()) {
-    // The follower has caught up with the log, by the snapshot or otherwise, so replication resumes from there.
+    // The follower no longer needs the pending snapshot, because it has installed it or caught up in another way.
+    // Resume sending entries from its acknowledged index.
     progress.becomeProbe()
     progress.becomeReplicate()
   }
@@ -88,7 +89,8 @@ export function onUnreachable(_machine: Machine, _message: MsgUnreachable, progr
 
 function onReject(machine: Machine, message: MsgAppResp, progress: Progress): void {
   let hint = message.rejectHint
-  // The follower's term at the hint lets the leader skip its own entries that cannot match either.
+  // The rejection includes the term of the follower's entry at the hinted index. Skip the leader's entries with a
+  // higher term, because they cannot match the follower's log either.
   if (message.logTerm > 0) hint = machine.log.findConflictByTerm(message.rejectHint, message.logTerm).index
   if (!progress.maybeDecrease(message.index, hint)) return
   if (progress.state === 'replicate') progress.becomeProbe()

@@ -5,7 +5,10 @@ import { type VoteResult, voterIds } from './quorum.ts'
 import { broadcastAppend } from './replication.ts'
 import { type ConfChange, type EntryId, type LogIndex, NONE } from './types.ts'
 
-/** A pre-vote, a normal election, or an election that overrides the current leader. */
+/**
+ * The kind of campaign: a pre-vote, a normal election, or the election of a leadership transfer, in which nodes vote
+ * even though they have a leader.
+ */
 export type CampaignKind = 'preElection' | 'election' | 'transfer'
 
 /** Starts an election if this node may lead (rules E1–E3). */
@@ -70,7 +73,8 @@ export function learnCommit(machine: Machine, { knownCommit }: MsgVoteResp): voi
   const { log, role } = machine
   if (!machine.settings.votesTellCommit) return
   if (knownCommit === undefined || role === 'leader' || knownCommit.index <= log.committed) return
-  // A committed entry is committed on every node, so it is enough that this log contains the entry.
+  // Continue only if this log contains the entry that the voter reports as committed, and committing it covers a
+  // membership change. An entry that is committed on one node is committed for all, so no leader needs to confirm it.
   if (!log.matches(knownCommit) || !hasConfChange(machine, log.committed, knownCommit.index)) return
   log.commitTo(knownCommit.index)
   // Step down. This node may campaign again once it has applied the change (rule E3).
@@ -101,13 +105,15 @@ export function onGone(machine: Machine, { from }: MsgGone): void {
   machine.trace({ kind: 'leaderGone', leader: from, term })
   machine.leader = NONE
   machine.unansweredPreVote = undefined
-  // Answer the pre-vote request of a node that noticed the exit earlier.
+  // Another node noticed the leader's exit first, and its pre-vote request was ignored here because the leader still
+  // seemed alive. Answer that request now.
   if (asked !== undefined && asked.term > term) onVoteRequest(machine, asked)
   const turn = voterIds(tracker.conf)
     .filter(voter => voter !== from)
     .indexOf(id)
   if (turn === 0) startElection(machine, rules.asksBeforeHastenedElection() ? 'preElection' : 'election')
-  // The other voters campaign in order, one tick apart. One tick is added, because the current one may be about to end.
+  // The remaining voters campaign one tick apart, so that they do not split the vote. One extra tick is added, because
+  // the current tick may be about to end.
   else if (turn > 0) machine.hastenedTicks = turn + 1
 }
 

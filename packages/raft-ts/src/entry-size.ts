@@ -11,7 +11,8 @@ const CHANGES_FRAME_BYTES = 2
 export function payloadBytes(entry: Entry | ProposedEntry): number {
   if (entry.kind === 'normal') return entry.data.length
   const { changes, context, isV1 } = entry.change
-  // An empty change leaves a joint configuration. It must never be dropped, so its size is 0.
+  // A change without steps ends joint consensus. Its size counts as 0, so that the limit on uncommitted bytes never
+  // drops it.
   const frame = changes.length === 0 || isV1 === true ? 0 : CHANGES_FRAME_BYTES
   return frame + changes.length * CHANGE_BYTES + context.length
 }

@@ -18,6 +18,9 @@ export interface LogReader {
    * Returns the entries in `[from, to)`, up to `maxBytes` but at least one. Returns undefined if `from` is compacted.
    */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] | undefined
-  /** Returns the newest snapshot, or undefined if none is available yet. The leader retries later. */
+  /**
+   * Returns the newest snapshot, or undefined if none is available yet. In that case, a leader that needs one for a
+   * follower asks again later.
+   */
   snapshot(): Snapshot | undefined
 }

@@ -13,7 +13,10 @@ export class RaftLog {
   applying: LogIndex
   applied: LogIndex
   readonly #maxApplyBytes: number
-  /** Whether unstable entries may be handed out to be applied. The caller then writes them first, in the same Ready. */
+  /**
+   * Whether committed entries that are not yet on this node's disk may be returned for applying. The application then
+   * writes them before applying them, as part of the same Ready.
+   */
   readonly #appliesUnstable: boolean
   /** The commit index that is on disk. Membership changes are not applied beyond it (rule D6). */
   #durableCommit: LogIndex = Number.POSITIVE_INFINITY

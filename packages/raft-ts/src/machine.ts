@@ -42,14 +42,15 @@ export class Machine {
   unansweredPreVote: MsgVote | undefined
 
   /**
-   * Set if a snapshot arrived while earlier entries were still being applied. The snapshot's configuration is already
-   * in effect, so this field tracks the configuration of those entries, up to index `through` (rule S3).
+   * Set if a snapshot arrived while earlier entries were still being applied. The snapshot's membership is already in
+   * effect on this node, so this field separately tracks the older membership that belongs to those entries, up to
+   * index `through` (rule S3).
    */
   outrunConf: { readonly conf: ConfState; readonly through: LogIndex } | undefined
 
   /** The configurations in which this node must win as a candidate (rule E11). */
   electorates: readonly ConfState[] = []
-  /** The voters of all `electorates`. */
+  /** The nodes that are voters in any of the configurations in which this candidate must win (`electorates`). */
   electors: ReadonlySet<NodeId> = new Set()
 
   /** The target of a leadership transfer. Proposals wait during the transfer. */

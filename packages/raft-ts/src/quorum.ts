@@ -3,7 +3,10 @@ import type { ConfState, LogIndex, NodeId } from './types.ts'
 /** The outcome of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** The index that an empty set of voters acknowledges, so that it never limits the commit index. */
+/**
+ * The highest possible index. An empty set of voters counts as having acknowledged it, so that such a set never limits
+ * the commit index.
+ */
 export const ALL_INDEXES: LogIndex = Number.MAX_SAFE_INTEGER
 
 /** Returns the size of a majority. */

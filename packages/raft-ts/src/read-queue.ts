@@ -15,9 +15,9 @@ interface RoundRead extends PendingRead {
 }
 
 /**
- * The pending ReadIndex requests of a leader in one term. Each belongs to a round, whose number only increases.
- * Heartbeats carry the newest round, and a response confirms that round and all earlier ones. A pair of round and term
- * is never reused (rule R2).
+ * The pending ReadIndex requests of a leader in one term. Reads that are confirmed by the same heartbeats form a round,
+ * and round numbers only increase. Heartbeats carry the newest round number, and a response confirms that round and all
+ * earlier ones. A round number is never reused within a term (rule R2).
  */
 export class ReadQueue {
   #round = 0

@@ -43,7 +43,7 @@ export interface Ready {
   readonly mustSync: boolean
 }
 
-/** The state that was last handed out. A Ready contains only changes. */
+/** The state as of the last Ready. The next Ready is compared with it, so that it contains only what has changed. */
 export interface ReadyBaseline {
   readonly softState: SoftState
   readonly hardState: HardState
@@ -102,8 +102,8 @@ export function acceptReady(machine: Machine, ready: Ready): readonly Message[] 
   if (!machine.settings.asyncStorageWrites) {
     steps.push(...machine.messagesAfterAppend.filter(message => message.to === machine.id))
     steps.push(...appendResponses(machine, { snapshot: ready.snapshot }), ...applyResponses(machine, ready.committed))
-    // The commit index counts as durable already, because the user of a Ready writes its hard state before applying any
-    // entry.
+    // Treat the commit index as durable although it is not written yet. This is safe because the application must write
+    // a Ready's hard state before it applies any of its entries.
     if (ready.mustSync && ready.hardState !== undefined) log.commitIsDurable(ready.hardState.commit)
   } else log.holdWaitingChange()
   log.unstable.accept()

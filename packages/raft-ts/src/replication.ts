@@ -9,7 +9,10 @@ export function broadcastAppend(machine: Machine): void {
   for (const id of machine.tracker.ids) if (id !== machine.id) sendAppend(machine, id, true)
 }
 
-/** Sends heartbeats with the newest read round to all followers. */
+/**
+ * Sends heartbeats to all followers. They carry the number of the newest batch (round) of reads, so that the responses
+ * confirm those reads.
+ */
 export function broadcastHeartbeat(machine: Machine): void {
   const readRound = machine.reads.pendingRound
   for (const to of machine.tracker.ids) {
@@ -34,7 +37,8 @@ export function sendAppend(machine: Machine, to: NodeId, sendsEmpty: boolean): b
   const index = progress.next - 1
   const logTerm = machine.log.term(index)
   if (logTerm === undefined) return sendSnapshot(machine, to, progress)
-  // A full window still lets empty appends through, so that a lost response cannot stall replication forever.
+  // Send an empty append even if the limit on unacknowledged messages is reached. Otherwise lost responses could stall
+  // replication forever.
   const isFull = progress.state === 'replicate' && progress.inflights.isFull
   const entries = isFull ? [] : machine.log.entriesFrom(progress.next, machine.settings.maxMessageBytes)
   if (entries === undefined) return sendSnapshot(machine, to, progress)
@@ -49,7 +53,8 @@ function sendSnapshot(machine: Machine, to: NodeId, progress: Progress): boolean
   if (!progress.isRecentlyActive) return false
   const snapshot = machine.log.snapshot()
   if (snapshot === undefined || snapshot.index === 0) return false
-  // Wait for a snapshot that includes the new member, which would ignore this one and request it again (rules S4, S6).
+  // Do not send a snapshot that was taken before the follower became a member: the follower would ignore it and need
+  // another. Wait for a newer snapshot instead (rules S4, S6).
   if (machine.settings.snapshotsToMembersOnly && !isMember(snapshot.conf, to)) return false
   progress.becomeSnapshot(snapshot.index)
   machine.send({ type: 'MsgSnap', to, snapshot })

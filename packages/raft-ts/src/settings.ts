@@ -52,7 +52,10 @@ export interface RaftOptions {
    * clock drift, and responds immediately unless check-quorum has failed. It is meant only for conformance scripts.
    */
   readonly readOnly?: 'safe' | 'leaseBased'
-  /** Lets reads share a round until its heartbeats are sent (rule R2). */
+  /**
+   * Lets several linearizable reads share one round of confirming heartbeats, if they arrive before those heartbeats
+   * are sent (rule R2).
+   */
   readonly sharesReadRounds?: boolean
   /** Makes vote responses carry the voter's commit index (rule E9). */
   readonly votesTellCommit?: boolean

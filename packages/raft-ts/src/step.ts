@@ -109,8 +109,8 @@ function isNewerTermSettled(machine: Machine, message: Message): boolean {
 function onOlderTerm(machine: Machine, message: Message): void {
   const { checkQuorum, preVote } = machine.settings
   if ((checkQuorum || preVote) && (message.type === 'MsgHeartbeat' || message.type === 'MsgApp')) {
-    // A stale leader that the other nodes still follow must learn the higher term from this node. Otherwise this node
-    // could neither follow it nor win an election (rule E7).
+    // The sender leads in an older term, and the other nodes may still follow it. Reply so that it learns this node's
+    // higher term and steps down. Otherwise this node could neither follow that leader nor win an election (rule E7).
     machine.send({ type: 'MsgAppResp', to: message.from, index: 0, reject: false, rejectHint: 0, logTerm: 0 })
   } else if (message.type === 'MsgPreVote') {
     machine.send({ type: 'MsgPreVoteResp', to: message.from, reject: true, ...tellCommit(machine) })

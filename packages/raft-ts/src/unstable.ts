@@ -45,8 +45,8 @@ export class Unstable {
   }
 
   /**
-   * Drops the entries up to `id`, which are now durable. Does nothing unless `isCurrent`, which means that the terms
-   * match (rule D5).
+   * Drops the entries up to `id` from memory, because they are now on disk. Does nothing if `isCurrent` is false, which
+   * means that an entry of another term has replaced the one at `id` since the write began (rule D5).
    */
   stableTo(id: EntryId, isCurrent: boolean): void {
     if (!isCurrent) return

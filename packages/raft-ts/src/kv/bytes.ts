@@ -59,7 +59,8 @@ export class ByteWriter {
 
   /** Returns the bytes written so far. */
   finish(): Uint8Array {
-    // A full buffer needs no copy, because any later write allocates a new one.
+    // A completely full buffer can be returned without a copy: a later write would move to a new, larger buffer, and so
+    // cannot alter the returned bytes.
     return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.slice(0, this.#length)
   }
 

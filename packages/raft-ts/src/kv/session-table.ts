@@ -5,7 +5,10 @@ import type { SessionId } from './command.ts'
 /** The part of a write's result that is needed to answer a retry. */
 export type RememberedResult =
   | { readonly kind: 'written'; readonly version: number }
-  /** The conflicting value is not stored. A retry reads it again. */
+  /**
+   * The write failed its version check. The key's value at that time is not cached, so a retry reports the key's
+   * current value.
+   */
   | { readonly kind: 'conflict' }
 
 interface Session {

@@ -11,9 +11,11 @@ import type { SessionTable } from './session-table.ts'
 /** The format number at the start of an encoded state. */
 export const SNAPSHOT_FORMAT = 1
 
-/** A piece is emitted when it reaches this size. */
+/** A snapshot is encoded in pieces. A piece is emitted once it has this many bytes. */
 const PIECE_BYTES = 256 * 1024
-/** A longer value becomes a separate piece, which saves one copy. */
+/**
+ * A value longer than this is emitted as a snapshot piece of its own, which avoids copying it into the shared buffer.
+ */
 const OWN_PIECE_BYTES = 64 * 1024
 
 /** Yields the already encoded head, then the entries and sessions. Entries are encoded lazily. */

@@ -127,7 +127,8 @@ export class AppliedMachine<R> {
   get isSnapshotDue(): boolean {
     const { limits, storage, spread } = this.#options
     const { entries, bytes } = this.#sinceSnapshot
-    // Wait until the log has grown by the size of a snapshot, so that the cost per write does not grow with the state.
+    // Take the next snapshot only after the log has grown by at least the size of the last one. A large state is then
+    // saved less often, so the snapshot cost per write stays constant.
     const bytesMax = Math.max(limits.snapshotEveryBytes, this.#snapshotBytes * (1 + spread))
     const isLong = entries >= limits.snapshotEveryEntries || bytes >= bytesMax
     // Take a snapshot if the newest one lacks a member, because a member can only be sent a snapshot whose

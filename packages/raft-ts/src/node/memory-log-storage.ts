@@ -25,7 +25,7 @@ export class MemoryDisk {
     return this.#snapshotBytes
   }
 
-  /** A received snapshot that no batch refers to yet. */
+  /** A snapshot that was received from the leader but that no log write has installed yet. */
   incoming: { readonly id: SnapshotId; readonly bytes: Uint8Array } | undefined
 
   begin(batch: LogBatch): void {

@@ -21,8 +21,8 @@ export interface RaftNodeOptions<R> {
    */
   readonly bootstrap?: readonly NodeId[]
   /**
-   * The initial term of a new group, identical on all initial members. Defaults to 1. Set it if terms serve as fencing
-   * tokens for a system that has seen the terms of an earlier group.
+   * The initial term of a new group, identical on all initial members. Defaults to 1. Set it higher if the group
+   * replaces an earlier one and another system rejects terms below the highest that it has seen (fencing tokens).
    */
   readonly bootstrapTerm?: number
   /** The options of the Raft core. See `RaftOptions`. */
@@ -85,7 +85,8 @@ export const DEFAULT_RAFT_NODE_LIMITS: RaftNodeLimits = {
   maxSnapshotBytes: 4096 * MEBIBYTE,
   // Ten minutes cover the largest snapshot: transferring 4 GiB at 10 MB/s takes seven minutes.
   snapshotTimeoutMs: 600_000,
-  // A transfer may pause for 30 s, because the final sync of a large snapshot can be slow. A chunk is only 256 KiB.
+  // A snapshot transfer may make no progress for 30 s. Sending one chunk of 256 KiB is quick, but the final fsync of a
+  // large snapshot can be slow.
   snapshotStallTimeoutMs: 30_000,
   // A stopping node waits five seconds for a pending write, and then assumes that the disk is stuck.
   stopTimeoutMs: 5000,

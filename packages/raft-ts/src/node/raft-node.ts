@@ -31,7 +31,10 @@ import { SnapshotTransfers } from './snapshot-transfers.ts'
 import type { StateMachine } from './state-machine.ts'
 import type { Transport } from './transport.ts'
 
-/** The number of distinct offsets that stagger the members' snapshots. Most groups have three members. */
+/**
+ * Members take their snapshots at this many different log sizes, so that they do not all do so at once. The value is 3
+ * because most groups have three members.
+ */
 const SPREAD_STEPS = 3
 
 /**

@@ -11,7 +11,10 @@ export interface RequestOptions {
 export class Request<T> {
   readonly promise: Promise<T>
   readonly deadlineTick: number
-  /** Whether the core has the request. From then on, a failed request may still take effect. */
+  /**
+   * Whether the request has been passed to the Raft state machine (`RawNode`). After that, it may take effect even if
+   * its promise is rejected.
+   */
   isUnderWay = false
   #isSettled = false
   readonly #resolve: (value: T) => void

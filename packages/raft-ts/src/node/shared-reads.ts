@@ -3,7 +3,8 @@ import { RaftNodeError } from './errors.ts'
 import type { Request } from './requests.ts'
 
 /**
- * The pending reads. Those of one event loop turn share one ReadIndex request, which is sent after all have arrived.
+ * The pending linearizable reads. Reads that arrive in the same event loop iteration share one ReadIndex request, which
+ * is sent after the last of them has arrived.
  */
 export class SharedReads {
   readonly #idPrefix: string
@@ -58,7 +59,10 @@ export class SharedReads {
     return served
   }
 
-  /** Drops the rounds whose callers have all cancelled, because their response may never arrive. */
+  /**
+   * Forgets the ReadIndex requests whose reads have all been cancelled. The leader's response may never arrive, so they
+   * could otherwise stay forever.
+   */
   sweep(): void {
     for (const [readId, requests] of this.#asked) {
       if (requests.every(request => request.isSettled)) this.#asked.delete(readId)

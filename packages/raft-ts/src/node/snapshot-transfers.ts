@@ -122,7 +122,8 @@ export class SnapshotTransfers {
       }
     } finally {
       signal.removeEventListener('abort', onAbort)
-      // Do not await this call, because a stuck iterator would block it too.
+      // Close the chunk iterator without awaiting the result: if the iterator is stuck waiting for a chunk, `return()`
+      // would hang too.
       iterator.return?.().catch(() => undefined)
     }
   }

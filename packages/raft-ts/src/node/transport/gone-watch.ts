@@ -3,7 +3,7 @@ import type { NodeId } from '../../index.ts'
 import type { PeerAddress } from './tcp-options.ts'
 
 /**
- * How often a peer's port is probed to learn whether its process has exited. One probe is not enough, because an
+ * How many times a peer's port is probed to learn whether its process has exited. One probe is not enough, because an
  * exiting process may still hold its port when its connections close.
  */
 const ASKED_MAX = 3
@@ -21,8 +21,8 @@ export interface GoneWatchOptions {
 
 /**
  * Distinguishes a peer that has exited from an unreachable one. When a connection ends, the peer's port is probed. If
- * the host refuses the probe and no connection from the peer is open, the process has ended. Silence proves nothing,
- * and an accepted probe means that the peer runs or has restarted.
+ * the host refuses the probe and no connection from the peer is open, the process has ended. An unanswered probe does
+ * not show an exit, because the network may be down. An accepted probe means that the peer runs or has restarted.
  */
 export class GoneWatch {
   readonly #options: GoneWatchOptions

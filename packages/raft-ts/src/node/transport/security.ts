@@ -101,7 +101,10 @@ export interface SecureServerOptions {
   readonly group: string
   readonly security: TransportSecurity
   readonly handshakeTimeoutMs: number
-  /** The limit on connections without a valid hello. Above it, the oldest is closed. */
+  /**
+   * The maximum number of connections that have not yet identified their node in a valid first frame (hello). Above it,
+   * the oldest is closed.
+   */
   readonly maxPending: number
   readonly maxConnections: number
 }
@@ -138,7 +141,7 @@ export class SecureServer {
     this.raw.maxConnections = options.maxConnections
   }
 
-  /** Removes a connection from the pending ones after its hello was accepted. */
+  /** Stops counting a connection toward `maxPending`, once its first frame (the hello) has identified the peer. */
   settle(socket: Socket): void {
     this.#pending.delete(nameOf(socket))
   }

@@ -158,7 +158,7 @@ export class TcpTransport implements Transport {
     let take: ((frame: Frame) => void) | undefined
     socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#inbound.delete(socket))
-    // Close the connection if no hello arrives in time.
+    // Close the connection if the peer does not identify itself in time with its first frame (the hello).
     socket.setTimeout(this.#limits.connectTimeoutMs, () => take === undefined && socket.destroy())
     socket.on('data', chunk => {
       try {

@@ -49,7 +49,10 @@ export interface RawRecord {
   readonly end: number
 }
 
-/** The checkpoint at the start of each batch. */
+/**
+ * The record that starts each batch of log writes. It holds the term, the vote and the commit index, and how much of
+ * the file was already synced.
+ */
 export interface StateRecord extends HardState {
   /** Everything before this offset of the same file was durable when the batch was written. */
   readonly durableBytes: number

@@ -59,8 +59,9 @@ export interface Recovered {
   /** Whether the last segment has an invalid tail that must be truncated. */
   readonly isTorn: boolean
   /**
-   * Whether the last segment ends with critical state that no later record confirms as durable. It may have been read
-   * from the page cache after a failed sync, in which case the kernel never writes it again.
+   * Whether the last segment ends with data that must survive a crash, such as a vote, and no later record confirms
+   * that it was synced. After a failed fsync, such data can still be read from the page cache although the kernel will
+   * never write it to disk, so the file must be rewritten.
    */
   readonly isDoubtful: boolean
   /**
@@ -147,8 +148,8 @@ class Replay {
   /** The newest snapshot that the log records as installed. */
   #installed: EntryId = { index: 0, term: 0 }
   /**
-   * Offsets in the last file: the end of the part that it records as durable, and the start of the last record that
-   * must survive a crash.
+   * Offsets in the last segment file. `#durableBytes` is the end of the part that its records confirm as synced.
+   * `#lastPromiseAt` is the start of the last record that must survive a crash.
    */
   #durableBytes = 0
   #lastPromiseAt = 0

@@ -147,7 +147,8 @@ export class Segments {
     while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= through) {
       const [oldest] = this.#segments.splice(0, 1)
       await this.#options.fileSystem.remove(this.#path(oldest!))
-      // Sync each removal separately, because a gap in the sequence would look like corruption.
+      // Sync the directory after each removal. Otherwise a crash could undo the removal of an older file but not of a
+      // newer one, and the gap in the file numbers would look like corruption.
       await this.#options.fileSystem.syncDirectory(this.#options.directory)
     }
   }

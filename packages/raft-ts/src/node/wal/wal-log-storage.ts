@@ -193,7 +193,7 @@ export class WalLogStorage implements LogStorage {
 
   // Writes all jobs that were queued while the disk was busy, with a single sync (group commit).
   async #run(): Promise<void> {
-    // Lets all writes of this event loop turn share the first sync.
+    // Yield before the first write, so that other writes queued by the currently running code share its fsync.
     await undefined
     while (this.#queue.length > 0) {
       const jobs = this.#queue
@@ -290,7 +290,8 @@ export class WalLogStorage implements LogStorage {
     }
   }
 
-  // After an error the content of the disk is unknown, and a retry does not reveal it (rule D8).
+  // Marks the storage as failed for good. After a disk error it is unknown which data reached the disk, even if a retry
+  // succeeds (rule D8).
   #fail(error: unknown): RaftNodeError {
     this.#failure ??= error instanceof RaftNodeError ? error : logFailed(this.#options.directory, error)
     return this.#failure
