@@ -27,7 +27,7 @@ const DIGIT_ZERO = 0x30
 const NOTHING: Uint8Array = new Uint8Array(0)
 const PROTOCOLS: Readonly<Record<string, string>> = { '1.0': 'HTTP/1.0', '1.1': 'HTTP/1.1', '2.0': 'HTTP/2.0' }
 
-/** Figures for `/state`. */
+/** The statistics of the access log's file, which `/state` shows. */
 export interface LogFileStats {
   readonly path: string
   readonly writtenLines: number
@@ -35,7 +35,7 @@ export interface LogFileStats {
   readonly droppedLines: number
   readonly queuedBytes: number
   readonly failures: number
-  /** The error code of the current failure, or null. */
+  /** The error code with which writing the log file currently fails, or null if writing works. */
   readonly problem: string | null
 }
 
@@ -100,7 +100,7 @@ export class AccessLog {
     return this.#sink.close()
   }
 
-  /** Pre-renders the fields that all requests for a descriptor share. */
+  /** Pre-renders the fields that all requests to one resolved service (a descriptor) share. */
   servicePart(descriptor: Descriptor): ServiceLogPart {
     const { effective, serviceId, tokens } = descriptor
     const redacted = new Set(this.#omitted)
@@ -191,7 +191,8 @@ export class AccessLog {
     line.text(cid)
     if (this.#isShort) line.raw(KEY.time)
     else {
-      // The request id is the correlation id plus the scheme, so copy it without its closing quote.
+      // The request id is the correlation id plus the scheme, so copy the correlation id from earlier in this line,
+      // without its closing quote.
       const quoteAt = line.length - 1
       line.raw(KEY.requestId)
       line.repeat(KEY.cid.length, quoteAt)

@@ -1,7 +1,7 @@
 /** The values of the log field `request-type`. */
 export type RequestType = 'waiter-api' | 'waiter-proxy' | 'ping' | 'websocket-upgrade' | 'async-status-check'
 
-/** The pre-rendered fields that all log lines of one descriptor share. */
+/** The pre-rendered fields that all log lines of one resolved service (a descriptor) share. */
 export interface ServiceLogPart {
   readonly json: Uint8Array
   readonly redacted: ReadonlySet<string>
@@ -29,11 +29,14 @@ export interface ProxiedEnding {
   readonly status: number | undefined
   readonly cid: string
   readonly service: ServiceLogPart
-  /** The instance of the last attempt, if there was one. */
+  /** The instance to which the request was last sent. Undefined if it never got one. */
   readonly instance: LoggedInstance | undefined
   /** Undefined if no backend responded. */
   readonly response: ResponseLogPart | undefined
-  /** Monotonic timestamps. All but the end time are negative if the event did not happen. */
+  /**
+   * When the request got a slot. This and the following times are monotonic, and all but the end time are negative if
+   * the event did not happen.
+   */
   readonly grantedAtMs: number
   readonly answeredAtMs: number
   readonly endedAtMs: number

@@ -4,10 +4,12 @@ const CUT_MARK = '...'
 /** The largest size of an encoded value, including quotes. An escaped character takes up to six bytes (`\u00fc`). */
 const VALUE_BYTES_MAX = (VALUE_CHARS_MAX + CUT_MARK.length) * 6 + 2
 const LINE_BYTES_MAX = 128 * 1024
-/** Buffer space that values may not use, reserved for the log's own text. */
+/** Buffer space that field values may not use, so that the line's field names and punctuation still fit. */
 const RESERVE_BYTES = 16 * 1024
 const VALUES_END_MAX = LINE_BYTES_MAX - RESERVE_BYTES
-/** For strings of at least this length, one native call is cheaper than a loop. */
+/**
+ * For strings of at least this length, one native call copies the string into the buffer faster than a JavaScript loop.
+ */
 const LONG_CHARS = 24
 const COPY_BYTES = 16
 const BEYOND_ASCII = /[\x7f-\uffff]/g
@@ -22,8 +24,8 @@ const SMALL_MAX = 2 ** 30
 const HEX = 16
 
 /**
- * Builds a JSON line byte by byte in its own buffer, without creating strings or allocating. The output is escaped
- * ASCII, so no value can start or end a line.
+ * Builds a JSON line byte by byte in one reused buffer, instead of concatenating strings, which would allocate. The
+ * output is escaped ASCII, so no value can start or end a line.
  */
 export class LineWriter {
   readonly bytes: Buffer = Buffer.allocUnsafeSlow(LINE_BYTES_MAX)

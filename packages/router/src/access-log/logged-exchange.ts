@@ -70,7 +70,8 @@ export class LoggedExchange implements Exchange {
   }
 
   respond(response: OwnResponse): void {
-    // Log first: after the response, the connection may move on to the next request head.
+    // Write the log line before responding, because afterwards the connection may overwrite this request's head with
+    // that of the next request.
     if (!this.isFinished) this.#record(response.status, grpcStatusOf(response))
     this.#inner.respond(response)
   }

@@ -43,7 +43,10 @@ import { joinInstances } from './join-pieces.ts'
 /** How long a call waits for a new leader. */
 const LEADER_WAIT_MS = 1_500
 const LEADER_RETRY_MS = 100
-/** The page size of a service listing, in characters. Pages are large because a busy leader delays each one. */
+/**
+ * The page size of a service listing, in characters. Pages are large because a busy leader adds a delay to each page
+ * that is requested.
+ */
 const LISTING_SIZE = 16 * 1024 * 1024
 /** The error codes after which a call is retried with another leader. The call had no effect, or an unknown one. */
 const LEADER_AWAY: ReadonlySet<string> = new Set(['WTR_NOT_LEADER', 'WTR_CONTROL_UNREACHABLE'])
@@ -184,7 +187,7 @@ export class LeaderCalls implements LeaderApi {
     const address = this.leaderAddress()
     const stream = this.clients.get(address).watchInstances({ joinsPieces: true })
     const cancel = (): void => stream.cancel()
-    // Cancel the watch when the leader changes, so that the caller restarts it with the new leader.
+    // Cancel the watch when the leader changes, so that the code that reads the watch restarts it with the new leader.
     const unsubscribe = this.#options.locator.onLeader(cancel)
     signal.addEventListener('abort', cancel, { once: true })
     try {

@@ -64,7 +64,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #leaderId: string | null = null
   #term: Term = 0
   /**
-   * The last cluster restore for which `#term` was reset. It is kept so that each restore resets the term only once.
+   * The last restore of the cluster from a backup that this router has handled. A restore resets `#term`, the leader's
+   * Raft term, and this field keeps the same restore from resetting it twice.
    */
   #restored: object | undefined
   /** Undefined until a leader has accepted this router. Start requests and loads are collected anew for each leader. */
@@ -104,7 +105,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   needService(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void {
     this.#uplink?.need(fromNeed(definition, sourceTokens))
     // Report the load immediately, ignoring the minimum interval: the leader needs it to move a slot from another
-    // router, and no local request will ever free one. All start requests of an event loop turn share one report.
+    // router, and this router has no running request that would free a slot. All start requests of an event loop turn
+    // share one report.
     if (this.#isNeedReportDue) return
     this.#isNeedReportDue = true
     setImmediate(() => {
@@ -302,7 +304,8 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #report(): void {
     this.#isReportDue = false
     this.#cancelReport()
-    // Without a leader, services stay marked as changed, and are reported to the next one.
+    // Without a leader, send nothing: the services stay marked as changed, so their load is reported to the next
+    // leader.
     if (!this.#isWelcome) return
     this.#lastReportMs = this.clock.nowMs()
     this.#uplink?.report()

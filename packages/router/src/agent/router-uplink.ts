@@ -3,8 +3,8 @@ import { type AgentHost, fromLoadRow, fromReference, type ServiceUseRow, toUse }
 import type { AttachRequest, ServiceNeeded, Welcome } from '@waiter/protocol/messages'
 
 /**
- * The batch size grows by one for every this many unsent start requests. So the first requests of a burst are sent
- * individually, and the leader starts their services without delay.
+ * Requests to start services are sent to the leader in batches, whose size grows by one for every this many unsent
+ * requests. So the first requests of a burst are sent individually, and their services start without delay.
  */
 const NEEDS_PER_STEP = 8
 const BATCH_NEEDS_MAX = 16
@@ -100,7 +100,9 @@ export class RouterUplink {
     this.#acknowledgeNext()
   }
 
-  /** Stops sending. Unreported changes stay marked, and are sent on the next stream. */
+  /**
+   * Stops sending. Load changes that were not reported yet stay marked, and are sent on the next stream to a leader.
+   */
   close(): void {
     this.#isClosed = true
   }

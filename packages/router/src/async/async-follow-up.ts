@@ -4,11 +4,11 @@ import { askRouters } from '../questions/questions.ts'
 import type { AnsweredRequest, AsyncRequests } from './async-requests.ts'
 import type { AsyncTicket } from './async-tickets.ts'
 
-/** Healthy routers respond within milliseconds. */
+/** The timeout for asking other routers about an asynchronous request. Healthy routers respond within milliseconds. */
 const ASK_TIMEOUT_MS = 2_000
 /** The minimum interval between lookups of the router that holds the slot, however often the client polls. */
 const LOOK_INTERVAL_MS = 5_000
-/** Limits the cache of last lookup times. */
+/** Limits the cache that records, per asynchronous request, when the router that holds its slot was last looked up. */
 const LOOKED_MAX = 10_000
 
 export interface AsyncFollowUpOptions {
@@ -30,7 +30,8 @@ export class AsyncFollowUp {
   /** Handles the end of an asynchronous request: the router that holds its slot releases it. */
   onOver({ requestId }: AsyncTicket): void {
     if (this.#options.requests().complete(requestId)) return
-    // A failure is only logged, because the router that holds the slot also notices the end at its next status check.
+    // If this query fails, only log it: the router that holds the slot polls the instance, and so also notices that the
+    // request has ended.
     this.#ask('async-complete', requestId).catch(error =>
       this.#options.log.info(
         { err: error, requestId },

@@ -121,7 +121,8 @@ export class AsyncRequests {
   }
 
   /**
-   * Releases the slot of a request whose end a client has seen. Returns false if this router does not hold the slot.
+   * Releases the slot of a request after a client's status or result call has shown that it has ended. Returns false if
+   * this router does not hold the slot.
    */
   complete(requestId: string): boolean {
     const held = this.#held.get(requestId)
@@ -159,7 +160,7 @@ export class AsyncRequests {
 
   async #check(held: Held): Promise<void> {
     const check = await this.#options.askStatus(held.question)
-    // The request may have been completed through a client's call during the check.
+    // A client's own status or result call may have completed the request while this router was polling the instance.
     if (this.#held.get(held.ticket.requestId) !== held) return
     this.#follow(held, held.monitor.onCheck(check, this.#options.clock.nowMs()))
   }

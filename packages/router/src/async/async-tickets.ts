@@ -30,7 +30,10 @@ export interface AsyncTicket {
 }
 
 const PREFIX = '/waiter-async/v2/'
-/** The maximum length of a ticket, which holds one location and a few ids. */
+/**
+ * The maximum length of a ticket (the encrypted part of an asynchronous request's URL), which holds one location and a
+ * few ids.
+ */
 export const TICKET_CHARS_MAX = 8_192
 
 /**

@@ -3,7 +3,10 @@ import type { LeaderApi } from '@waiter/protocol'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ServiceTable } from '../services/service-table.ts'
 
-/** How long an address from the leader is cached. Another instance may reuse the port later. */
+/**
+ * How long an instance's address, fetched from the leader, is cached. The time is short because another instance may
+ * reuse the port later.
+ */
 const REMEMBERED_MS = 5_000
 const REMEMBERED_MAX = 10_000
 
@@ -34,7 +37,7 @@ export class InstanceAddresses {
   /**
    * Returns the instance's address, or undefined if it has ended.
    *
-   * @throws if only the leader knows, and it is unreachable
+   * @throws if the address must be fetched from the leader, and the leader is unreachable
    */
   async find(serviceId: ServiceId, instanceId: InstanceId): Promise<InstancePlace | undefined> {
     const { table, leader, nowMs } = this.#options

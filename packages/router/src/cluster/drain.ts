@@ -31,7 +31,9 @@ export class Drain {
     return this.#since
   }
 
-  /** True if the router is draining or stopping, so long polls should return now. */
+  /**
+   * True if the router is draining or stopping, so API calls that wait for a change (long polls) should respond now.
+   */
   get isLeaving(): boolean {
     return this.#isStopped || this.#since !== undefined
   }

@@ -67,8 +67,8 @@ function headersOf({ status, headers = [] }: RequestError): NonNullable<RequestE
 }
 
 /**
- * The `www-authenticate` header for a 401 that has no other, for example behind a login proxy. A 401 must name an
- * authentication scheme (RFC 9110 §15.5.2).
+ * The `www-authenticate` header for a 401 that has no authentication challenge yet, for example behind a login proxy. A
+ * 401 must name an authentication scheme (RFC 9110 §15.5.2).
  */
 const OTHER_CHALLENGE = ['www-authenticate', 'Waiter realm="waiter"'] as const
 

@@ -19,7 +19,10 @@ const CODES: Readonly<Record<number, number>> = {
   504: 4,
 }
 const UNKNOWN_CODE = 2
-/** The HTTP status of every gRPC response. With any other, a client ignores `grpc-status` and derives its own code. */
+/**
+ * The HTTP status of every gRPC response. With any other HTTP status, a client ignores `grpc-status` and derives its
+ * own code.
+ */
 export const GRPC_HTTP_STATUS = 200
 /** gRPC's UNAVAILABLE, which means that the backend is overloaded. */
 const BUSY = '14'

@@ -15,7 +15,7 @@ export const VARY: HeaderPair = ['vary', 'origin']
 /** The methods that services can receive. The proxy engine refuses CONNECT. */
 export const ALL_METHODS = 'DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT'
 
-/** The limit on error codes that are counted. Waiter defines fewer than this. */
+/** The limit on distinct error codes that get a counter. Waiter defines fewer codes than this. */
 const CODES_MAX = 500
 
 /** The context of an error, as far as it is known. */
@@ -158,7 +158,7 @@ function renderError(exchange: Exchange, error: RequestError, context: ErrorCont
   try {
     return renderRequestError(error, context)
   } catch {
-    // The client must get a response even if the details cannot be rendered.
+    // Fall back to a minimal error response, because the client must get one even if the details cannot be rendered.
     return {
       status: error.status,
       headers: [['content-type', 'text/plain']],

@@ -52,7 +52,10 @@ export interface AdmissionOptions {
   readonly clientFacts: ClientFacts
   readonly foreignPages: ForeignPages
   readonly cors: CorsGate
-  /** Checks the requester's consent. Returns the descriptor that runs as the requester, or the refusal. */
+  /**
+   * Checks that the requester has agreed to let the service run under their user account. Returns the descriptor of
+   * that service, or the refusal.
+   */
   readonly consent?: (request: IncomingRequest, identity: Identity) => Descriptor | RequestError
   readonly interstitials: Interstitials
 }

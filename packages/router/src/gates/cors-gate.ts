@@ -62,7 +62,7 @@ export class CorsGate {
     const rules = discovery?.metadata['cors-rules']
     const verdict = this.judge(exchange, origin, rules)
     // Omit the CORS headers for a same-origin request with `origin: null`. Any page can have that origin, so a cached
-    // response must not allow it.
+    // response that allowed it could be read by other sites.
     const isNamed = origin !== 'null' || exchange.head.get('sec-fetch-site') !== 'same-origin'
     if (verdict.isAllowed) return { answerHeaders: isNamed ? this.answerHeaders(origin, false) : [] }
     const request = this.#requestOf(exchange, origin, rules)
@@ -139,8 +139,9 @@ export class CorsGate {
 const NO_REQUEST = { origin: '', scheme: 'http', authority: '', path: '/', method: 'GET', rules: undefined }
 
 /**
- * Checks for a navigation by form post. Over plain http, browsers mark navigations only for localhost, so elsewhere any
- * form post counts as one. A script that sends the same request cannot read the response.
+ * Checks whether a browser is submitting an HTML form to load a new page. Over plain http, browsers send
+ * `sec-fetch-mode` only to localhost, so a form post without that header counts too. This is safe, because a script
+ * that sends the same request cannot read the response.
  */
 function isNavigationByForm({ head }: Exchange): boolean {
   const mode = head.get('sec-fetch-mode') ?? 'navigate'

@@ -28,7 +28,10 @@ const FOREIGN_HOST: RequestError = {
   errorClass: 'waiter.CorsRequestForbidden',
 }
 
-/** The error for a page on a token's host that uses its visitor's login for another service. */
+/**
+ * The error for a web page that one token's service has served, and that uses its visitor's login to reach another
+ * service.
+ */
 const PAGE_OF_A_TOKEN: RequestError = {
   status: 403,
   message:
@@ -45,7 +48,7 @@ const ADDRESS = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:.]+\])$/i
 
 export interface ForeignPagesOptions {
   readonly isWaiterHost: (host: string) => boolean
-  /** The machine's host name in lower case, unless only Waiter uses that name. */
+  /** The machine's host name in lower case. Undefined if that name is configured as one of Waiter's own host names. */
   readonly machineHostname?: string | undefined
   readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'mayHavePages'>
   readonly credentialOf: (exchange: Exchange) => Sender['credential']
@@ -54,7 +57,7 @@ export interface ForeignPagesOptions {
   readonly unsupportedHeaders: readonly string[]
 }
 
-/** Determines which page or program sent a request, and applies the host name rules (`judgeNaming`) to it. */
+/** Determines which web page or program sent a request, and applies the host name rules (`judgeNaming`) to it. */
 export class ForeignPages {
   readonly #options: ForeignPagesOptions
 
@@ -98,8 +101,8 @@ export class ForeignPages {
   }
 
   /**
-   * Drops a page's `x-waiter-token` if it names the token of the page's host. The header would otherwise skip the
-   * user's consent, also for former versions of the token.
+   * Drops the `x-waiter-token` header if a web page that the same token's service served has sent it. With the header,
+   * the page could skip the check that the user agrees to run the service, even for former versions of the token.
    */
   withoutOwnToken(exchange: Exchange, headers: WaiterHeaders): WaiterHeaders {
     if (!this.#isHostOf(exchange, headers.get('token')?.trim()) || !this.isPageOfToken(exchange)) return headers
@@ -107,7 +110,8 @@ export class ForeignPages {
   }
 
   /**
-   * Returns an error if the sender may not select a service by headers on this host.
+   * Returns an error if the web page or program that sent the request may not select a service by `x-waiter-` headers
+   * on this host.
    *
    * @param isIdOnly true if the request only asks for the service id and starts nothing
    */
@@ -123,14 +127,17 @@ export class ForeignPages {
   }
 
   /**
-   * Returns an error if a page of one token polls an asynchronous request of another token. Other clients are allowed,
-   * because only a client that was given the URL knows it.
+   * Returns an error if a web page served by one token's service polls an asynchronous request to another token's
+   * service. Other clients are allowed, because only a client that was given the URL knows it.
    */
   refuseTicket(exchange: Exchange, token: string): RequestError | undefined {
     return this.isPageOfToken(exchange) && !this.#isHostOf(exchange, token) ? PAGE_OF_A_TOKEN : undefined
   }
 
-  /** Returns true if the request may have come from a page that a token's owner controls. */
+  /**
+   * Returns true if the request may have come from a web page that a token's service has served, and that the token's
+   * owner therefore controls.
+   */
   isPageOfToken(exchange: Exchange): boolean {
     return this.#kindOf(exchange) === 'token' && isUntrustedPage(this.#senderOf(exchange))
   }

@@ -6,7 +6,10 @@ import type { ServiceTable } from '../services/service-table.ts'
 
 export const INTERSTITIAL_PATH = '/waiter-interstitial'
 
-/** Limits the tracked service starts. The oldest are evicted, and their users wait without a page. */
+/**
+ * Limits the tracked service starts. The oldest are evicted, and their users wait for the service without seeing the
+ * interstitial ("please wait") page.
+ */
 const SERVICES_MAX = 10_000
 /**
  * A service's start is forgotten this long after its interstitial page has timed out, so the page can be shown again.
@@ -55,7 +58,7 @@ export class Interstitials {
       wantsInterstitial({ interstitialSecs, isOnTheFly, accept: head.get('accept') }) &&
       this.#isStarting(descriptor.serviceId, interstitialSecs * MS_PER_S)
     if (!isShown) return rest === head.query ? {} : { requestTarget: encodeTarget(targetOf(head.path, rest)) }
-    // Start the service now, so that an instance is starting by the time that the page retries.
+    // Start the service now, so that an instance is starting by the time the interstitial page repeats the request.
     this.#table.announce(descriptor.definition, descriptor.tokens)
     const location = encodeTarget(targetOf(`${INTERSTITIAL_PATH}${head.path}`, rest))
     return {
@@ -100,7 +103,8 @@ export class Interstitials {
   }
 
   /**
-   * Checks the leader's summary as well as local slots, because other routers may hold all slots of a healthy service.
+   * Checks whether the service has a healthy instance. It reads the leader's summary as well as local slots, because
+   * other routers may hold all slots of a healthy service.
    */
   #isHealthy(serviceId: string): boolean {
     const runtime = this.#table.get(serviceId)

@@ -19,7 +19,8 @@ export class AdviceBoard {
   /**
    * Replaces the ejections that one router has reported.
    *
-   * @param reporter shared by the routers of one node, because they have the same view of the network
+   * @param reporter the id under which the reports count; the routers of one node share it, because they have the same
+   * view of the network
    * @returns the services whose ejections have changed
    */
   receive(

@@ -1,6 +1,6 @@
 import type { GossipStatus, Member, MemberId, MemberState, RowEntry } from '@waiter/gossip'
 
-/** The gossip state machine's status, plus the counters of its driver. */
+/** The gossip state machine's status, plus the counters of the code that connects it to the network and timers. */
 export interface GossipMemberStatus extends GossipStatus {
   readonly packetsSent: number
   readonly packetsReceived: number

@@ -3,7 +3,9 @@ import { assertNever } from '@waiter/base'
 import type { MemberChange } from './gossip-member.ts'
 
 const WINDOW_MS = 60_000
-/** The limit on log lines per window. Further lines are suppressed, and the next logged line reports their number. */
+/**
+ * The limit on log lines per time window. Further lines are suppressed, and the next logged line reports their number.
+ */
 const LINES_MAX = 30
 
 /** Logs membership changes, with a rate limit. */

@@ -45,7 +45,9 @@ export interface RouterGossipOptions {
 const SHARED_MAX = 256
 /** Shorter ejections are not published, because they would end before other routers receive them. */
 const SHARED_MS_MIN = 500
-/** The delay of the event loop is published once in this many load intervals. */
+/**
+ * The router publishes its event loop delay once for every this many times that it checks whether to publish its load.
+ */
 const LOOP_EVERY = 10
 /** The limit on seed addresses, through which this router contacts routers that are not gossip members yet. */
 const SEEDS_MAX = 1_024
@@ -125,7 +127,8 @@ export class RouterGossip {
 
   onMember(change: MemberChange): void {
     this.#memberLog.tell(change)
-    // A suspected member's row stays valid until the member is declared dead.
+    // The data that a member has published stays valid while it is only suspected of having failed, until it is
+    // declared dead.
     if (change.state !== 'suspect') this.#receive(change.id)
   }
 

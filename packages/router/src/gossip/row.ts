@@ -46,7 +46,9 @@ export function renderAbout(about: AboutRouter): string {
   return JSON.stringify({ router, node, version, http, peers })
 }
 
-/** Returns undefined if the text cannot be parsed, for example because a later version wrote it. */
+/**
+ * Parses a router's self-description. Returns undefined if that fails, for example because a later release wrote it.
+ */
 export function parseAbout(text: string | undefined): AboutRouter | undefined {
   const parsed = aboutSchema.safeParse(jsonOf(text))
   if (!parsed.success) return undefined

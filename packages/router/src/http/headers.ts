@@ -1,4 +1,7 @@
-/** Returns this router's entry for the `via` header (RFC 9110 §7.6.3). Its comment identifies Waiter in logs. */
+/**
+ * Returns this router's entry for the `via` header (RFC 9110 §7.6.3). The entry's comment, in parentheses, identifies
+ * Waiter in logs.
+ */
 export function viaOf(httpVersion: string, router: { readonly routerId: string; readonly version: string }): string {
   return `${httpVersion} ${router.routerId} (waiter/${router.version})`
 }
@@ -8,7 +11,10 @@ export function contentTypeOf(mediaType: string, body: string): string {
   return mediaType.startsWith('text/') && /\P{ASCII}/u.test(body) ? `${mediaType};charset=utf-8` : mediaType
 }
 
-/** Joins header lines into a flat string. With `+`, V8 would build a rope that every write has to traverse again. */
+/**
+ * Joins header lines into a flat string. With `+`, V8 would build a tree of string pieces (a rope), which every write
+ * to a socket has to traverse again.
+ */
 export function joinLines(...lines: readonly string[]): string {
   return lines.join('')
 }

@@ -1,7 +1,10 @@
 const TICK_MS = 5_000
 /** The weight of one tick in the one-minute moving average. */
 const ALPHA = 1 - Math.exp(-TICK_MS / 60_000)
-/** After this many idle ticks, the rate is too small to display. */
+/**
+ * After this many averaging intervals (ticks) without an event, the rate has decayed so far that it is too small to
+ * display.
+ */
 const IDLE_TICKS_MAX = 240
 
 /** Counts events, and their rate per second as a one-minute moving average. It needs no timer. */

@@ -2,7 +2,10 @@ import { LogHistogram } from './log-histogram.ts'
 import { Meter } from './meter.ts'
 
 const US_PER_MS = 1_000
-/** The limit on HTTP statuses that are counted per service, because a backend can send 500 different ones. */
+/**
+ * The limit on distinct HTTP status codes that get a counter per service, because a backend could send hundreds of
+ * different codes.
+ */
 const STATUSES_MAX = 64
 
 /** The service-related reasons for which Waiter itself returns an error. */

@@ -8,8 +8,8 @@ const PING_PAUSE_MS = 2_000
 const PING_TIMEOUT_MS = 2_000
 const PINGS_PER_ROUND = 8
 /**
- * How long a router reports that it refuses a leader with an outdated term. The refusal recurs twice a second while
- * that leader exists.
+ * After a router has rejected a leader for its outdated Raft term, the router reports that problem for this long. The
+ * rejection recurs twice a second while that leader exists.
  */
 const REFUSAL_MS_MAX = 3_000
 
@@ -26,7 +26,7 @@ export interface ClusterContactOptions {
 
 /**
  * Detects whether a router is isolated from its cluster. Without a leader, it pings other routers: if they respond, the
- * cluster has lost its quorum, and sending requests to them instead would not help.
+ * cluster has lost its quorum, so a load balancer would gain nothing by sending requests to them instead.
  *
  * Gossip is not used for this, because it can be disabled, and an isolated member suspects others only one by one.
  */

@@ -4,7 +4,10 @@ import type { BorrowRequest, BorrowResponse, RouterServiceClient } from '@waiter
 import type { BorrowerNews, SlotGrant } from '@waiter/slots'
 import { fromNeed, fromReturn, toGrant } from './peer-wire.ts'
 
-/** Limits the unsent messages. A lender that falls further behind is treated as lost. */
+/**
+ * Limits the unsent messages to a router that lends slots. If more pile up, the connection to that router is treated as
+ * lost.
+ */
 const BACKLOG_MAX = 10_000
 
 export interface LenderLineOptions {
@@ -72,7 +75,7 @@ export class LenderLine {
     this.#client.close()
   }
 
-  /** Aborts the stream without a goodbye, as if it had broken. */
+  /** Aborts the stream as if it had broken, without telling the lending router that its slots are free. */
   cut(): void {
     if (!this.#isOver) this.#end()
   }

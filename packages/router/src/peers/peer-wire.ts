@@ -20,7 +20,10 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return { ...need, waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })) }
 }
 
-/** Decodes a request for slots. Invalid ages become 0, so that a broken clock cannot let a request jump the queue. */
+/**
+ * Decodes a request for slots. An invalid waiting time of a queued request becomes 0, so that a broken clock cannot let
+ * a request jump the queue.
+ */
 export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,

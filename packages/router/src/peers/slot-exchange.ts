@@ -32,7 +32,8 @@ import { fromGrant, toNeed, toReturn } from './peer-wire.ts'
 /** The retry delays for an unreachable lender. */
 const RETRY: BackoffLimits = { firstMs: 20, maxMs: 1_000 }
 /**
- * A stream is closed after one to two such periods without use. The period is long because reopening delays a request.
+ * The interval of the check for idle streams between routers, so a stream is closed after one to two intervals without
+ * use. The interval is long because reopening a stream delays a request.
  */
 const IDLE_CHECK_MS = 300_000
 
@@ -98,7 +99,7 @@ export class SlotExchange {
     return { borrow: (call: BorrowCall) => this.#serve(call) }
   }
 
-  /** Notifies the borrower that this service's queue may have changed. */
+  /** Notifies this router's `SlotBorrower` that this service's queue may have changed. */
   noteQueue(serviceId: ServiceId): void {
     this.#borrower.noteQueue(serviceId)
   }
@@ -331,8 +332,8 @@ export class SlotExchange {
   }
 
   /**
-   * Treats routers that are missing from a full list as dead. The leader does not resend deaths that this router
-   * missed.
+   * Treats the routers that are missing from the leader's full list of routers as dead, because the leader does not
+   * resend death notices that this router has missed.
    */
   #declareOthersDead(living: ReadonlySet<RouterId>): void {
     const known = [...this.relatedRouterIds, ...this.#lines.keys(), ...this.#borrowers.keys(), ...this.#retries.keys()]

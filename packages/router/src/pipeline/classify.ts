@@ -35,7 +35,8 @@ export function classifyRequest(head: RequestHead, isWaiterHost: (host: string) 
   if (API_PATHS.has(path) || (path.startsWith('/waiter-') && API_PATH_PREFIXES.test(path)))
     return { isApi: true, waiterHeaders }
   const isNamed = head.host !== '' && !isWaiterHost(head.host)
-  // Accept `/ready` on any IP address, because some load balancers cannot set `Host`. No token has such a name.
+  // Accept `/ready` on any IP address, because some load balancers cannot set `Host`. No token is named like an IP
+  // address, so this hides no service's own `/ready`.
   const isProbe = path === READY_PATH && isIP(head.host.replace(/^\[(.*)\]$/, '$1')) !== 0
   if (isNamed && !isProbe) return { isApi: false, waiterHeaders }
   const hasOnlyDebug = waiterHeaders === undefined || (waiterHeaders.size === 1 && waiterHeaders.has('debug'))

@@ -13,7 +13,9 @@ const TIMEOUT_HEADERS = [
   'async-check-interval',
 ]
 
-/** Values that all requests of one descriptor share. They are computed for its first request. */
+/**
+ * Values that all requests to one resolved service (a descriptor) share. They are computed once, for the first request.
+ */
 export interface Plan {
   /** The timeouts of requests that set none in their headers. */
   readonly timeouts: RequestTimeouts

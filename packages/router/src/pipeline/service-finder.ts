@@ -39,7 +39,7 @@ export class ServiceFinder {
     try {
       return (await this.#learnTokens(names)) ? descriptors.select(head, headers) : selection
     } catch (cause) {
-      log.warn({ err: cause, token: names }, 'could not look up a token in the store')
+      log.warn({ err: cause, token: names }, 'could not look up a token in the store; using the cached tokens')
       return selection
     }
   }

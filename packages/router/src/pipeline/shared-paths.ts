@@ -8,10 +8,16 @@ const CALLBACK_PATH = '/oidc/v1/callback'
 /** The paths of Waiter's API that applications often use as well. */
 const SHARED_PATHS: ReadonlySet<string> = new Set([TOKEN_PATH, '/service-id', '/app-name', CALLBACK_PATH])
 
-/** The handler of a shared path on a service's host. `body` means that the first byte of the request body decides. */
+/**
+ * Says who handles a path that both Waiter's API and an application may have, such as `/token`. `body` means that the
+ * first byte of the request body decides.
+ */
 export type PathOwner = 'waiter' | 'application' | 'body'
 
-/** The properties of a request that decide who owns a shared path. */
+/**
+ * The properties of a request that decide who owns a path that both Waiter's API and an application may have, such as
+ * `/token`.
+ */
 export interface SharedPathRequest {
   readonly path: string
   readonly query: string | null

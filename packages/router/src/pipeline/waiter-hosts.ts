@@ -3,8 +3,8 @@ import type { Exchange } from '@waiter/proxy'
 import type { ServicesConfig } from '@waiter/services'
 
 /**
- * Creates a test for Waiter's own host names (in lower case, without a port). The machine's name is one of them unless a token
- * has that name, because such a token may be older than this rule.
+ * Creates a test for Waiter's own host names (in lower case, without a port). The machine's name is one of them unless
+ * a token has that name, because the token may date from before Waiter began to serve its API under that name.
  */
 export function createWaiterHostTest(
   { waiterHostnames, machineHostname }: Pick<ServicesConfig, 'waiterHostnames' | 'machineHostname'>,

@@ -7,7 +7,10 @@ import { WITHOUT_CLIENT } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 import type { RequestEnvironment } from './request-environment.ts'
 
-/** A longer `authorization` is not retained during asynchronous work, because thousands of requests may be pending. */
+/**
+ * A longer `authorization` header is not kept in memory during asynchronous work, because thousands of such requests
+ * may be pending.
+ */
 const AUTHORIZATION_CHARS_MAX = 8_192
 
 /** Collects the data that `AsyncRequests` needs to hold the slot of a request that got a 202. */

@@ -22,7 +22,10 @@ const CREDENTIAL_FIELDS: Readonly<Record<AuthorizationMode, readonly string[]>> 
   client: [WAITER_AUTHORIZATION],
   'client-or-waiter': [AUTHORIZATION, WAITER_AUTHORIZATION],
 }
-/** If the tokens of a service disagree, the mode that is least likely to fail the service's authentication wins. */
+/**
+ * The authorization modes in order of precedence. If a service's tokens set different modes, the earliest in this list
+ * wins, because it is the least likely to fail the service's own authentication.
+ */
 const MODES_BY_PRECEDENCE: readonly AuthorizationMode[] = ['waiter', 'client-or-waiter', 'client']
 /** Matches the credentials that Waiter sends to a service, which contain the service's own password. */
 const SERVICE_CREDENTIALS = /^waiter:[0-9a-f]{64}$/

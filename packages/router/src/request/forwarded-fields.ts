@@ -17,7 +17,10 @@ export const FORWARDED_FIELDS: readonly string[] = [
   'x-real-ip',
 ]
 const LOOPBACK = ['127.0.0.0/8', '::1']
-/** Limits how many peers are logged (once each) for dropped fields, because any client can send such a field. */
+/**
+ * Limits how many untrusted peer addresses are logged (once each) for sending forwarding headers that were dropped.
+ * Without a limit, any clients could fill the log.
+ */
 const LOGGED_PEERS_MAX = 16
 
 /**

@@ -24,7 +24,8 @@ export function locationForClient(
 ): string | undefined {
   const [, authority, rest] = ABSOLUTE_URL.exec(location ?? '') ?? []
   if (authority === undefined || authority.toLowerCase() !== `${head.host}:${port}`) return undefined
-  // `x-forwarded-proto` needs no trust here, because it affects only the redirect of the sender's own client.
+  // Accept `x-forwarded-proto` even from an untrusted peer, because a forged value changes only the redirect that the
+  // same peer gets back.
   const isHttps = isSecure || head.get('x-forwarded-proto')?.toLowerCase() === 'https'
   return `${isHttps ? 'https' : 'http'}://${head.authority}${rest}`
 }

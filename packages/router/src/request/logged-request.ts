@@ -7,7 +7,10 @@ import type { ProxiedRequestParts, RequestEnvironment } from './request-environm
 /** The timestamp of an event that has not happened. */
 export const NEVER = -1
 
-/** The fields of a `ProxiedRequest` that the request log needs. It is a base class, so that a request is one object. */
+/**
+ * The fields of a `ProxiedRequest` that the request log needs. They live in a base class rather than a separate object,
+ * to save one allocation per request.
+ */
 export abstract class LoggedRequest extends QueuedRequest {
   readonly parts: ProxiedRequestParts
   protected readonly environment: RequestEnvironment
@@ -18,7 +21,7 @@ export abstract class LoggedRequest extends QueuedRequest {
   protected instance: Slot | undefined
   protected response: ResponseLogPart | undefined
   protected grpcStatus: string | undefined
-  /** Retries of both unsent and unanswered attempts. */
+  /** The number of retries, both of attempts that never reached an instance and of those that got no response. */
   protected retries = 0
   /** The instance's most recent failure. */
   protected backendFailure: string | undefined

@@ -63,7 +63,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   /** The debug headers about the last instance that the request was sent to. */
   #instanceHeaders: readonly HeaderPair[] | undefined
   #isBusy = false
-  /** The instance at the other end of the request's tunnel. */
+  /** The instance at the other end of the request's upgraded connection (a tunnel), such as a WebSocket. */
   #tunnelOn: InstanceId | undefined
   /** The work that continues after a 202 response. */
   #asyncWork: AsyncWork | undefined
@@ -108,8 +108,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     const nowMs = this.environment.nowMs()
     runtime.accept(nowMs)
     runtime.metrics.onRequest(nowMs)
-    // Use `bind`: V8 allocates a closure that is assigned to a property in the old generation, where it would keep the
-    // request alive.
+    // Use `bind` rather than an arrow function: V8 allocates a closure that is assigned to a property in the heap's old
+    // generation, where it would keep the finished request in memory.
     exchange.onClientGone = this.#onClientGone.bind(this)
     const { totalTimeoutMs, allowedSilenceMs } = this.parts.timeouts
     this.#allowedSilenceMs = allowedSilenceMs
@@ -236,7 +236,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.response = accessLog.responsePart(get, fieldCount)
     if (status !== SWITCHING_PROTOCOLS) return
     if (this.parts.exchange.head.httpVersion === '2.0') this.status = ACCEPTED_CONNECT
-    // The end of the tunnel gets its own log line.
+    // The request is logged now as an upgrade. The upgraded connection gets a second log line when it closes.
     this.type = 'websocket-upgrade'
     this.record(undefined)
     this.type = 'waiter-proxy'
@@ -294,7 +294,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
     if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
-    // `#onTotalTimeout` has already responded and taken the slot.
+    // Without a slot there is nothing left to do: `#onTotalTimeout` has already responded and taken care of the slot.
     if (slot === undefined) return
     if (this.#asyncWork?.begin() === true) {
       this.#keepAsync(outcome.kind)
@@ -335,7 +335,10 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
   }
 
-  /** Completes the request. It reads the clock only once, because a read costs as much as all the metrics. */
+  /**
+   * Completes the request. It reads the clock only once, because one clock read costs as much as updating all the
+   * metrics.
+   */
   #complete(slot: Slot, { status, tunnelEnd }: Extract<Outcome, { kind: 'completed' }>): void {
     const nowMs = this.environment.nowMs()
     this.record(undefined, undefined, nowMs)
@@ -380,8 +383,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   /**
    * Classifies a failure to send. An instance that refuses streams is busy, and one that refuses connections is not
-   * listening. An unresponsive one needs the long ejection, because the short one would expire while the request waits
-   * for the next unresponsive instance.
+   * listening. One that does not respond at all gets the longer ejection (`instance-error`): the short one would expire
+   * while the retry waits for another unresponsive instance, and the request could return to the first.
    */
   #judgeUnsent(outcome: Extract<Outcome, { kind: 'not-sent' }>): ReleaseStatus {
     if (isOwnProblem(outcome)) return 'unused'

@@ -6,13 +6,16 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 /** A request that was queued for less than this long keeps its `grpc-timeout` header unchanged. */
 const WAITED_MS_MIN = 1
 
-/** The bounds on how long an abandoned request keeps its slot while the instance is still working on it. */
+/**
+ * The bounds on how long a request whose client no longer waits (an abandoned request) keeps its slot while the
+ * instance is still working on it.
+ */
 const ABANDONED_MS_MIN = 300_000
 const ABANDONED_MS_MAX = 3_600_000
 
 /**
- * Returns how long an abandoned request may keep its slot. This can exceed the timeout, which limits only how long the
- * client waits, not how long the work takes.
+ * Returns how long a request may keep its slot after its client has stopped waiting. This can exceed the socket
+ * timeout, which limits only how long the client waits, not how long the work takes.
  */
 export function abandonedTimeoutMs({ socketTimeoutMs }: RequestTimeouts): number {
   return Math.min(ABANDONED_MS_MAX, Math.max(ABANDONED_MS_MIN, socketTimeoutMs))

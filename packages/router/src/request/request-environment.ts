@@ -19,7 +19,10 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   readonly accessLog: AccessLog | undefined
   /** Returns `via` and the other response lines that are constant for a protocol. */
   readonly responseLinesOf: (protocol: BackendProtocol) => string
-  /** Returns the added request lines: credentials, identity, `via`, `x-forwarded-for` and the like. */
+  /**
+   * Returns the header lines that Waiter adds to a request: credentials, identity, `via`, `x-forwarded-for` and the
+   * like.
+   */
   requestLinesOf(request: OutgoingParts): string
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>

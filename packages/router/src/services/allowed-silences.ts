@@ -1,9 +1,15 @@
 /** The value that represents an unlimited timeout in load reports: 30 days. */
 const SILENCE_MS_MAX = 30 * 86_400_000
-/** Up to this many unused timeout entries are kept, so that a typical request does not insert into the map. */
+/**
+ * Up to this many timeout values stay in the map with a count of 0, so that a typical request only updates an entry
+ * instead of inserting one.
+ */
 const UNUSED_MAX = 16
 
-/** Counts a service's open requests by how long their token or headers allow an instance to send nothing. */
+/**
+ * Counts a service's open requests by their timeout: how long the request's token or headers allow the instance to send
+ * nothing.
+ */
 export class AllowedSilences {
   readonly #counts = new Map<number, number>()
 

@@ -7,7 +7,7 @@ const REFERENCES_MAX = 20_000
 
 /**
  * Tracks the token references through which requests reach services, and sends new ones to the leader. A reference is
- * recorded when a service lookup is first made, so cached lookups cost nothing.
+ * recorded when a service lookup is first made, so requests that hit the lookup cache do no extra work.
  */
 export class ReferenceRecorder {
   /** The history of references, including those of deleted services. */

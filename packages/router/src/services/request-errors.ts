@@ -39,7 +39,10 @@ export function queueTimeoutError(runtime: ServiceRuntime, queueTimeoutMs: numbe
   }
 }
 
-/** Builds the error for a gRPC deadline that passed in the queue. Callers rely on gRPC's dedicated code for it. */
+/**
+ * Builds the error for a gRPC deadline that passed in the queue. gRPC clients expect the status DEADLINE_EXCEEDED in
+ * that case.
+ */
 export function deadlineExceededError(error: RequestError, grpcTimeoutMs: number): RequestError {
   const details = { ...error.details, code: 'WTR_GRPC_DEADLINE', 'grpc-timeout-ms': grpcTimeoutMs }
   return { ...error, status: 504, details }

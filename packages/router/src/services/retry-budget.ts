@@ -1,10 +1,14 @@
 /**
- * The number of retries to which the budget refills by itself, because even a quiet service loses an instance at times.
+ * The retry budget refills to this many retries even without requests, because a service with little traffic also loses
+ * an instance at times.
  */
 const FLOOR = 20
 /** The rate at which the budget refills to the minimum without requests. */
 const FLOOR_PER_SECOND = 2
-/** The budget that each request adds. In the long run, at most one request in four is sent twice. */
+/**
+ * The fraction of a retry that each request adds to the retry budget. In the long run, at most one request in four is
+ * sent twice.
+ */
 const PER_REQUEST = 0.25
 /** The maximum budget. It covers the requests that fail when one instance of a busy service dies. */
 const TOKENS_MAX = 500

@@ -63,8 +63,8 @@ export interface RequestCounts {
 }
 
 /**
- * One service's state on this router: its reservation machine, its latest assignment, and its counters. It owns the one
- * timer that the machine needs.
+ * One service's state on this router: the state machine that queues requests and gives them slots, the leader's latest
+ * slot assignment, and counters. It owns the one timer that the state machine needs.
  */
 export class ServiceRuntime implements SharedService {
   readonly id: ServiceId
@@ -85,7 +85,7 @@ export class ServiceRuntime implements SharedService {
   #failed = 0
   /** Requests that got no slot. */
   refused = 0
-  /** The integral of the outstanding requests over time, up to `#countedAtMs`. */
+  /** The number of outstanding requests integrated over time (requests × milliseconds), up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
   #asyncHolds: AsyncHolds | undefined
@@ -318,7 +318,10 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
-  /** Keeps serving on revoked slots that are still in use, while there is no leader. */
+  /**
+   * Lets queued requests reuse the slots that the leader had revoked but that are still in use here. It is meant for
+   * the time without a leader.
+   */
   keepInUse(): void {
     const { waiting } = this.machine
     this.machine.keepInUse()
@@ -332,7 +335,8 @@ export class ServiceRuntime implements SharedService {
   }
 
   /**
-   * Fails the queued requests if no instance can start. Call it last, so that they can move to another version first.
+   * Fails the queued requests if no instance can start. Call it after the other handlers of an update, so that the
+   * requests can first move to another version of their token.
    */
   failIfHopeless(): void {
     const problem = this.summary?.problem
@@ -386,8 +390,8 @@ export class ServiceRuntime implements SharedService {
       failed: this.#failed,
       refused: this.refused,
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      // The leader tolerates a silent instance for a multiple of this value. Fold the timeouts that requests set into
-      // it, so that leaders of earlier releases honour them too.
+      // The leader lets an instance stay silent for a multiple of `slowestSuccessMs`. Raise the value to cover the
+      // timeouts that open requests have set, so that leaders of earlier releases honour those timeouts too.
       slowestSuccessMs: Math.ceil(
         Math.max(this.#slowestSuccess.read(nowMs), this.allowedSilences.longestMs / SLOWEST_FACTOR),
       ),
@@ -416,7 +420,8 @@ export class ServiceRuntime implements SharedService {
       this.#listener.onSuspicions(this)
     }
     if (wakeAtMs === this.#timerAtMs) return
-    // A timer that fires too early re-arms itself: moving it later on every change would cost more than it saves.
+    // Keep a timer that is set too early: it sets itself again when it fires, which is cheaper than rescheduling it on
+    // every change to the queue.
     if (this.#cancelTimer !== undefined && wakeAtMs > this.#timerAtMs) return
     this.#cancelTimer?.()
     this.#cancelTimer = undefined

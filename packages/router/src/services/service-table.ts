@@ -63,7 +63,10 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #dirty = new Set<ServiceRuntime>()
   /** The services whose last load report had requests. The leader counts those requests until the next report. */
   readonly #reportedInUse = new Set<ServiceRuntime>()
-  /** The final load reports of services that were dropped while the leader still counted requests for them. */
+  /**
+   * The final load reports of services that this router has removed from its table while the leader still counted
+   * requests for them.
+   */
   readonly #finalLoads = new Map<ServiceId, ServiceLoadRow>()
   readonly #assignmentListeners = new Set<() => void>()
   /** The services with requests on instances whose slots were revoked or reduced. */
@@ -212,8 +215,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   applyAssignment(change: AssignmentChange): void {
     this.#isInformed ||= change.isFull
-    // Apply deaths first, so that slots lent to dead routers serve our requests. A full assignment must come first
-    // instead, because it may take those slots away.
+    // Apply the list of dead routers first, so that the slots lent to them can serve this router's requests. With a
+    // full assignment, apply the list afterwards, because the assignment may take those slots away.
     if (!change.isFull) this.#applyPeers(change)
     const listed = new Set<ServiceId>()
     for (const service of change.upserts) {
@@ -316,7 +319,8 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   collectLoads(all: boolean): readonly ServiceLoadRow[] {
-    // Final reports go first, so that the newer report of a recreated service replaces them.
+    // The last load reports of removed services go first, so that if a service was recreated, its newer report
+    // overrides the old one.
     const rows = [...this.#finalLoads.values()]
     for (const runtime of all ? this.#runtimes.values() : this.#dirty) {
       rows.push(runtime.loadRow())

@@ -16,12 +16,12 @@ export class HostNames {
     else this.#namesByKey.set(key, names)
   }
 
-  /** Returns the keys of the hosts that have such names. */
+  /** Returns the canonical host names (`shop`) for which a token with another spelling (`Shop`) exists. */
   keys(): Iterable<string> {
     return this.#namesByKey.keys()
   }
 
-  /** Returns all token names that hosts with this key may resolve to. */
+  /** Returns all token names that host names with this canonical form (`hostKey`) may resolve to. */
   namesOf(key: string): readonly string[] {
     return [key, ...(this.#namesByKey.get(key) ?? [])]
   }

@@ -87,7 +87,10 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     })
   }
 
-  /** Returns true if a browser may have a page of a live or deleted token open under this host name. */
+  /**
+   * Returns true if a browser may have a web page open under this host name that was served by the service of a live or
+   * deleted token.
+   */
   mayHavePages(host: string): boolean {
     if (this.findByHost(host) !== undefined) return true
     const names = [...this.#hostNames.namesOf(hostKey(host)), ...this.#deletedNames.namesOf(hostKey(host))]

@@ -51,8 +51,8 @@ export function fitLiveToken({ token, record, others, presentBytes, limit }: Tok
 }
 
 /**
- * Serializes a deleted token, which always fits. Its content is kept if the owner stays within the quota; otherwise
- * only a tombstone remains.
+ * Serializes a deleted token, which the owner's storage quota never prevents. The token's content is kept if the owner
+ * stays within the quota; otherwise only a tombstone remains.
  */
 export function fitDeletedToken({ record, others, limit }: TokenFit): string {
   const room = Math.min(VALUE_BYTES_MAX, limit - others.liveBytes - others.deletedBytes)

@@ -17,7 +17,10 @@ import {
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
-/** Limits the descriptor cache. It is cleared when full, which costs each entry's next request about 100 µs. */
+/**
+ * Limits the descriptor cache. It is cleared when full, after which the next request for each service takes about 100
+ * µs longer.
+ */
 const ENTRIES_MAX = 20_000
 const NO_HEADERS: WaiterHeaders = new Map()
 const NO_HEAD: HeaderReader = { get: () => undefined }
@@ -52,7 +55,8 @@ export interface Requester {
   readonly principal: string | undefined
   readonly hasConsent?: boolean
   /**
-   * True if the requester only asks for the service id. This affects only description headers, which are not cached.
+   * True if the requester only asks for the service id. The flag matters only for services that are described in
+   * headers, whose lookups are not cached.
    */
   readonly isIdOnly?: boolean
 }
@@ -90,7 +94,7 @@ export class DescriptorCache {
     return selections.get(name) ?? this.#discover(head, headers ?? NO_HEADERS, { selections, name })
   }
 
-  /** Clears the cache after a change to an input of descriptors other than tokens. */
+  /** Clears the cache. Call it when something other than a token changes how requests resolve to services. */
   forget(): void {
     this.#generation = -1
   }

@@ -13,7 +13,7 @@ import {
 
 const MS_PER_SECOND = 1_000
 
-/** The facts about services and withdrawals that the choice of a version depends on. */
+/** The facts about services and rollbacks (withdrawals) that decide which version of a token serves. */
 export interface VersionFacts {
   isHealthy(serviceId: ServiceId): boolean
   /** Checks whether a service has no instance only because it has no requests. */
@@ -27,11 +27,11 @@ export interface VersionFacts {
 export interface RolloutState {
   readonly choice: VersionChoice
   readonly chosen: Descriptor
-  /** The newest version that is not withdrawn. */
+  /** The newest version that is not withdrawn (rolled back). */
   readonly newest: Descriptor
   /** The version that `newest` may still replace: a healthy one, or else one that was scaled to zero. */
   readonly predecessor: Descriptor | undefined
-  /** The version that gets the rest of a traffic split. */
+  /** In a traffic split, the older version that gets the requests that do not go to the newest one. */
   readonly partner: Descriptor | undefined
 }
 
@@ -42,7 +42,7 @@ export class Rollout {
   /** The token change that created the newest version. */
   readonly newestChange: SourceToken | undefined
   readonly #fallbackUntilMs: number
-  /** The versions of previous owners. They serve only while they are still running. */
+  /** The versions that the token's previous owners wrote. They serve only while they are still running. */
   readonly #inherited: ReadonlySet<Descriptor>
 
   private constructor(
@@ -77,7 +77,7 @@ export class Rollout {
   choose(facts: VersionFacts, nowMs: number): RolloutState {
     const withdrawnIds = new Set<ServiceId>()
     const states = this.versions.map(version => {
-      // An older version with the same service id counts as withdrawn too.
+      // An older version with the same service id as a rolled-back (withdrawn) version counts as rolled back too.
       const isWithdrawn = withdrawnIds.has(version.serviceId) || facts.isWithdrawn(version)
       if (isWithdrawn) withdrawnIds.add(version.serviceId)
       const isHealthy = facts.isHealthy(version.serviceId)

@@ -4,11 +4,17 @@ import type { Descriptor } from '@waiter/services'
 
 /** The timeout for the leader's response. An unresponsive leader must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000
-/** The minimum interval between repeated announcements of a version that became unhealthy after taking over. */
+/**
+ * The minimum interval at which the router repeats its rollout request to the leader for a version that became
+ * unhealthy after taking over the traffic.
+ */
 const AGAIN_MS = 5_000
 /** The limit on rollouts that are kept for sending to a new leader. */
 const SUCCESSIONS_MAX = 1_000
-/** Rollouts up to this age are sent to a new leader. The evaluation of older ones has ended. */
+/**
+ * Rollouts up to this age are sent to a new leader. For older ones, the period in which a bad version is rolled back
+ * has ended.
+ */
 const REMEMBERED_MS = 600_000
 
 interface Announced {
@@ -33,7 +39,7 @@ export class SuccessionBook {
     this.#nowMs = options.nowMs
   }
 
-  /** Requests a succession from the leader, unless it was already requested. */
+  /** Requests a rollout of a new version (a succession) from the leader, unless it was already requested. */
   announce(request: SuccessionRequest, { isAnswered, isFalling }: { isAnswered: boolean; isFalling: boolean }): void {
     const key = keyOf(request.definition.id, request.predecessorId)
     const known = this.#announced.get(key)
@@ -50,7 +56,10 @@ export class SuccessionBook {
     this.#leader()?.wantSuccession(request)
   }
 
-  /** Applies the leader's summary of a service. A service that has lost all its instances must take over again. */
+  /**
+   * Applies the leader's summary of a service. If a new version loses all its instances, it no longer counts as having
+   * taken over the traffic from the older version.
+   */
   observe(serviceId: ServiceId, summary: ServiceSummary | undefined): void {
     if (summary === undefined || summary.healthy === 0) this.#takeovers.delete(serviceId)
     else if (summary.successions.length > 0) {
@@ -59,13 +68,16 @@ export class SuccessionBook {
     }
   }
 
-  /** Checks whether a version has taken over, even if a new leader still reports the succession as pending. */
+  /**
+   * Checks whether a version has taken over the traffic from its predecessor, even if a new leader still reports the
+   * rollout as pending.
+   */
   hasTakenOver({ serviceId, tokens }: Descriptor): boolean {
     const versions = this.#takeovers.get(serviceId)
     return versions !== undefined && tokens.some(({ version }) => versions.includes(version))
   }
 
-  /** Checks whether a recent request for this succession still awaits the leader's response. */
+  /** Checks whether a recent request for this rollout of a new version still awaits the leader's response. */
   isAwaitingAnswer(successorId: ServiceId, predecessorId: ServiceId): boolean {
     const announced = this.#announced.get(keyOf(successorId, predecessorId))
     const isConnected = this.#leader()?.leader.isConnected ?? false
@@ -81,7 +93,7 @@ export class SuccessionBook {
     return dueAtMs
   }
 
-  /** Returns the successions to send to a new leader. */
+  /** Returns the rollout requests to send to a new leader. */
   all(): readonly SuccessionRequest[] {
     const sinceMs = this.#nowMs() - REMEMBERED_MS
     for (const [key, { firstAtMs }] of this.#announced) if (firstAtMs < sinceMs) this.#announced.delete(key)

@@ -29,7 +29,10 @@ export class TrafficSplitter {
     readonly split: TrafficSplit
     readonly newest: Selected
     readonly former: Selected
-    /** Counts the requests without a sticky key. */
+    /**
+     * Returns the next value of a counter, which distributes the requests that have no key (such as a cookie) to pin
+     * them to one version.
+     */
     readonly nextCount: () => number
   }) {
     this.#token = options.token

@@ -19,7 +19,9 @@ import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
 
 export type { HeaderReader }
 
-/** The version chosen for a selection and requester. It is kept up to date while it is cached. */
+/**
+ * The version chosen for one requester and the tokens that the request names. It is kept up to date while it is cached.
+ */
 export interface Choice {
   resolution: Resolution
   /** If set, the splitter picks the version for each request. */
@@ -43,12 +45,12 @@ interface Followed extends Choice {
 }
 
 /**
- * Chooses which version of a token serves (docs/versions.md). It chooses when a selection is first seen, and again when
- * one of its services changes or a timer expires. Requests only read the result.
+ * Chooses which version of a token serves (docs/versions.md). It chooses when a request first names the token, and
+ * again when the service of one of its versions changes or a timer expires. Requests only read the result.
  */
 export class VersionChooser implements VersionFacts {
   readonly successions: SuccessionBook
-  /** Called when a selection's version can no longer serve and another one replaces it. */
+  /** Called when the chosen version of a token can no longer serve and another one replaces it. */
   onChange: (from: Descriptor, to: Descriptor, requester: string | undefined) => void = () => undefined
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
@@ -60,7 +62,8 @@ export class VersionChooser implements VersionFacts {
   }
 
   /**
-   * Chooses a version for a selection. A cached result is kept up to date until `forgetAll`; a refusal never is.
+   * Chooses which version serves the tokens that a request names. A cached choice is kept up to date until `forgetAll`
+   * is called; a result that refuses the request is never updated.
    *
    * @param wanted `isLatest` selects the tokens' current version, ignoring fallback
    */
@@ -192,7 +195,8 @@ export class VersionChooser implements VersionFacts {
     if (split === undefined || !own.ok || !other.ok) return undefined
     this.#options.references.note(partner)
     if (!this.isHealthy(partner.serviceId)) {
-      // Until the previous version is running, the newest version also serves that version's share.
+      // While the older version of a traffic split is not running yet, the newest version also serves the older one's
+      // share of the requests.
       this.#options.table.need(this.#options.table.open(partner.definition), partner.reference)
       return undefined
     }
