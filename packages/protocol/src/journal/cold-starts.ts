@@ -5,8 +5,8 @@ import type { ColdStartPhase, ServiceHistory } from '@waiter/services/status'
 /** Beyond this number, the oldest cold start of a service is dropped. */
 export const COLD_STARTS_MAX = 10
 /**
- * The longest time for a router to confirm a cold start's first request. Routers normally need milliseconds, so a later
- * confirmation belongs to another request.
+ * The longest time for a router to confirm that the request which caused a cold start has reached the new instance.
+ * Routers normally need milliseconds, so a later confirmation belongs to another request.
  */
 const ROUTE_MS_MAX = 2_000
 
@@ -14,7 +14,7 @@ const ROUTE_MS_MAX = 2_000
 interface ColdStart {
   readonly orderedMs: Millis
   scheduledMs?: Millis
-  /** When the first instance after the last failure was reported. */
+  /** When the latest replacement instance was reported as starting, if an instance failed during this cold start. */
   retriedMs?: Millis
   hasFailed?: boolean
   healthyMs?: Millis
@@ -57,7 +57,8 @@ export class ColdStarts {
   }
 
   /**
-   * Records that no request is waiting, as after a deployment, so that a later one is not counted in the cold start.
+   * Records that no request waits for the new instance, as after a deployment, so that the time until a later request
+   * does not count as part of the cold start.
    */
   noteNoRequest(): void {
     const last = this.#done.at(-1)

@@ -16,7 +16,10 @@ export interface LoggedEvent {
 type Details = [kind: EventKind, instanceId: InstanceId | null, cause: string, gain: number]
 const DETAILS: Details['length'] = 4
 
-/** The recent events of one service. Two flat lists save the garbage collector two objects per event. */
+/**
+ * The recent events of one service. They are stored in two flat arrays rather than as objects, which gives the garbage
+ * collector two objects fewer per event.
+ */
 export class EventLog {
   readonly #times: Millis[] = []
   readonly #details: Details[number][] = []

@@ -11,7 +11,10 @@ export class ServiceJournal {
   readonly coldStarts: ColdStarts = new ColdStarts()
   /** A counter that increases with each event and each state change. */
   revision = 0
-  /** A counter that increases with each load report and review, which may change statistics and reasons. */
+  /**
+   * A counter that increases whenever the leader gets a load report or re-evaluates the service, because either may
+   * change the statistics and reasons that are displayed.
+   */
   updates = 0
   /** The reason for the most recent scale-up. */
   orderCause = 'The cause is unknown: the leader has changed since.'
@@ -56,7 +59,10 @@ export class ServiceJournal {
     this.revision += 1
   }
 
-  /** Handles an instance's latest record. The first record of an instance may cover its whole lifetime. */
+  /**
+   * Handles an instance's latest record. The first record seen may already say that the instance started, became
+   * healthy and ended, so one call can log several events.
+   */
   observe(record: InstanceRecord, before: InstanceRecord | undefined, definition: ServiceDefinition): void {
     const { instanceId, state, startedAtMs, healthyAtMs, endedAtMs } = record
     if (before === undefined ? this.#isListedAgain(record) : before.endedAtMs !== null) return
@@ -71,7 +77,8 @@ export class ServiceJournal {
   }
 
   /**
-   * Records a change at the present time, because records do not say when an instance became unhealthy or recovered.
+   * Logs a change of an instance's health with the current time, because instance records do not say when an instance
+   * became unhealthy or recovered.
    */
   observeNow(record: InstanceRecord, before: InstanceRecord | undefined, clocks: Clocks): void {
     const { instanceId, state } = record

@@ -92,7 +92,7 @@ export function describeInstances({
       : [{ atMs, 'instance-id': instanceId, state: isLeaving(instanceId) ? ('stopping' as const) : state, host, port }],
   )
   // Report the last failure of a rolled-back version too. While some of its instances are still starting, the service
-  // has no `problem` yet.
+  // has no `problem` yet that would explain the rollback.
   const isWithdrawn = summary.successions.some(({ kind }) => kind === 'withdrawn')
   if (!(summary.problem || summary.startTrouble || summary.recentFailure || isWithdrawn)) return { instances: running }
   const [failed] = instances
@@ -113,7 +113,10 @@ function outputOf(record: InstanceRecord | undefined): readonly string[] {
   return text === '' ? [] : text.split(/\r?\n/).slice(-OUTPUT_LINES_MAX)
 }
 
-/** Derives the details from the view of a 0.1.0 leader. Requests without a slot count as waiting. */
+/**
+ * Derives a service's details from the `ServiceView` that a leader of release 0.1.0 sends. Requests without a slot
+ * count as waiting.
+ */
 export function detailsOfView(view: ServiceView): ServiceDetails {
   const { definition, summary, instances, scaling } = view
   const journal = new ServiceJournal()

@@ -7,7 +7,7 @@ import type { LeaderStream, ServiceSummary, SourceToken } from './leader-link.ts
 /** The log output of several services, merged from all hosts and platforms. */
 export interface MergedOutput {
   readonly chunks: readonly OutputChunk[]
-  /** Where the next read continues in each source. */
+  /** The position in each log source at which the next read continues. */
   readonly positions: readonly (readonly [source: string, position: number])[]
   /** True if the query's limits cut the output short. */
   readonly isCut: boolean
@@ -32,8 +32,8 @@ export interface ServiceView {
   readonly instances: readonly InstanceRecord[]
   readonly scaling: Readonly<Record<string, unknown>>
   /**
-   * The tokens that named the service in earlier runs, and requests by service id. They do not affect whether the
-   * service is stale.
+   * Further ways in which the service was reached: by tokens during its earlier runs, or by its service id. They do not
+   * affect whether it counts as replaced by a newer version (stale).
    */
   readonly otherReferences?: readonly (readonly SourceToken[])[]
   /** The latest load report from each running instance. */
@@ -102,7 +102,8 @@ export interface LeaderApi {
   readLog(serviceId: ServiceId, instanceId: InstanceId, path: string, range: LogRange): Promise<LogPiece>
   readOutput(query: OutputQuery): Promise<MergedOutput>
   /**
-   * Checks logs for new lines; a query gets null if it may have some. Undefined if the leader's release lacks the call.
+   * Checks logs for new lines. The result has one entry per query, which is null if that log may have new lines.
+   * Resolves to undefined if the leader's release lacks this call.
    */
   probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[] | undefined>
   /**

@@ -75,7 +75,10 @@ export interface ServiceSummary {
   readonly problem: ServiceProblem | null
   /** Why further instances cannot start despite retries, for example because no port is free or every start fails. */
   readonly startTrouble: string | null
-  /** The progress of starting instances. Absent or null if there is none, or if the leader runs an earlier release. */
+  /**
+   * A text that says how far the starting instances have got. Absent or null if there is no such text, or if the leader
+   * runs an earlier release.
+   */
   readonly startProgress?: string | null
   /** The most relevant output line of a failed instance. Only users who manage the service may see it. */
   readonly startOutput?: string | null
@@ -103,7 +106,10 @@ export interface ServiceLeases {
   readonly definition: ServiceDefinition
   readonly leases: readonly InstanceLease[]
   readonly summary: ServiceSummary
-  /** Requests that wait for a slot at other routers. Sent only while it matters for `max-queue-length`. */
+  /**
+   * Requests that wait for a slot at other routers. The leader sends the number only while it could affect whether the
+   * service's `max-queue-length` is reached.
+   */
   readonly waitingElsewhere?: number
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
@@ -141,7 +147,10 @@ export interface ServiceLoadRow {
   readonly slowestSuccessMs?: number
   /** Requests that got no slot: queue time-outs, full queues and deployment errors. */
   readonly refused?: number
-  /** The integral of `outstanding` over time since this router started. Absent or 0: the router does not count it. */
+  /**
+   * The value of `outstanding` integrated over time (requests × milliseconds) since this router started. Absent or 0 if
+   * the router does not measure it.
+   */
   readonly outstandingMs?: number
 }
 
@@ -152,8 +161,8 @@ export interface InstanceLoadRow {
   /** How much longer clients may poll the instance for asynchronous requests. */
   readonly asyncMs?: number | undefined
   /**
-   * How long the instance has had requests without sending any part of a response. Undefined if it has none, or if that
-   * is unknown. If `inUse` is 0, the value refers to a request on a borrowed slot.
+   * How long the instance has had requests without sending any part of a response. Undefined if it has no requests, or
+   * if that is unknown. If `inUse` is 0, the value refers to a request on a borrowed slot.
    */
   readonly unansweredMs?: number | undefined
 }
@@ -170,7 +179,9 @@ export interface ServiceSlotsRow {
   readonly instances: readonly { readonly instanceId: InstanceId; readonly slots: number; readonly inUse: number }[]
 }
 
-/** The interface that a router provides to its agent. Every call is synchronous. */
+/**
+ * The interface that a router provides to its agent, the component that talks to the leader. Every call is synchronous.
+ */
 export interface AgentHost {
   applyAssignment(change: AssignmentChange): void
   /** Called when the leader becomes unreachable, so that its data about other routers may be outdated. */
@@ -222,12 +233,16 @@ export interface LeaderStream {
    */
   followService(serviceId: ServiceId): void
   /**
-   * Signals a changed load or a new reference. It is sent with the next report, immediately if the interval has passed.
+   * Notes that a service's load has changed, or that it was reached through a new token. The change goes to the leader
+   * with the next report, which is sent immediately if the minimum interval between reports has passed.
    */
   noteLoadChange(): void
   /** Starts or ends draining. A draining router gets no slots, even after a leader change. */
   setDraining(isDraining: boolean): void
-  /** Signals that a request has finished on an instance whose slots were withdrawn or reduced. */
+  /**
+   * Signals that a request has finished on an instance on which the leader has taken away some or all of this router's
+   * slots.
+   */
   noteReducedUse(): void
   close(): void
 }

@@ -12,8 +12,9 @@ export interface PeerChange {
   }[]
   readonly dead: readonly RouterId[]
   /**
-   * In a full update: further routers that may be serving. A router that the update lists nowhere is dead. Absent if
-   * the leader cannot tell.
+   * In a full update: routers that may be serving but must not be asked for slots, because they have lost their
+   * connection to the leader or have only just attached. A router that the update lists nowhere is dead. Absent if the
+   * leader cannot tell.
    */
   readonly awaited?: readonly RouterId[]
 }

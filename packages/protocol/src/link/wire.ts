@@ -59,7 +59,10 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
 /** Caches the JSON of definitions and references, which are immutable and are sent to many routers. */
 let rendered = new WeakMap<object, string>()
 let lookups = 0
-/** The cache is cleared after this many lookups, because most definitions are sent only while their service is new. */
+/**
+ * The cache of rendered JSON is cleared after this many lookups to free memory, because most service definitions are
+ * not sent again once their service is running.
+ */
 const LOOKUPS_MAX = 200_000
 
 function renderOnce(value: object): string {

@@ -60,7 +60,8 @@ const UNREACHABLE: ReadonlySet<status> = new Set([status.UNAVAILABLE, status.DEA
 
 /** Rebuilds the error that the remote node sent. */
 export function fromServiceError(error: ServiceError): WaiterError {
-  // Failed authentication between nodes counts as unreachable, because the HTTP client is not at fault and may retry.
+  // Failed authentication between nodes counts as unreachable, because the user whose HTTP request caused this call is
+  // not at fault and may retry.
   const isUnreachable = error.code !== undefined && UNREACHABLE.has(error.code)
   const [, code, message] = /^(WTR_[A-Z_]+): (.*)$/s.exec(error.details ?? '') ?? []
   if (code !== undefined && message !== undefined)

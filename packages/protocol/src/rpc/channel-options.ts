@@ -23,15 +23,17 @@ export function channelOptions(auth: NodeAuth): ClientOptions {
     'grpc-node.flow_control_window': WINDOW_BYTES,
     // Nodes connect to each other directly. Proxies in environment variables are meant for external traffic.
     'grpc.enable_http_proxy': 0,
-    // A running host accepts immediately. Linux retransmits a SYN after 1, 3, 7, 15 … seconds, so a new attempt every 3
-    // s finds a recovered host sooner, however long it was down.
+    // The TCP connect timeout. A running host accepts immediately. Linux retransmits a SYN only after 1, 3, 7, 15 …
+    // seconds, so starting a new attempt every 3 s finds a recovered host sooner, however long it was down.
     [ACCEPT_MS_MAX]: 3_000,
-    // Allow a busy process time for the TLS and HTTP/2 handshakes, but drop a hung one before its host could reboot.
+    // Allow a busy process time for the TLS and HTTP/2 handshakes, but give up on a hung handshake in less time than
+    // the peer's host needs to reboot.
     [HANDSHAKE_MS_MAX]: 6_000,
     // A restarted control process should be found at once, not after gRPC's default back-off of up to two minutes.
     'grpc.initial_reconnect_backoff_ms': 50,
     'grpc.max_reconnect_backoff_ms': 1_000,
-    // Keepalive must close a dead connection before its host has rebooted and lost the connection's state.
+    // Keepalive pings must detect a dead connection in less time than the peer's host needs to reboot, after which that
+    // host no longer knows the connection.
     'grpc.keepalive_time_ms': 2_000,
     'grpc.keepalive_timeout_ms': 4_000,
     // A host that is advertised by name may move: its name is looked up again when the connection is lost.

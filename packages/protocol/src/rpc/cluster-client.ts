@@ -29,7 +29,7 @@ const ANNOUNCE_MS = 1_000
 
 /**
  * The timeout for fetching a control node's metrics. It is shorter than a Prometheus scrape's timeout, but longer than
- * the 1 s that a leader waits for a member.
+ * the 1 s for which a leader itself waits for another control node's response.
  */
 const MEASURE_MS = 3_000
 

@@ -25,7 +25,7 @@ import type {
 import { toServiceError } from './call-unary.ts'
 import type { ControlMeasures } from './control-measures.ts'
 
-/** The limit on leader watches. Each router needs only one per control node. */
+/** The limit on open streams that watch for leader changes. Each router needs only one per control node. */
 const WATCHES_MAX = 1_000
 
 /** The current leader as a control node knows it. The strings are empty if it knows none. */

@@ -4,7 +4,7 @@ import type { GetResponse } from '../generated/waiter/v1/key_value.ts'
 import { callUnary } from './call-unary.ts'
 import type { RpcClients } from './clients.ts'
 
-/** The key for the linearizable read. It need not exist. */
+/** The store key that `confirmTerm` reads only to make a majority confirm the leader. The key need not exist. */
 const PROBE_KEY = 'term-probe'
 
 /**

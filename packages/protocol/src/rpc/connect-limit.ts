@@ -24,7 +24,8 @@ function limitTime(connect: Connect): Connect {
         ending.abort()
         reject(new Error(`no answer within ${limitMs} ms`))
       }
-      // Let I/O that arrived while this process was busy run before the timeout.
+      // Defer the timeout with `setImmediate`, so that network events that arrived while this process was busy are
+      // handled first.
       const own = setTimeout(() => setImmediate(() => own === timer && end()), limitMs)
       timer = own
     }

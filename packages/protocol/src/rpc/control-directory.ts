@@ -35,7 +35,7 @@ export interface ControlDirectoryOptions {
  * Terms only grow, unless the cluster is restored or bootstrapped again. So a leader of a lower term is followed if it
  * proves that it has a majority now, which a deposed leader cannot. As long as a node of the known term responds, the
  * former cluster still exists and is preferred: one node that has lost its disk and bootstrapped its own cluster must
- * not take the routers along.
+ * not draw the routers away from the real cluster.
  */
 export class ControlDirectory implements ControlLocator {
   readonly #options: Omit<ControlDirectoryOptions, 'controls'>
@@ -81,7 +81,7 @@ export class ControlDirectory implements ControlLocator {
     if (leader !== undefined && this.#isCurrent(this.#watches.get(leader)?.news)) return leader
     for (const [address, watch] of this.#watches) if (this.#isCurrent(watch.news)) return address
     for (const [address, watch] of this.#watches) if (watch.isUp) return address
-    // No node is reachable. Any address will do, because the call reports the failure.
+    // No node is reachable. Return any address: the call to it will fail, and that error reports the problem.
     const [first] = this.#watches.keys()
     return leader ?? first ?? ''
   }
@@ -132,7 +132,7 @@ export class ControlDirectory implements ControlLocator {
     this.#followAll()
   }
 
-  /** Returns true if a node is connected and has reached the known term. */
+  /** Returns true if a node is connected and its Raft term is at least that of the last known leader. */
   #isCurrent(news: WatchLeaderResponse | undefined): boolean {
     return news !== undefined && news.term >= (this.#known?.term ?? 0)
   }
@@ -156,7 +156,10 @@ export class ControlDirectory implements ControlLocator {
     for (const listener of [...this.#listeners]) listener()
   }
 
-  /** Checks for signs of a restore: all connected nodes have a lower term, or an older member list. */
+  /**
+   * Checks for signs that the cluster was restored from a backup: all connected nodes report a lower Raft term, or an
+   * older member list, than this process has already seen.
+   */
   #review(): void {
     const all = [...this.#watches.values()].flatMap(({ news }) => news ?? [])
     const current = all.find(news => this.#isCurrent(news) && namesLeader(news) && news.membersVersion > 0)
@@ -166,7 +169,10 @@ export class ControlDirectory implements ControlLocator {
     if (address !== undefined && !this.#isConfirming) void this.#confirm(address)
   }
 
-  /** Returns the address of a node that reports a leader, if no connected node has reached the known term. */
+  /**
+   * Returns the address of a node that reports a leader, if no connected node has reached the Raft term of the last
+   * known leader, as happens after a restore from a backup.
+   */
   #findRestored(): string | undefined {
     const watches = [...this.#watches]
     if (watches.some(([, { news }]) => this.#isCurrent(news))) return undefined

@@ -16,7 +16,7 @@ export interface InstanceCounts {
 export interface ControlMeasures {
   readonly eventLoopDelay: Durations
   readonly diskSyncs: Durations
-  /** The age of the oldest sync that has not finished. */
+  /** The age of the oldest disk sync (fsync) that has not finished. */
   readonly diskWaitMs: number
   /** The health of Redis. Absent unless the tokens are stored there. */
   readonly redis?: SharedHealth | undefined

@@ -2,7 +2,10 @@ import { makeGenericClientConstructor } from '@grpc/grpc-js'
 import * as generated from '../generated/waiter/v1/coordinator.ts'
 import { deserialize, serialize } from './serialize.ts'
 
-/** The generated service, with cheaper encoding on the stream that carries all reports and assignments. */
+/**
+ * The generated gRPC service definition, with a faster encoder for the stream that carries all load reports and slot
+ * assignments.
+ */
 export const CoordinatorServiceService: generated.CoordinatorServiceService = {
   ...generated.CoordinatorServiceService,
   attach: {

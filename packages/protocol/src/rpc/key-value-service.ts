@@ -32,7 +32,7 @@ export function createKeyValueHandlers(
     try {
       callback(null, await work())
     } catch (error) {
-      log.warn({ err: error }, 'a store call failed')
+      log.warn({ err: error }, 'could not serve a store call from another process; returning the error to it')
       callback(toServiceError(error))
     }
   }

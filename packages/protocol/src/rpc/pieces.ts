@@ -3,7 +3,7 @@
  * sent when the receiver has taken the previous ones, so a leader buffers only a few pieces per router.
  */
 
-/** A piece is complete when it reaches this many characters. */
+/** Large data is sent as several messages (pieces). A piece takes no more items once it has this many characters. */
 export const PIECE_SIZE: number = 1024 * 1024
 /** The size limit for receivers that cannot join split messages. It is just below `RPC_MESSAGE_BYTES_MAX`. */
 export const WHOLE_SIZE: number = 60 * 1024 * 1024

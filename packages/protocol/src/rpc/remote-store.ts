@@ -118,8 +118,9 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
         return tokens
       } catch (error) {
         if (!isUnimplemented(error)) throw error
-        // An earlier release cannot confirm a restore, but the restore itself is done, so report success. Other
-        // clusters that share the Redis follow it unless it has dropped tokens that they still miss.
+        // A leader of an earlier release cannot confirm a restore of the tokens in Redis, but the restore itself is
+        // done, so report success. Other clusters that share the Redis adopt the restored tokens, unless some of their
+        // own tokens are missing from the restored data.
         if (how === 'confirm') return 0
         throw storeUnavailable(
           'The leader runs an earlier release, which cannot recover tokens. Move the leadership to an upgraded node with ' +

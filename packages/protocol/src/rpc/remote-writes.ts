@@ -4,7 +4,10 @@ import { type OnceOutcome, type Outcome, type Write, WriteSession } from '@waite
 import type { CompareAndSetResponse, OpenSessionResponse } from '../generated/waiter/v1/key_value.ts'
 import { type LedCalls, mayDoElsewhere, wasNeverSent } from './led-calls.ts'
 
-/** The session id from a control node without write sessions: one of an earlier release, or one with its own store. */
+/**
+ * The session id that a control node returns if it has no write sessions (which make retried writes apply only once),
+ * because it runs an earlier release or has its own store.
+ */
 const NO_SESSION = 0
 
 /**
@@ -17,8 +20,8 @@ export class RemoteWrites {
 
   constructor(calls: LedCalls) {
     this.#calls = calls
-    // Open a new session after a restore, because the cluster reuses session ids and would return another router's
-    // results.
+    // Open a new session after the cluster is restored from a backup, because it then reuses session ids and would
+    // return another router's results.
     this.#session = new WriteSession({ open: () => this.#openSession(), generation: () => calls.generation })
   }
 

@@ -68,7 +68,8 @@ export async function startRpcServer(
   for (const service of services) server.addService(service.definition, service.handlers)
   const injector = server.createConnectionInjector(auth.serverCredentials)
   const sockets = new Set<Socket>()
-  // Use a separate listener, because the one in grpc-js accepts any number of idle connections.
+  // Accept connections on a plain TCP server and hand them to grpc-js, because the listener of grpc-js accepts any
+  // number of idle connections.
   const listener = createServer({ noDelay: true }, socket => {
     sockets.add(socket)
     socket.once('close', () => sockets.delete(socket))

@@ -1,6 +1,9 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 
-/** The writer is not reused after a message larger than this, because it keeps its largest buffer. */
+/**
+ * The shared protobuf writer is discarded after a message larger than this, because it would hold on to its largest
+ * buffer.
+ */
 const KEPT_BYTES_MAX = 256 * 1024
 
 interface Codec<Message> {

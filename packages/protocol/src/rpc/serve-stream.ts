@@ -18,7 +18,8 @@ export async function serveStream<T>(
     call.end()
   } catch (error) {
     if (ended.signal.aborted) return
-    // `destroy` would end the stream without a status, and the client would wait forever.
+    // Emit the error instead of calling `destroy`, which would end the stream without a gRPC status and leave the
+    // client waiting forever.
     call.emit('error', toServiceError(error))
   }
 }

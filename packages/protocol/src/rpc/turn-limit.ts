@@ -4,13 +4,16 @@ export interface Source {
   resume(): unknown
 }
 
-/** After this many pauses in one burst, each stream may deliver one more message per event loop iteration. */
+/**
+ * Each time the streams have been paused this many times during one burst, the limit on messages per stream and event
+ * loop iteration rises by one.
+ */
 const PAUSES_PER_STEP = 4
 
 /**
- * Pauses a source that delivers a burst of work until the next event loop turn, so that timers and other sockets are
- * served in between. The limit grows with the length of the burst and the number of its sources, because fewer turns
- * take less total time.
+ * Limits how many messages each stream delivers per event loop iteration, by pausing the stream until the next one, so
+ * that timers and other sockets are served in between. The limit grows with the length of a burst and the number of its
+ * streams, because handling the burst in fewer iterations takes less total time.
  */
 export class TurnLimit {
   readonly #first: number
