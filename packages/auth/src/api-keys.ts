@@ -11,7 +11,7 @@ export interface ApiKey {
   readonly sha256: string
 }
 
-/** Size of the credential cache, which lets a returning client cost one map lookup. */
+/** The size of the cache of checked credentials. With it, authenticating a returning client takes one map lookup. */
 const REMEMBERED_MAX = 10_000
 /** A longer `authorization` header is not treated as an API key. */
 const CHARS_MAX = 1_024
@@ -92,7 +92,8 @@ function refuse(authorization: string): Authentication {
 
 /**
  * Returns every part of an `authorization` header that might be an API key. The scheme and user name are ignored,
- * because a backend that received a key in the wrong form could still reuse it in the right one.
+ * because a backend that received a key under the wrong scheme or user name could still extract it and use it to
+ * authenticate to Waiter.
  */
 function credentialsIn(authorization: string): readonly string[] {
   const blank = authorization.indexOf(' ')

@@ -10,15 +10,18 @@ export const EXPIRES_COOKIE = 'x-auth-expires-at'
 /** Longer cookie values are ignored. */
 export const COOKIE_CHARS_MAX = 4_096
 /**
- * The most login cookies of one request that are decrypted. A sibling host can set more cookies with the same name, and
- * decrypting them is costly.
+ * At most this many login cookies of one request are decrypted. Another host of the same domain can set more cookies
+ * with the same name, and decrypting them is costly.
  */
 const TRIED_MAX = 8
 /** The size limit of a cookie value. Browsers allow 4,096 characters for name, value and attributes together. */
 const BROWSER_CHARS_MAX = 3_900
-/** Size of the cache of decrypted cookies, which lets a returning client cost one map lookup. */
+/** The size of the cache of decrypted cookies. With it, authenticating a returning client takes one map lookup. */
 const REMEMBERED_MAX = 10_000
-/** How long a user's cookie value is reused, because encrypting a new one costs more than serving a request. */
+/**
+ * How long the same encrypted login cookie is sent to a user again, because encrypting a new one costs more than
+ * serving a request.
+ */
 const REISSUE_MS = 60_000
 const REISSUED_MAX = 1_000
 
@@ -95,7 +98,7 @@ export class AuthCookies {
     return this.#render(this.#sealFor(principal, proof, this.#bind(browserHost)), { maxAgeSecs, sameSite, isHttps })
   }
 
-  /** Makes the next `issue` seal a new cookie instead of repeating a recent one. */
+  /** Makes the next `issue` encrypt a new login cookie for this user, instead of reusing a recently issued one. */
   forgetIssued({ principal }: Pick<Identity, 'principal'>, proof: string, browserHost?: string): void {
     this.#issued.delete(issueKey(principal, proof, this.#bind(browserHost)))
   }
@@ -127,8 +130,8 @@ export class AuthCookies {
     { value, expiresAtSecs }: Issued,
     { maxAgeSecs, sameSite, isHttps }: { maxAgeSecs: number; sameSite: SameSite; isHttps: boolean },
   ): readonly (readonly [name: string, value: string])[] {
-    // Browsers reject SameSite=None without Secure. That setting is meant for clusters that are reached only over
-    // HTTPS.
+    // Browsers reject SameSite=None without Secure. So SameSite=None is meant only for clusters that are reached
+    // exclusively over HTTPS.
     const attributes = `Path=/; Max-Age=${maxAgeSecs}; SameSite=${SAME_SITE[sameSite]}${
       isHttps || sameSite === 'none' ? '; Secure' : ''
     }`

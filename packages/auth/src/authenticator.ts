@@ -8,7 +8,10 @@ export type Authentication =
   | {
       readonly kind: 'known'
       readonly identity: Identity
-      /** The expiry in epoch milliseconds. It is infinite if the credential is sent with every request. */
+      /**
+       * When the authentication expires, in epoch milliseconds. It is infinite for a credential that the client sends
+       * with every request.
+       */
       readonly expiresAtMs: number
       /** The authentication method to record in the login cookie, if this method issues one. */
       readonly proof?: string
@@ -32,9 +35,15 @@ export interface Authenticator {
    * Whether this `authorization` header contains a valid Waiter credential, which must not be forwarded to a backend.
    */
   holdsCredential(authorization: string): boolean
-  /** Authenticates by the request's explicit credential, which overrides a cookie. Undefined if there is none. */
+  /**
+   * Authenticates by the request's explicit credential, such as an API key, which overrides a login cookie. Undefined
+   * if there is none.
+   */
   readShown?(exchange: Exchange): Authentication | undefined
-  /** Reads only the request head, and returns synchronously if it can: the hot path allows one map lookup at most. */
+  /**
+   * Authenticates a request from its head alone. It runs for every request, so it should return synchronously and
+   * normally cost at most one map lookup.
+   */
   authenticate(exchange: Exchange, headers: WaiterHeaders | undefined): Authentication | Promise<Authentication>
 }
 

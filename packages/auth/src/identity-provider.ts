@@ -100,7 +100,7 @@ export class IdentityProvider {
     this.keys.stop()
   }
 
-  /** @param next the fallback authentication method */
+  /** Authenticates a request through the identity provider. `next` is the authentication method to fall back to. */
   authenticate(
     { exchange, headers, target, returnTo }: ProofRequest,
     next: () => Authentication | Promise<Authentication>,

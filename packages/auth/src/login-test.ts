@@ -25,7 +25,10 @@ export interface LoginTestOptions {
   readonly authenticator: AuthenticatorSpec
   /** Whether users can log in through an identity provider. */
   readonly hasOpenId: boolean
-  /** The user that the `one-user` mode gives to every request, even if another mode is configured now. */
+  /**
+   * The user as whom `one-user` mode authenticates every request. It is set even if another mode is configured now,
+   * because cookies from that mode may still exist.
+   */
   readonly oneUser: string | undefined
   readonly entitlements: Pick<Entitlements, 'mayAdminister'>
 }
@@ -42,7 +45,7 @@ export function createLoginTest(options: LoginTestOptions): (login: Login) => bo
 
   /**
    * Decides whether to accept a cookie that does not record how its user authenticated. Such a cookie may come from
-   * `one-user` mode, which gave that user's cookie to every client.
+   * `one-user` mode, in which every client got a login cookie for the one configured user without any credentials.
    */
   const isSafeWithoutProof = ({ principal, hasWebToken }: Login): boolean => {
     if (hasWebToken) return hasOpenId

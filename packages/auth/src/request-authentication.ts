@@ -78,7 +78,8 @@ export class RequestAuthentication {
   }
 
   /**
-   * Prefers an explicit credential of a different user to the cookie, which may belong to the browser's previous user.
+   * Authenticates a request that has a login cookie. If it also carries an explicit credential, such as an API key, of
+   * a different user, that credential wins, because the cookie may belong to the browser's previous user.
    */
   #readShown(exchange: Exchange, byCookie: Known): Authentication {
     const shown = this.#authenticator.readShown?.(exchange)
@@ -98,8 +99,8 @@ export class RequestAuthentication {
   }
 
   /**
-   * Classifies the request's credential. `judgeNaming` uses the class to decide whether the request may address another
-   * service than that of its host name.
+   * Classifies the request's credential. `judgeNaming` uses the class to decide whether the request may name a service
+   * other than the one that its host name resolves to.
    */
   credentialOf(exchange: Exchange): Credential {
     const { hasKeys = false } = this.#authenticator
@@ -117,12 +118,13 @@ export class RequestAuthentication {
 
   #readCookie({ head }: Exchange): Known | undefined {
     const cookie = head.get('cookie')
-    // Most requests carry only the application's cookies.
+    // Skip cookie parsing unless the header mentions Waiter's login cookie, because most requests carry only the
+    // application's cookies.
     return cookie === undefined || !cookie.includes(AUTH_COOKIE) ? undefined : this.#cookies.read(cookie, head.host)
   }
 
   /**
-   * Authenticates without the cookie, which may be about to expire.
+   * Authenticates a request afresh, ignoring its login cookie, which may be about to expire.
    *
    * @param returnTo the path and query to return to after a login; defaults to those of the request
    */

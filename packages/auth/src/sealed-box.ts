@@ -20,7 +20,10 @@ export interface SealedBoxOptions {
   readonly secrets: readonly string[]
   /** Part of the key derivation, so that another cluster's values cannot be decrypted even if it shares a secret. */
   readonly clusterName: string
-  /** Separates uses, so that a sealed consent cannot be opened as a login. */
+  /**
+   * Names what the values are used for, so that a value encrypted for one use (a consent cookie) is rejected for
+   * another (a login cookie).
+   */
   readonly purpose: string
   /** Longer input is rejected. */
   readonly charsMax: number

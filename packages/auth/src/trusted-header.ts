@@ -7,8 +7,8 @@ const REMEMBERED_MAX = 10_000
 /** User names are restricted because they appear in headers and logs. */
 const PRINCIPAL = /^[\x21-\x7e]{1,256}$/
 /**
- * Detects two headers that a proxy has joined with a comma; one may be forged. Commas in distinguished names do not
- * match.
+ * Detects two headers that a proxy has joined with a comma; one may be forged. A comma in a distinguished name, such as
+ * `CN=alice,O=example`, does not match.
  */
 const JOINED = /,(?![\w.-]+=)/
 

@@ -21,7 +21,8 @@ const ENCRYPTED_PARTS = 5
 
 export interface IdTokenRules extends TokenRules {
   /**
-   * True if the operator has set `algorithms`. They then also restrict logins, regardless of the discovery document.
+   * True if the operator has set `algorithms`. The ID tokens of logins must then use one of them too, whichever
+   * algorithms the provider's discovery document lists.
    */
   readonly areAlgorithmsChosen?: boolean
 }
@@ -44,7 +45,8 @@ export interface LoginOfToken {
 
 /**
  * Verifies the ID token of a login (OpenID Connect Core §3.1.3.7). Waiter has fetched it from the provider itself, so
- * the limits for bearer tokens do not apply: it may be large, last long, have a `scope`, and lack a `kid`.
+ * the limits for bearer tokens do not apply: an ID token may be large, expire far in the future, have a `scope`, and
+ * lack a `kid`.
  */
 export class IdTokens {
   readonly isIssuer: (issuer: unknown) => boolean
@@ -79,11 +81,15 @@ export class IdTokens {
     if (!this.isIssuer(claims.iss)) return 'the issuer of the token is not known'
     if (typeof claims.sub !== 'string' || claims.sub.trim() === '') return 'the token has no subject'
     if (claims['nonce'] !== nonce) return 'the token is not of this login'
-    // A token may have several audiences, but `azp` names the client that requested it.
+    // A token may have several audiences, but `azp` names the client that requested it, so `azp` must be this client if
+    // it is present.
     return (claims['azp'] ?? clientId) === clientId ? undefined : 'the token was given to another client'
   }
 
-  /** ID tokens have no type of their own. Types such as `logout+jwt` mark other tokens (RFC 8725 §3.11). */
+  /**
+   * Checks whether a JWT's `typ` header fits an ID token. No `typ` value is reserved for ID tokens. Types such as
+   * `logout+jwt` mark other tokens (RFC 8725 §3.11).
+   */
   #isIdType(type: unknown = 'JWT'): boolean {
     if (typeof type !== 'string') return false
     const accepted = ['JWT', 'JOSE', 'id_token+jwt', this.#rules.tokenType]

@@ -22,8 +22,8 @@ export function chooseScopes({ scopes, areScopesChosen }: ScopeSettings, feature
 }
 
 /**
- * Chooses the PKCE method from those that the provider lists. Without a list it is S256, which many providers support
- * without saying so, and the others ignore.
+ * Chooses the PKCE method from those that the provider lists. If the provider lists none, S256 is used: many providers
+ * support it without saying so, and the others ignore the PKCE parameters.
  */
 export function choosePkceMethod({ pkceMethods = ['S256'] }: ProviderFeatures): string | undefined {
   return ['S256', 'plain'].find(method => pkceMethods.includes(method))

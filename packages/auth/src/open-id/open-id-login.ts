@@ -68,7 +68,7 @@ export class OpenIdLogin {
     this.#provider = new ProviderClient(options)
   }
 
-  /** Checks whether OpenID login is enabled for the target. */
+  /** Checks whether OpenID login is enabled for the requested service, or for Waiter's API. */
   isEnabledFor(target: Target): boolean {
     return openIdModeOf(target, this.#options) !== undefined
   }
@@ -99,7 +99,8 @@ export class OpenIdLogin {
     }
     const page = endpoints.known.authorizeUri
     if (page !== undefined) return goOn(page)
-    // Just after startup, discovery of the login page may be pending. Only browsers wait for it.
+    // Just after startup, the provider's discovery document, which names its login page, may not have arrived yet. Only
+    // requests from browsers wait for it.
     return this.#isBrowser(exchange, '') ? whenAnswered().then(() => goOn(endpoints.known.authorizeUri)) : outcome
   }
 
@@ -123,7 +124,8 @@ export class OpenIdLogin {
   async complete(exchange: Exchange): Promise<Result<CompletedLogin, RequestError>> {
     const { head } = exchange
     const query = new URLSearchParams(head.query ?? '')
-    // The login may have begun at another router, and this one may have only just started.
+    // The login may have begun at another router, and this one may have only just started, so wait for the provider's
+    // endpoints if they are not known yet.
     if (this.#options.endpoints.known.tokenUri === undefined) await this.#options.whenAnswered()
     const refusal = this.#findRefusal(query)
     if (refusal !== undefined) return err(refusal)

@@ -18,7 +18,7 @@ export interface ProviderClientOptions {
   readonly log: Logger
 }
 
-/** The values that a login exchanges for its tokens. */
+/** The values that Waiter sends to the provider's token endpoint to obtain the tokens of a login. */
 export interface CodeGrant {
   readonly clientId: string
   readonly redirectUri: string

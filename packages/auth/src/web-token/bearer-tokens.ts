@@ -7,7 +7,7 @@ import type { KeySet } from './key-set.ts'
 import type { VerifiedToken, VerifyToken } from './verify-token.ts'
 
 const SCHEME = 'bearer '
-/** Size of the cache of verified tokens, which lets a returning client cost one map lookup. */
+/** The size of the cache of verified JWTs. With it, authenticating a returning client takes one map lookup. */
 const REMEMBERED_MAX = 4_000
 /** Longer tokens are not cached, which limits the cache to about 25 MB. */
 const REMEMBERED_CHARS_MAX = 2_048
@@ -57,8 +57,9 @@ export interface BearerOptions {
 export type Target = Discovery | undefined
 
 /**
- * Authenticates users by a web token from an identity provider. A token is valid for one host, over https. On a
- * service's own host it is valid only for that service, which sees the token and must not gain more access from it.
+ * Authenticates users by a JWT from an identity provider. A JWT is valid for one host, over https. On a service's own
+ * host it is valid only for that service: the service sees the JWT, and must not be able to use it to act as the user
+ * elsewhere.
  */
 export class BearerTokens {
   readonly #options: BearerOptions
@@ -70,7 +71,7 @@ export class BearerTokens {
     this.#options = options
   }
 
-  /** @param next the fallback authentication method */
+  /** Authenticates a request by its bearer JWT. `next` is the authentication method to fall back to. */
   authenticate(
     exchange: Exchange,
     headers: WaiterHeaders | undefined,

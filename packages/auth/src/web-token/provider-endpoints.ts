@@ -24,7 +24,10 @@ export interface ProviderFeatures {
   readonly scopes?: readonly string[] | undefined
   /** The `iss` of every callback, if the provider promises to send it (RFC 9207). */
   readonly callbackIssuer?: string | undefined
-  /** Where to send the parameters of a login, if the provider refuses them from a browser (RFC 9126). */
+  /**
+   * The URL to which Waiter posts a login's parameters directly, if the provider does not accept them in the browser's
+   * redirect (RFC 9126).
+   */
   readonly requiredPushUri?: string | undefined
 }
 

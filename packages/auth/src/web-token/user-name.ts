@@ -8,7 +8,9 @@ export interface UserNameRules {
   readonly subjectKeys: readonly string[]
   /** The pattern that the whole user name must match. */
   readonly subjectPattern: string
-  /** A name that matches this pattern is preferred, even if a later claim has it. */
+  /**
+   * A user name that matches this pattern is preferred, even if it comes from a claim that is later in `subjectKeys`.
+   */
   readonly preferredSubjectPattern?: string | undefined
   /** Accept an `email` that the provider has not verified. */
   readonly isUnverifiedEmailTaken: boolean
@@ -19,7 +21,10 @@ export type UserName =
   | {
       readonly kind: 'unnamed'
       readonly reason: string
-      /** True if a claim is missing, in which case the caller may retry with more claims. */
+      /**
+       * True if a claim is missing, so that a retry with more claims, such as those from the UserInfo endpoint, may
+       * succeed.
+       */
       readonly isIncomplete: boolean
     }
 

@@ -51,7 +51,8 @@ export interface TokenRefusal {
 export type VerifyToken = (token: string, options: VerifyOptions) => Promise<Result<VerifiedToken, TokenRefusal>>
 
 /**
- * Verifies bearer tokens. Any client can send them, so the provider's discovery document changes none of these rules.
+ * Verifies bearer tokens. Any client can send them, so only the configured rules apply: unlike for the ID tokens of
+ * logins, the provider's discovery document does not relax them.
  *
  * @throws RangeError for an invalid pattern; the configuration is checked before
  */
