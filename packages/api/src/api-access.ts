@@ -38,7 +38,10 @@ const PING_PATH = '/waiter-ping'
  * served on the token's own host and checks the origin itself (`findConsentProblem`).
  */
 const CONSENT_PATH = '/waiter-consent'
-/** Matches the URLs of async requests. Each contains a ticket, which only the client that was given the URL knows. */
+/**
+ * Matches the status URLs of async (long-running) requests. Each contains a secret ticket, which only the client that
+ * was given the URL knows.
+ */
 const BY_TICKET = /^\/waiter-async\/v2\//
 
 export function accessOf(path: string): Access {
@@ -73,7 +76,8 @@ export async function enterApi(
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
   const entry = await identify(parts, exchange, headers)
-  // Check the Waiter headers after authentication, because some clients send their API key only after a 401.
+  // Check the `x-waiter-*` headers only after authentication. Whether they are allowed can depend on the credentials,
+  // and some clients send their API key only after a 401.
   const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers)
   if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
@@ -87,7 +91,8 @@ async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterH
   // handler reports both cases in its own response body.
   if (early !== undefined && path !== '/waiter-ping') return { isRefused: true, error: early, answerHeaders: [] }
   if (discovery?.isAuthenticationDisabled) return { isRefused: false, identity: undefined, answerHeaders: [] }
-  // In a request for a service id, `x-waiter-authentication` only describes the service, so authentication ignores it.
+  // In a call that only computes a service id, `x-waiter-authentication` is a parameter of the described service. So
+  // hide it from the authentication of the call itself.
   const relevant = ID_PATHS.includes(path)
     ? new Map([...headers].filter(([name]) => name !== 'authentication'))
     : headers

@@ -228,7 +228,7 @@ async function toOwnResponse(response: Response, own: readonly HeaderPair[]): Pr
   response.headers.forEach((value, name) => {
     if (name !== 'set-cookie' && !ENGINE_HEADERS.has(name)) headers.push([name, value])
   })
-  // Simple clients read only the first cookie, so the handler's cookies come before the login cookie.
+  // Put the handler's `set-cookie` headers before the login cookie, because simple clients read only the first one.
   headers.unshift(...response.headers.getSetCookie().map((value): HeaderPair => ['set-cookie', value]))
   return { status: response.status, headers, body: new Uint8Array(await response.arrayBuffer()) }
 }

@@ -1,6 +1,9 @@
 import type { StreamWriter } from '@waiter/proxy'
 
-/** A client that reads nothing for this long is considered gone. A request body may pause equally long. */
+/**
+ * A client that reads nothing of the response for this long is treated as disconnected. A request body is allowed to
+ * pause for the same time.
+ */
 const STALL_MS = 60_000
 
 /**

@@ -7,7 +7,7 @@ import { findService } from './apps.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer } from '../contract/query.ts'
 
-/** The longest drain time for an instance that a user stops. */
+/** The longest time that a user who stops an instance may allow for its requests to finish. */
 const DRAIN_TIMEOUT_MS_MAX = 3_600_000
 const AWAIT_TIMEOUT_MS_MAX = 300_000
 /** Extra time for the round trip of a query to the routers. */

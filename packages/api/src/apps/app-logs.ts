@@ -9,7 +9,7 @@ import { parseByteRange } from './byte-range.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 
-/** The size of the chunks in which a file is fetched. */
+/** The size of the chunks in which a file from an instance's working directory is fetched. */
 const PIECE_BYTES = 256 * 1024
 /** Limits the file bytes in one response. Clients fetch the rest with `range` requests. */
 export const ANSWER_BYTES_MAX: number = 64 * 1024 * 1024

@@ -12,7 +12,10 @@ import {
 import type { Endpoints } from '../contract/endpoint.ts'
 import { findService } from './apps.ts'
 
-/** How long the response waits for routers to confirm a change. They also learn of it through their store watch. */
+/**
+ * How long the response waits for all routers to confirm a changed override or suspension. A router that does not
+ * confirm in time still learns of the change through its store watch.
+ */
 const REFRESH_TIMEOUT_MS = 2_000
 
 const TAG = 'services'
@@ -151,7 +154,7 @@ async function requireManaged(call: ApiCall, parts: ApiParts, id: string): Retur
 /** This limit exceeds the length of any real service id, and keeps store keys short. */
 const SERVICE_ID_CHARS_MAX = 256
 
-/** @returns whether every router confirmed the change */
+/** Tells all routers to reload a service's overrides and suspension. Returns true if every router confirmed it. */
 async function tellRouters(parts: ApiParts, serviceId: string): Promise<boolean> {
   try {
     const replies = await askRouters(leaderOf(parts), 'refresh', { serviceId }, REFRESH_TIMEOUT_MS)

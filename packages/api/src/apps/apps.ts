@@ -199,7 +199,7 @@ function totalOf(metrics: Readonly<Record<string, unknown>>): number {
 
 /** Checks whether all routers have dropped the service, waiting up to `timeoutMs`. */
 async function isGoneEverywhere(parts: ApiParts, serviceId: string, timeoutMs: number): Promise<boolean> {
-  // Extra time for the round trip of a query, which is needed even with a timeout of zero.
+  // Extra time for the query to reach the routers and come back, which is needed even if `timeoutMs` is zero.
   const ROUND_TRIP_MS = 1_000
   const argument = { serviceId, goal: 'deleted', timeoutMs } as const
   const asked = await askRouters(leaderOf(parts), 'await', argument, timeoutMs + ROUND_TRIP_MS)

@@ -142,7 +142,10 @@ async function serveCall(
   return takenOver()
 }
 
-/** Returns true if the status means "still working". The router's own status poll uses the same test (rule AS2). */
+/**
+ * Returns true if the instance's HTTP status means that an async request is still in progress. The router's own status
+ * poll uses the same test (rule AS2).
+ */
 function isWorking({ status }: CallAnswer): boolean {
   return status === 200 || status === 202
 }

@@ -2,7 +2,7 @@ import { z } from 'zod'
 import { type ApiParts, answer, requireManager, serviceNotFound } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
-/** The longest ejection period that a client may request. */
+/** The longest time for which a client may eject an instance, that is, keep this router from sending requests to it. */
 const EJECT_MS_MAX = 300_000
 
 const bodySchema = z.object({

@@ -4,7 +4,7 @@ import type { ApiParts } from '../api-context.ts'
 
 /**
  * Builds the view of a service that a router knows but the leader does not, because it has not started yet or was
- * deleted. Only an id with an unknown description gets a 404.
+ * deleted. Returns undefined, which becomes a 404, only if the description for this id is unknown.
  */
 export async function viewInactive(parts: ApiParts, id: string): Promise<ServiceView | undefined> {
   const { descriptions, options } = parts

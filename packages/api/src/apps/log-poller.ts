@@ -11,13 +11,17 @@ const POLL_MS = 1_000
  */
 const LOGS_PER_POLL = 5
 const PAUSES_MAX = 10
-/** Limits the logs per call, because the leader starts all reads of a call in one turn of the event loop. */
+/**
+ * The most logs that one call to the leader may read. The leader starts all reads of a call in one event loop
+ * iteration, so a larger call would block it.
+ */
 const LOGS_PER_CALL_MAX = 50
 
 type Poll = PromiseWithResolvers<MergedOutput> & { readonly query: OutputQuery }
 
 /**
- * Polls tailed logs in rounds. Clients of the same log share one read, and all idle logs share one call to the leader.
+ * Polls the leader for the logs that clients are tailing. Clients of the same log share one read, and the reads of all
+ * logs without new output are batched into one call to the leader.
  */
 export class LogPoller {
   readonly #parts: ApiParts

@@ -5,7 +5,10 @@ import { FORWARDED_FIELDS } from '@waiter/router'
 /** Headers that Waiter sets itself, and those about the caller's connection and body. */
 const NOT_PASSED =
   /^(?:(?:x-waiter|proxy|content)-.*|authorization|host|connection|expect|http2-settings|keep-alive|te|trailers?|transfer-encoding|upgrade)$/
-/** Headers that could make the response partial or compressed. They are dropped, because the ping shows it as text. */
+/**
+ * Request headers that could make the health check response partial or compressed. They are dropped, because the ping
+ * returns that response's body as text.
+ */
 const CHANGES_PAGE = /^(?:accept-encoding|range|if-.*)$/
 
 interface PingHeaderSources {

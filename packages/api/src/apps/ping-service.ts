@@ -20,7 +20,7 @@ import { pingHeaders } from './ping-headers.ts'
 
 const PING_TIMEOUT_MS = 300_000
 const PING_TIMEOUT_MS_MAX = 3_600_000
-/** Puts a ping ahead of every ordinary request in the queue. */
+/** The queue priority of a ping, which is high enough to put it ahead of every ordinary request. */
 const PING_PRIORITY = 1_000_000
 /** The statuses with which servers refuse an unknown host name. */
 const UNKNOWN_HOST_STATUSES: ReadonlySet<number> = new Set([400, 403, 421])
@@ -149,7 +149,8 @@ async function askInstance(
   const firstHost = effective['health-check-host'] ?? (host || checkedHost)
   try {
     let page = await ask(firstHost)
-    // The caller's host is often Waiter's own name, which a healthy application may refuse.
+    // If the instance rejects the caller's `Host` header, retry with the one that health checks send. The caller's is
+    // often Waiter's own name, which a healthy application may refuse.
     if (UNKNOWN_HOST_STATUSES.has(page.status) && firstHost !== checkedHost) page = await ask(checkedHost)
     status = page.status === 503 ? 'instance-busy' : 'success'
     return { result: 'received-response', ...page, instance }
@@ -164,7 +165,10 @@ async function askInstance(
   }
 }
 
-/** Lists the addresses to try. A health page on its own port may listen on another local address than the service. */
+/**
+ * Lists the addresses at which to try an instance's health check. For a loopback address, it adds 127.0.0.1 and ::1,
+ * because a separate health check port may be bound to another loopback address than the service's port.
+ */
 function pageHosts(host: string): readonly string[] {
   return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
 }

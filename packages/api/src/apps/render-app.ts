@@ -141,7 +141,8 @@ export function renderInstance(
     id: record.instanceId,
     'service-id': record.serviceId,
     'started-at': isoTime(record.startedAtMs),
-    // This is a number, like `spawned-at-ms`, because cold start analysis needs fractions of a millisecond.
+    // Like `spawned-at-ms`, this is a number instead of an ISO time, because the analysis of cold starts needs
+    // fractions of a millisecond.
     'healthy-at-ms': record.healthyAtMs,
     'healthy?': record.state === 'healthy',
     'health-check-status': record.healthCheckStatus,

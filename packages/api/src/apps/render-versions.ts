@@ -22,7 +22,10 @@ export function withdrawalsOf(
   return found.sort((a, b) => b.atMs - a.atMs)
 }
 
-/** Renders a service's rollout status as a version of its tokens (docs/versions.md), leaving out empty fields. */
+/**
+ * Renders the fields that show a service's part in the rollouts of its tokens, such as whether it is stale or withdrawn
+ * (docs/versions.md). Empty fields are left out.
+ */
 export function renderVersionFields({ summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
   return {
     ...(summary.isStale ? { stale: true } : {}),
@@ -64,7 +67,7 @@ export function tokenSetsOf({ summary, otherReferences }: ServiceView): TokenSet
   return joinTokenSets(otherReferences, sets).toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** Renders the references through which a service was requested. */
+/** Renders a service's references: the sets of token versions through which it was requested. */
 export function renderReferences(service: ServiceView): readonly Json[] {
   return tokenSetsOf(service).map(sources => renderReference({ sources }))
 }

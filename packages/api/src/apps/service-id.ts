@@ -28,8 +28,8 @@ export function addServiceIdRoutes(endpoints: Endpoints, parts: ApiParts): void 
           return takenOver()
         }
         const { serviceId, core, tokens } = resolution.value
-        // Cache the description, so that requests can name the service by id (`x-waiter-token: ^SERVICE-ID#…`). Its
-        // tokens determine how it scales.
+        // Cache the description, so that later requests can name the service by id (`x-waiter-token: ^SERVICE-ID#…`).
+        // Cache its tokens too, because they determine how the service scales.
         parts.descriptions.remember(serviceId, core, tokens.length === 0 ? [] : [tokens])
         addHeaders(call, debugHeadersOf(context, serviceId))
         return answerText(call, serviceId)

@@ -11,7 +11,10 @@ import { LogPoller } from './log-poller.ts'
 
 const LINES_DEFAULT = 200
 export const LINES_MAX = 10_000
-/** Limits the output that the leader fetches from each host, because merging it blocks the leader. */
+/**
+ * The most characters of instance output that the leader fetches from each host, because merging the output blocks the
+ * leader's event loop.
+ */
 const CHARS_MAX = 1024 * 1024
 const SERVICES_MAX = 100
 /** The most log sources that one cursor tracks. A longer cursor would not fit into a query parameter. */
@@ -80,8 +83,8 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
         versionOfToken() === version
       let output = await (mayWait() ? poller.poll(wanted) : leaderOf(parts).readOutput(wanted))
       while (output.chunks.length === 0 && mayWait()) output = await poller.poll(wanted)
-      // If the token has changed, it may have a new service. Read again, so that the cursor does not skip its first
-      // lines.
+      // If the token changed during the read, it may have a new service. Read again with that service included, so that
+      // the cursor returned to the client does not skip the new service's first lines.
       if (versionOfToken() !== version)
         output = await leaderOf(parts).readOutput({ ...wanted, serviceIds: await findServices() })
       return call.json(renderLog(output, wanted), 200, { 'cache-control': 'no-store' })
@@ -112,7 +115,8 @@ async function findVersions(parts: ApiParts, viewer: string, token: string): Pro
     throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_NO_SUCH_TOKEN', status: 404 })
   const { resolveVersion, writesOf } = await import('@waiter/services/status')
   const { services: config, entitlements } = parts.options
-  // A token without run-as-user has one service per user. Include the owner's, which administrators want to see.
+  // A token without `run-as-user` has one service per user. So look up the owner's service as well as the viewer's,
+  // because administrators want to see the owner's logs.
   const versions = writesOf(record).flatMap(write =>
     [...new Set([viewer, write.owner ?? viewer])].flatMap(requester => {
       const resolved = resolveVersion(write, { token, requester, config, entitlements })

@@ -48,7 +48,10 @@ export function addPlatformRoutes(endpoints: Endpoints, { leader }: ApiParts): v
   )
 }
 
-/** Warnings for `/status`. That page is public, so they leave out the reason, which may name internal addresses. */
+/**
+ * Returns a warning for `/status` about each unreachable platform. That page is public, so the warnings leave out the
+ * cause, which may name internal addresses.
+ */
 export function describeOutages(link: LeaderLink | undefined): string[] {
   return (link?.platforms ?? []).flatMap(({ name, outage }) =>
     outage === null ? [] : `Platform ${name} has been unreachable since ${new Date(outage.sinceMs).toISOString()}.`,

@@ -24,7 +24,10 @@ export interface EndpointSpec {
   readonly tag: string
   /** The permission that the caller needs on the named object. The handler checks it. */
   readonly access: PermissionName
-  /** Marks a GET with side effects, as in the original Waiter. Cross-origin pages may not trigger it. */
+  /**
+   * Marks a GET endpoint that has side effects, as some do in the original Waiter. Web pages of other origins may not
+   * call it.
+   */
   readonly isChange?: true
   readonly query?: QueryShape
   /** Documents the query parameters that `query` does not declare. If absent, such parameters are ignored. */
@@ -113,7 +116,10 @@ function notJson({ message, details }: TokenError): WaiterError {
   return badRequest(message, details)
 }
 
-/** Refuses a request that a browser marks as cross-site. Other clients do not send these headers. */
+/**
+ * Refuses a request whose `sec-fetch-site` or `origin` header shows that it comes from another site's web page. Clients
+ * other than browsers do not send these headers, so they pass.
+ */
 function refuseForeignSite(call: ApiCall): void {
   const { head } = call.env.exchange
   const site = head.get('sec-fetch-site') ?? 'none'

@@ -5,7 +5,8 @@ import type { Endpoints } from '../contract/endpoint.ts'
 const NO_STORE = { 'cache-control': 'no-store' }
 
 /**
- * Registers `/ready`, the readiness check for load balancers. Unlike `/status`, it also fails on an isolated router.
+ * Registers `/ready`, the readiness check for load balancers. Unlike `/status`, it also fails if the router is cut off
+ * from the rest of the cluster.
  */
 export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts): void {
   endpoints.add(

@@ -116,7 +116,10 @@ function timeOf(value: unknown, field: string): number {
   throw badRequest(`Invalid '${field}' field. Must be ISO-8601 time.`)
 }
 
-/** The wire format stores counts in 32 bits, which is more than any instance serves concurrently. */
+/**
+ * The largest request count that an instance may report. Messages to the leader store counts in 32 bits, which is more
+ * than any instance serves concurrently.
+ */
 const COUNT_MAX = 2 ** 32 - 1
 
 function countOf(value: unknown, field: string): number {

@@ -59,7 +59,10 @@ export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** Returns the metrics of all the node's workers, because they share a port and a scrape may reach any of them. */
+/**
+ * Responds to a Prometheus scrape with the metrics of all router processes of this node, because they share a port and
+ * the scrape may reach any one of them.
+ */
 async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { measureControl } = await import('../reports/render-control.ts')
   const [own, siblings, control, showsNames] = await Promise.all([

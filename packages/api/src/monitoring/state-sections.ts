@@ -72,7 +72,7 @@ export function createSections(parts: ApiParts, watches: Watches): ReadonlyMap<s
         include: ['id->failed-instance', 'id->healthy-instance', 'instance-failure-handler'],
         read: async request => ({
           ...(request.include.size > 0 && renderTrackedInstances((await viewOf(parts)).services, request)),
-          // The data is always current, because every call reads the instances from the leader.
+          // Report the current time as the last update, because every call reads the instances afresh from the leader.
           'last-update-time': new Date().toISOString(),
           'watch-count': watches.instances.count,
         }),

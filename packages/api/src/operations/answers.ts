@@ -3,7 +3,9 @@ import type { AsyncRequests, Drain, GoalState, Questions, RouterGossip, ServiceT
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 
-/** How often the router asks the leader for an unknown service while a client waits for it. */
+/**
+ * While a client waits for a service that does not exist yet, the router asks the leader for that service this often.
+ */
 const FOLLOW_EVERY_MS = 1_000
 
 /** The router state that is needed to answer queries. */

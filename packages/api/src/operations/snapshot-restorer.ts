@@ -13,13 +13,16 @@ import {
   type Write,
 } from '@waiter/store/port'
 
-/** Limits the attempts after a transient write failure. Control nodes elect a leader within about a second. */
+/**
+ * The most attempts to write one batch after transient failures. A few are enough, because control nodes elect a new
+ * leader within about a second.
+ */
 const ATTEMPTS_MAX = 5
 const RETRY_MS = 1_000
 
 /**
- * The batch size for a restore that cannot be atomic. A batch takes the control nodes a few milliseconds, so it neither
- * delays other writes nor causes an election.
+ * The batch size, in bytes, for a restore that cannot be applied in one atomic write. The control nodes apply such a
+ * batch in a few milliseconds, so it neither delays other writes nor causes a Raft election.
  */
 const PIECE_BYTES = 2 ** 20
 
@@ -80,7 +83,8 @@ export class SnapshotRestorer {
     if (present.size > 0 && !force && !(isLost && (await containsAll(entries, present))))
       throw notEmpty(present.size, isLost)
     if (isLost) {
-      // Write the local copy back to Redis before replacing it, so that no request finds its token missing in between.
+      // Redis has lost its tokens. Write this cluster's local copy of them back to Redis before applying the snapshot,
+      // so that no request finds its token missing in between.
       await store.recoverShared?.('write-back')
       present = await this.#readPresent()
     }
@@ -134,8 +138,8 @@ export class SnapshotRestorer {
       this.#pieces += 1
     } catch (error) {
       if (!(error instanceof WaiterError && error.code === 'WTR_STORE_SPLIT')) throw error
-      // Tokens are stored in Redis, so write them separately. Write them first, because the other entries refer to
-      // them.
+      // Split the batch, because tokens are stored in Redis and cannot be written atomically with the other entries.
+      // Write the tokens first, because the other entries refer to them.
       const isShared = ({ key }: Write): boolean => SHARED_PREFIXES.some(prefix => key.startsWith(prefix))
       const parts = [piece.filter(isShared), piece.filter(write => !isShared(write))]
       if (parts.some(part => part.length === 0)) throw error

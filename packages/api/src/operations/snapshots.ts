@@ -23,7 +23,10 @@ export interface TakenSnapshot {
   close(): Promise<void>
 }
 
-/** Takes a consistent snapshot of the users' data. It is spooled to `directory`, so the client may read it slowly. */
+/**
+ * Takes a consistent snapshot of the users' data. The snapshot is buffered in a file in `directory`, so that the client
+ * can download it as slowly as it likes.
+ */
 export async function takeSnapshot(
   store: KeyValueStore,
   header: { readonly cluster: string; readonly release: string },

@@ -19,7 +19,10 @@ export function aggregateMetrics(parts: readonly Json[]): Record<string, unknown
   )
 }
 
-/** Cluster-wide figures that every router reports, and that must not be summed. */
+/**
+ * The names of the instance counts that every router reports for the whole cluster. Summing them over the routers would
+ * count each instance several times.
+ */
 const CLUSTER_FIGURES: ReadonlySet<string> = new Set(['healthy', 'unhealthy'])
 
 function combine(name: string, given: readonly unknown[]): unknown {

@@ -42,7 +42,8 @@ function addProcessFigures(page: Page, report: ControlReport): void {
 
 function addClusterFigures(page: Page, { members, hosts, commitIndex }: ControlReport): void {
   for (const { id, nodeId, role, active, matchIndex } of members) {
-    // Label by member id too, because a node that has lost its Raft log is listed twice for a while.
+    // Label the series with the Raft member id as well as the node, because a node that has lost its Raft log is listed
+    // as two members for a while.
     const labels = { node: nodeId, member: id }
     page.add('waiter_member_up', active ? 1 : 0, { ...labels, role })
     page.add('waiter_member_lag_entries', Math.max(0, commitIndex - matchIndex), labels)

@@ -31,7 +31,10 @@ function hasFigures({ counts, machine, summary, fallbacks }: ServiceRuntime): bo
   return counts.total > 0 || fallbacks.source > 0 || machine.waitingForeign > 0 || isWithdrawn(summary)
 }
 
-/** Renders the metrics of several routers as one page. The format requires a family's series to be adjacent. */
+/**
+ * Renders the metrics of several routers as one Prometheus page. The lines are grouped by metric family, because the
+ * text format requires a family's series to be adjacent.
+ */
 export async function* renderPrometheus(pieces: readonly Measures[]): AsyncGenerator<Uint8Array> {
   const linesByHead = new Map<string, string[]>()
   for (const { head, lines } of pieces.flat()) {

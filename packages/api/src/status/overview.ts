@@ -97,7 +97,8 @@ export class Overview {
     const table = this.#table ?? new RowTable(this.#parts, this.inspector)
     const before = this.#warning
     const redisBefore = this.#redisWarning
-    // If no control node responds, keep the previous Redis warning. The leader warning reports the failure.
+    // If no control node responds, keep the previous warning about Redis. The separate warning about the unreachable
+    // leader already reports that failure.
     const asking = this.#parts.options.store.describeShared?.().then(warnOfRedis, () => redisBefore)
     this.#table = table
     try {

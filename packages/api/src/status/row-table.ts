@@ -33,7 +33,9 @@ export class RowTable {
   readonly #markedServices = new Set<ServiceId>()
   /** Maps each token to the services that its row covers. */
   readonly #covered = new Map<string, readonly (ServiceId | undefined)[]>()
-  /** Maps each token to the end of its fallback period. */
+  /**
+   * Maps each token to the end of its fallback period, during which an older version may serve in place of the latest.
+   */
   readonly #expiries = new Map<string, Millis>()
   readonly #resolved = new WeakMap<TokenRecord, readonly TokenVersion[]>()
 

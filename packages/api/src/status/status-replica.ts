@@ -18,8 +18,8 @@ export class StatusReplica {
   readonly #onChange: (service: ServiceStatus) => void
   #cursor = START
   /**
-   * The services that were read before the leader's status feed started over (a new epoch). They are kept until the new
-   * feed has been read completely.
+   * The services that were read before the leader restarted its feed of status changes. They are kept until the new
+   * feed has been read completely, which shows whether they still exist.
    */
   #unconfirmed = new Set<ServiceId>()
   #nextListingMs = 0

@@ -182,7 +182,10 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
   return watchers
 }
 
-/** Starts a streaming response. The return value only signals that the response is being streamed. */
+/**
+ * Starts streaming token changes to the client. The returned response is only a marker, which says that the handler is
+ * writing the real response itself.
+ */
 function watch(call: ApiCall, query: TokenListingQuery, watchers: TokenWatchers, parts: ApiParts): Response {
   const { exchange, context } = call.env
   let stop = (): void => undefined

@@ -33,7 +33,10 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
     host: call.env.exchange.head.authority,
     config,
   })
-  /** On a service's own host, a call refers to that host's token, regardless of how the host name is spelled. */
+  /**
+   * If a call names no token in its query or headers but is sent to a token's host name, use that token, however the
+   * host name is spelled.
+   */
   const withHostToken = async (call: ApiCall): Promise<TokenNameSources> => {
     const sources = nameSources(call)
     if (sources.queryToken || sources.headerToken) return sources

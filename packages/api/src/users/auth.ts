@@ -134,7 +134,7 @@ async function openIdEnabled(call: ApiCall, parts: ApiParts): Promise<Response> 
   })
 }
 
-/** Renews the login cookie for a page that needs it for another `offset` seconds. */
+/** Renews the login cookie for a web page that needs the login to last another `offset` seconds (a query parameter). */
 async function keepAlive(call: ApiCall, parts: ApiParts): Promise<Response> {
   const { exchange, waiterHeaders, context } = call.env
   const discovery = await discover(call, parts)

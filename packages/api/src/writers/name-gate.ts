@@ -8,8 +8,9 @@ import type { KeyValueStore, Write } from '@waiter/store/port'
 const NAMES_MAX = 8
 
 /**
- * A store record that serializes the creation of tokens for one host name. Each creation must update it together with
- * the token, so only one succeeds at a time, and the next one sees the result even if watches lag.
+ * A store record that serializes the creation of tokens whose names match the same host name. Each creation must update
+ * the record together with the token. So only one succeeds at a time, and the next creation sees the new name even if
+ * its router's store watch lags.
  */
 export interface NameGate {
   /** The tokens that were recently created for this host, by any owner. */

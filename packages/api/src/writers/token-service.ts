@@ -24,7 +24,8 @@ import { readNameGate } from './name-gate.ts'
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
 /**
- * The most attempts to write a new token while control nodes fail: the first, and one on each of the next two leaders.
+ * The most attempts to write a new token if the leader fails during the write: the first attempt, and one on each of
+ * the next two leaders.
  */
 const FAILURES_MAX = 3
 
@@ -79,7 +80,8 @@ export class TokenService {
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
       if (kind === 'no-op') return { result: decision.value, change: 'none' }
-      // Writes in admin mode copy other users' tokens, so the owner's quota does not apply.
+      // Writes in admin mode (`update-mode=admin`) are used to copy other users' existing tokens, so the owner's quota
+      // does not apply to them.
       const isBounded = input.updateMode !== 'admin' && record.deleted !== true
       const value = isBounded ? fitLiveToken(this.#fitOf(input.token, record)) : renderToken(record, VALUE_BYTES_MAX)
       return { result: decision.value, change: { value } }
@@ -156,7 +158,8 @@ export class TokenService {
       return await store.compareAndSetAll([passage, write])
     } catch (error) {
       if (!mayTryAgain || !(error instanceof WaiterError && error.retryable)) throw error
-      // The control node that got the write is gone. Its successor knows whether the write was applied.
+      // The control node that received the write failed before it responded. Read the key from the next leader to find
+      // out whether the write was applied.
       const current = await store.get(write.key)
       const isWritten = current?.value === write.value
       return isWritten
