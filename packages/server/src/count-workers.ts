@@ -1,6 +1,9 @@
 /** The limit on router processes per node. */
 export const WORKERS_MAX = 64
-/** The maximum number of workers for `auto`. Each uses about 100 MiB, and is as fast as nginx on one core. */
+/**
+ * The most router processes per node that the worker count `auto` selects. Each uses about 100 MiB, and is as fast as
+ * nginx on one core.
+ */
 export const AUTO_WORKERS_MAX = 8
 
 /**

@@ -8,7 +8,9 @@ const OWN_MACHINE = new Set(['127.0.0.1', 'localhost', '::1'])
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i
 /** The default first port for traffic between nodes of different hosts. */
 const PORT_DEFAULT = 9190
-/** The ports reserved for a host's control nodes, two for each. */
+/**
+ * How many ports of a host's range are reserved for its control nodes. Each node needs two: one for gRPC, one for Raft.
+ */
 const CONTROL_PORTS = 20
 
 /** Whether an address is reachable only from this machine. */
@@ -26,7 +28,10 @@ export function createHostContext(
   return { hostId, startId, listen: config.host ?? advertise, advertise }
 }
 
-/** Returns how other hosts reach this host's instances. It is empty unless a non-default address is advertised. */
+/**
+ * Returns the addresses that this host's instances listen on and advertise to other hosts. The result is empty if the
+ * host advertises only the default loopback address.
+ */
 export function instanceNetworkOf({ advertise, listen }: HostContext): { readonly network?: InstanceNetwork } {
   return OWN_MACHINE.has(advertise) ? {} : { network: { advertise, listen } }
 }

@@ -14,7 +14,7 @@ import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
 import type { SupervisorLink } from './reload/supervisor-link.ts'
 import { releaseMemoryWhenIdle } from './process/release-memory.ts'
 
-/** A repeated signal within this time is treated as the same Ctrl-C, forwarded by npm or the shell. */
+/** A second signal within this time is ignored, because it is the same Ctrl-C, which npm or the shell has forwarded. */
 const SAME_SIGNAL_MS = 500
 /** The exit code for invalid arguments, as in the rest of the CLI. */
 const EXIT_USAGE = 2

@@ -52,7 +52,10 @@ export interface LogFileOptions {
   readonly mode?: number
   /** A flush starts at once when this many bytes are buffered. */
   readonly flushBytes?: number
-  /** The request log reports failures here, and dropped lines in its file. Without a logger, neither is reported. */
+  /**
+   * The logger to which the request log reports its write failures. If it is set, the number of dropped lines is also
+   * recorded in the request log's own file. Without it, neither is reported.
+   */
   readonly log?: Logger
   readonly nowMs: () => number
   readonly files?: LogFileSystem
@@ -190,7 +193,7 @@ export class LogFile {
         this.#writtenLines += chunk.lines
         this.#recycle(chunk)
         this.#recovered()
-        // Leave a small remainder for the next batch.
+        // Stop if only a partly filled chunk remains. The next flush writes it together with later lines.
         if (this.#chunk.used < this.#flushBytes && this.#queue.length === 0 && !this.#isClosed) break
       }
     } catch (error) {

@@ -40,7 +40,7 @@ export function createLogger(name: string, level: string, target: LogTarget): Lo
 function openLogFile(path: string, bytesMax: number): { write(line: string): void } {
   mkdirSync(dirname(path), { recursive: true })
   appendFileSync(path, '', { mode: FILE_MODE })
-  // Lines are written without delay, because the last ones before a kill matter most.
+  // Write each line at once instead of batching, because the last lines before the process is killed matter most.
   const file = new LogFile({
     path,
     bytesMax,

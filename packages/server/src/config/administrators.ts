@@ -44,7 +44,7 @@ export function findIdleAdministrators(settings: Settings): readonly string[] {
 }
 
 /**
- * Returns the users who are administrators by default. There are some only with `one-user` or `api-keys`
+ * Returns the users who are administrators by default. The list is empty except with `one-user` or `api-keys`
  * authentication, where the configuration lists all users.
  */
 function ownAdministrators(settings: Settings): readonly string[] {

@@ -9,7 +9,8 @@ const FILE_SUFFIX = '_FILE'
 export const VALUE_FILE_BYTES_MAX: number = 64 * 1024
 
 /**
- * Variables that Waiter sets for its instances. They are ignored, because one Waiter can run as an instance of another.
+ * The `WAITER_*` variables that Waiter sets for its instances. They are not read as configuration, because this Waiter
+ * may itself be running as an instance of another one.
  */
 const OF_INSTANCES = new Set(
   'CLUSTER CONCURRENCY_LEVEL CONFIG_TOKEN CPUS MEM_MB METRIC_GROUP PASSWORD SANDBOX SERVICE_ID TOKEN USERNAME'.split(

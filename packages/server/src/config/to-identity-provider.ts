@@ -9,8 +9,8 @@ import type { IdentityProviderConfig } from './identity-provider-schema.ts'
 
 const MS_PER_S = 1_000
 /**
- * The default subject pattern up to 0.2.0. A user whose `email` matches it keeps that name, even if `sub` matches the
- * current default.
+ * The default pattern for a JWT's subject up to release 0.2.0. If a user's `email` claim matches it, that address
+ * remains the user's name, even if the `sub` claim matches the current default pattern.
  */
 const PLAIN_ADDRESS = '[a-zA-Z0-9._-]+@[a-zA-Z0-9.-]+'
 

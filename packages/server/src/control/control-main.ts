@@ -204,7 +204,10 @@ interface SessionParts {
   readonly log: Logger
 }
 
-/** Takes over the scheduler and starts the leader. The term fences all its scheduler calls. */
+/**
+ * Takes over the scheduler and starts the leader. Every scheduler call carries the Raft term, so that calls from a
+ * deposed leader are rejected.
+ */
 async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal): Promise<ControlSession> {
   const { message, member, keeper, capacity, auth, drains, log } = parts
   const { settings, nodeId } = message

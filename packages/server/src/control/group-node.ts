@@ -20,7 +20,7 @@ export function asClusterNode(
   member: RaftMember,
   parts: {
     readonly calls: ClusterCalls
-    /** Returns the state that only the leader has. */
+    /** Returns the states of the cluster's hosts and routers, which only the leader knows. */
     readonly view: () => Pick<MembersView, 'hosts' | 'routers'>
     readonly countInstances: () => ControlReport['services']
     readonly describeRedis: () => ControlReport['redis']

@@ -77,8 +77,8 @@ export async function checkLeaderScheduler(settings: Settings): Promise<void> {
 }
 
 /**
- * Opens the leader's scheduler. Even a single remote platform is wrapped in the composite scheduler, which handles
- * outages.
+ * Opens the leader's scheduler. A remote platform, such as Kubernetes, is wrapped in the composite scheduler even if it
+ * is the only one, because that wrapper handles platform outages.
  */
 export async function openLeaderScheduler(options: LeaderSchedulerOptions): Promise<Scheduler> {
   const { settings, hosts, clusterSecret } = options

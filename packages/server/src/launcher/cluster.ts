@@ -88,7 +88,8 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
   const left = Promise.withResolvers<void>()
   // Tell the control processes to drain this host only while the routers of all its nodes are draining.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
-  // When a router exits, the other routers of this host report it, so that the leader need not wait for a timeout.
+  // When a router exits, tell the other routers of this host. They report the exit to the leader, which then need not
+  // wait for a timeout.
   const onEnd = (routerId: string): void => {
     for (const { workers } of routers) workers.send({ kind: 'router-ended', routerId })
   }
@@ -144,14 +145,15 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
       },
     }
   } catch (error) {
-    // After a failed reload, keep the instances running, because the old routers still use them.
+    // If this start is part of a reload, stop the control processes but keep the instances running, because the old
+    // routers still use them.
     if (spec.predecessor !== undefined) await controls.suspend(0)
     await stop(0)
     throw error
   }
 }
 
-/** Adds new members, removes unwanted ones, and waits for a leader. */
+/** Adds this host's new control nodes to the Raft group, removes its surplus ones, and waits for a leader. */
 async function settleMembers(spec: HostSpec, { members, nodeIds }: OpenedHost, controls: ControlGroup): Promise<void> {
   const { options, log } = spec
   const access = accessOf(contextOf(spec, nodeIds[0] ?? '', 'launcher'))
@@ -161,7 +163,7 @@ async function settleMembers(spec: HostSpec, { members, nodeIds }: OpenedHost, c
   await controls.led()
   if (members.unwanted.length > 0)
     void leaveGroup({ seeds, access, nodes: members.unwanted, log }).catch(error =>
-      log.error({ err: error }, 'cannot remove surplus control nodes from the cluster'),
+      log.error({ err: error }, 'could not remove surplus control nodes from the cluster'),
     )
 }
 

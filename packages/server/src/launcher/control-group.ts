@@ -167,7 +167,8 @@ export class ControlGroup {
 
   /** Starts or cancels a drain of this host, in which the leader moves its instances to other hosts. */
   drain(drains: boolean): void {
-    // A restarted router must not cancel the drain of a host that is stopping.
+    // Ignore a cancellation while the host is stopping, so that a restarted router, which is not draining, cannot
+    // cancel the host's drain.
     if (drains === this.#drains || (this.#isDeparting && !drains)) return
     this.#drains = drains
     this.#departed = Promise.withResolvers()
@@ -243,7 +244,8 @@ export class ControlGroup {
       known: known.all,
       schedulerDirectory,
       openFiles: this.#openFiles,
-      // Reuse the previous ports, because the other members know this address.
+      // Unless the ports are fixed, reuse those of this member's previous run, because the other members know that
+      // address.
       bind: { host: host.listen, port: ports.grpc(index) || portOf(address), isFixed: ports.isFixed },
       raftBind: { host: host.listen, port: ports.raft(index) || portOf(raftAddress), isFixed: ports.isFixed },
     }

@@ -33,7 +33,10 @@ export interface DataDirectory {
 
 const SECRET_BYTES = 32
 const DIRECTORY_MODE = 0o700
-/** Other users may traverse the directory but not list it. Secret files below have their own permissions. */
+/**
+ * The permissions of the data directory: other users may traverse it but not list it. The secret files in it are
+ * protected by their own permissions.
+ */
 const PASSABLE_MODE = 0o711
 
 /** Whether no Waiter has used this directory yet. It may still exist, for example as an empty volume. */
@@ -109,7 +112,10 @@ function openToInstances(path: string): void {
 export interface SecretTerms {
   /** A file with the secret, copied from another host. */
   readonly secretFile?: string | undefined
-  /** Whether other hosts must share the secret, in which case one generated here would be useless. */
+  /**
+   * True if the cluster secret must match that of other hosts, in which case generating a new one here would be
+   * useless.
+   */
   readonly isShared?: boolean
 }
 

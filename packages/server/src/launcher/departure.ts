@@ -24,7 +24,8 @@ export function moveMsOf({ controls, settings }: Pick<DepartureParts, 'controls'
 export async function depart({ routers, controls, settings, log }: DepartureParts): Promise<void> {
   const noticeMs = settings['shutdown-notice-ms']
   const moveMs = moveMsOf({ controls, settings })
-  // A host that has left the cluster has drained already.
+  // Skip the drain if there is no time to wait for, or if the host has no routers. A host without routers has left the
+  // cluster, and was drained then.
   if (routers.length === 0 || noticeMs + moveMs === 0) return
   for (const { workers } of routers) workers.send({ kind: 'drain', drains: true })
   const moved = moveMs === 0 ? undefined : controls.depart(moveMs)

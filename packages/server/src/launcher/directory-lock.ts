@@ -40,7 +40,10 @@ export function lockDirectory(directory: string): () => void {
   }
 }
 
-/** Node has no call for file locks. SQLite takes one for an exclusive transaction, and writes nothing to the file. */
+/**
+ * Takes a kernel lock on the file by opening an exclusive SQLite transaction, because Node has no API for file locks.
+ * SQLite writes nothing to the file.
+ */
 function takeKernelLock(file: string): (() => void) | null {
   // Other users must not open the file, because even a read lock would block Waiter.
   if (!existsSync(file)) writeFileSync(file, '', { mode: 0o600 })

@@ -1,4 +1,7 @@
-/** How long a shutdown waits for startup, which never finishes without a quorum. Kubernetes kills a pod after 30 s. */
+/**
+ * How long a shutdown waits for an unfinished startup, which would hang forever without a quorum. It stays below the 30
+ * s after which Kubernetes kills a stopping pod.
+ */
 const FINISH_MS_MAX = 25_000
 
 /** Waits for startup to finish after a stop signal, because only a started host can stop its instances gracefully. */

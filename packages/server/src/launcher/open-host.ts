@@ -82,7 +82,10 @@ export async function openHostOf(spec: ClusterSpec, contextOf: ContextOf): Promi
   return { host, nodeIds, controlIds, known, members }
 }
 
-/** Checks that the seeds belong to this host's cluster. A former member can start even if no seed responds. */
+/**
+ * Checks that the seeds (the `--join` addresses) belong to this host's cluster. A host that has been a member before
+ * can start even if no seed responds.
+ */
 async function checkSeeds(
   ask: (patienceMs: number) => ReturnType<typeof joinGroup>,
   known: AddressFile,
@@ -99,7 +102,7 @@ async function checkSeeds(
   }
 }
 
-/** Asks the group for ids for the nodes of this host that have none. */
+/** Asks the Raft group to assign member ids to the control nodes of this host that have none yet. */
 export async function takeIn(
   newcomers: readonly Newcomer[],
   parts: { readonly seeds: () => readonly string[]; readonly access: ClusterAccess; readonly log: Logger },

@@ -213,7 +213,10 @@ export class RouterWorkers {
   }
 }
 
-/** Whether to share the port. Where supported, a single worker does so too, and accepts on several sockets. */
+/**
+ * Returns true if the workers open their port in shared mode. On Linux even a single worker does, so that it can accept
+ * connections on several sockets.
+ */
 function isPortShared(workers: number): boolean {
   return workers > 1 || process.platform === 'linux'
 }

@@ -2,7 +2,10 @@ import { getHeapStatistics } from 'node:v8'
 
 /** The heap limit of a control process. A leader of 10,000 services keeps about 260 MB (benchmarks/leader/README.md). */
 export const OLD_SPACE_MB = 1_536
-/** Caps the young generation, which V8 grows during a burst of starts or a large pod list. This saves 60 MB. */
+/**
+ * The size limit of V8's young generation (semi-space), which V8 would grow during a burst of instance starts or a
+ * large Kubernetes pod listing. The limit saves 60 MB.
+ */
 const SEMI_SPACE_MB = 32
 /** How much the heap may grow between full collections, each of which takes 300 ms or more on a large leader. */
 const GROWTH_PERCENT = 100

@@ -10,7 +10,7 @@ export type ClusterSecrets = readonly [newest: string, ...older: string[]]
 export interface HostContext {
   /** The permanent id of the host. */
   readonly hostId: string
-  /** Identifies this start of the host. Routers of earlier starts are known to be gone. */
+  /** Identifies this start of the host, so that the leader can treat the routers of earlier starts as dead. */
   readonly startId: string
   /** The address that nodes listen on, and the one that they advertise. Both are loopback on a single-host cluster. */
   readonly listen: string
@@ -78,7 +78,7 @@ export interface RouterStart extends ChildContext {
   readonly spoolDirectory: string
   /** The current addresses of the control nodes. */
   readonly controls: readonly MemberAddress[]
-  /** Where other routers reach this one to borrow slots. */
+  /** The address on which this router listens for other routers that want to borrow request slots from it. */
   readonly peerBind: Bind
   /** The gossip listen address, for UDP and TCP. */
   readonly gossipBind: Bind
@@ -92,7 +92,10 @@ export interface StopMessage {
   readonly graceMs: number
   /** For a control process: true if it is the last one on its host, and so must also stop the instances. */
   readonly stopsInstances: boolean
-  /** For a router that is being replaced: how long open connections may send a last request before the grace period. */
+  /**
+   * For a router that a reload replaces: how long it keeps open connections so that each can send one last request.
+   * `graceMs` starts after that.
+   */
   readonly lingerMs: number
 }
 
@@ -155,7 +158,8 @@ export type ChildNews =
   /** The drain of this host has finished, so the launcher can stop waiting for its instances to move. */
   | { readonly kind: 'departed'; readonly why: string }
   /**
-   * The child is stopping its instances. That may take this long, because services can ask for longer grace periods.
+   * The child has begun to stop its instances, which may take up to `withinMs`. That can exceed the child's own grace
+   * period, because services can ask for longer ones.
    */
   | { readonly kind: 'stops-instances'; readonly withinMs: number }
   /** The group has removed this member permanently. */

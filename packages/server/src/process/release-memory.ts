@@ -1,14 +1,17 @@
 const CHECK_EVERY_MS = 30_000
-/** The CPU share below which the process counts as idle. Heartbeats and gossip use less than half of it. */
+/**
+ * The fraction of one CPU core below which the process counts as idle. Heartbeats and gossip alone use less than half
+ * of this.
+ */
 const IDLE_CPU_SHARE_MAX = 0.02
 /**
- * The CPU share that counts as busy. It is far above the idle share, so that light load does not cause repeated
- * collections.
+ * The fraction of one CPU core from which the process counts as busy. It is far above the idle threshold, so that light
+ * load does not trigger repeated garbage collections.
  */
 const BUSY_CPU_SHARE_MIN = 0.1
 /**
- * The largest heap that is collected. A collection pauses the process for about 0.1 s; a longer pause could cause an
- * election.
+ * The largest heap for which an idle process forces a garbage collection. At this size the collection pauses the
+ * process for about 0.1 s; a longer pause could cause a Raft election.
  */
 const HEAP_BYTES_MAX = 80 * 1024 * 1024
 

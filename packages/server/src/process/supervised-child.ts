@@ -167,7 +167,7 @@ export class SupervisedChild {
           this.#superviseCurrent()
         },
         error => {
-          this.#log.error({ err: error }, 'cannot restart a child process; retrying')
+          this.#log.error({ err: error }, 'could not restart a child process; retrying')
           this.#process?.kill('SIGKILL')
           if (!this.#isStopping) this.#restart('failed start')
         },

@@ -42,7 +42,10 @@ export class LauncherProcess {
     return await answer.promise.finally(() => clearTimeout(timer))
   }
 
-  /** Retires the launcher and waits for it to exit. It kills routers that exceed `shutdown-grace-ms`. */
+  /**
+   * Tells the old launcher to let its routers finish their requests, and waits for it to exit. The launcher kills
+   * routers that take longer than `shutdown-grace-ms`.
+   */
   async retire(successor: LauncherProcess): Promise<void> {
     this.#successor = successor
     this.#send({ kind: 'retire' })

@@ -33,7 +33,8 @@ export async function listenForReloads(dataDirectory: string, reload: (to: Relea
   try {
     const path = socketPathOf(dataDirectory)
     rmSync(dirname(path), { recursive: true, force: true })
-    // A client chooses the program that runs, so only Waiter's user and root may connect.
+    // Only Waiter's user and root may connect to the socket, because a reload request names the program that the
+    // supervisor then runs.
     mkdirSync(dirname(path), { mode: 0o700 })
     const server = createServer({ allowHalfOpen: true }, socket => void answer(socket))
     server.maxConnections = CLIENTS_MAX

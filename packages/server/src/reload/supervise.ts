@@ -81,8 +81,8 @@ class Supervisor {
 }
 
 /**
- * Exits so that Waiter is restarted, because routers cannot start services without control processes. The next start
- * adopts the instances.
+ * Exits after a failed reload has left no control processes running, so that the service manager restarts Waiter.
+ * Routers alone cannot start services. The next start adopts the running instances.
  */
 function exitForRestart(error: Error): never {
   process.stderr.write(`waiter: cannot go on after a failed reload: ${error.message}\n`)

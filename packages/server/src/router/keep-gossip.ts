@@ -62,7 +62,10 @@ export async function keepGossip(message: RouterStart, gossip: RouterGossip, log
   }
 }
 
-/** Returns the gossip id of a router. It survives restarts, so a new process replaces the old one immediately. */
+/**
+ * Returns the gossip id of a router. The id stays the same across restarts, so that other members immediately replace
+ * the old process with the new one.
+ */
 function gossipIdOf({ nodeId, seat }: RouterStart): string {
   return `${nodeId}-worker-${seat}`
 }

@@ -2,7 +2,10 @@ import { OWN_COOKIES, type RequestAuthentication, withoutOwnCookies } from '@wai
 import type { ProxyServerOptions } from '@waiter/proxy'
 import { FORWARDED_FIELDS, type OwnAnswers, type Pipeline, type RouterOptions } from '@waiter/router'
 
-/** Waiter sets these CORS headers itself. Browsers refuse a response that has them twice. */
+/**
+ * The CORS response headers that Waiter sets itself. They must not be duplicated by an instance's response, because
+ * browsers refuse a response that has them twice.
+ */
 const CORS_ANSWERS = ['access-control-allow-origin', 'access-control-allow-credentials']
 
 interface ProxyParts {

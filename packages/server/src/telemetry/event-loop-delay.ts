@@ -4,7 +4,10 @@ import { createDurations, type Durations, recordDuration } from '@waiter/base'
 const SAMPLE_EVERY_MS = 250
 const DELAY_SECONDS = [0.002, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5]
 
-/** Measures how late a timer fires. Sampling begins with the first read, so it costs nothing without Prometheus. */
+/**
+ * Measures event loop delay by how late a timer fires. Sampling begins when the result is first read, so it costs
+ * nothing unless Prometheus scrapes the process.
+ */
 export function createEventLoopProbe(): () => Durations {
   const delays = createDurations(DELAY_SECONDS)
   let isSampling = false

@@ -16,7 +16,7 @@ export function withAcmeChallenges(options: ProxyServerOptions, webroot: string 
   const answer = async (exchange: Exchange): Promise<void> => {
     const body = await readAnswer(join(webroot, exchange.head.path)).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT')
-        options.log.warn({ err: error }, 'cannot read the response file of an ACME challenge')
+        options.log.warn({ err: error }, 'could not read the response file of an ACME challenge')
       return undefined
     })
     if (exchange.isFinished) return
