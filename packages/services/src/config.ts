@@ -12,8 +12,8 @@ export interface ServicesConfig {
   /** The lower-case host names of Waiter's own API. They cannot be used as token names. */
   readonly waiterHostnames: readonly string[]
   /**
-   * The machine's lower-case name, if it is not in `waiterHostnames`. Waiter's API is also served under this name,
-   * unless a token already has it. Other programs share the name.
+   * The machine's lower-case host name, if it is not in `waiterHostnames`. Waiter's API is also served under this name,
+   * unless a token already has it. Other programs on the machine may be reached under the same name.
    */
   readonly machineHostname?: string | undefined
   readonly defaults: DefaultedParameters
@@ -74,7 +74,10 @@ export interface TokenDefaults {
   readonly 'withdraw-bad-versions': boolean
 }
 
-/** 2050-01-01T00:00:00Z: promotion of `default` to `exclusive` is off until a deployment turns it on. */
+/**
+ * 2050-01-01T00:00:00Z, the default time from which `service-mapping: default` is treated as `exclusive`. It is so far
+ * in the future that this stays off until an operator sets an earlier time.
+ */
 const NEVER_PROMOTE_MS = 2_524_608_000_000
 
 /** The default configuration, with the given fields replaced. */

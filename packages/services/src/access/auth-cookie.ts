@@ -3,7 +3,7 @@ export interface AuthCookie {
   readonly principal: string
   readonly createdAtMs: number
   readonly expiresAtMs: number
-  /** The web token of an OpenID login, for backends. */
+  /** The JWT from the user's OpenID Connect login, which is passed on to backends. */
   readonly webToken: string | undefined
   /** How the user authenticated. Undefined if release 0.1.0 issued the cookie. */
   readonly proof: string | undefined

@@ -19,7 +19,10 @@ export interface Entitlements {
  * get this name merely by losing its domain.
  */
 const SUPERUSER = 'root'
-/** In descriptions, `*` means every user. It must never become the name of a principal such as `*@example.com`. */
+/**
+ * The wildcard that means every user in a service description. Stripping the domain from a principal such as
+ * `*@example.com` must never produce it.
+ */
 const EVERY_USER = '*'
 
 /**

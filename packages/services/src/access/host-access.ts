@@ -15,7 +15,7 @@ export type HostKind =
   | 'token'
   | 'other'
 
-/** The kinds of things that a request can name besides the token of its host. */
+/** The ways in which a request can refer to a token or service other than the token that its `Host` header names. */
 export type Naming =
   /** The request selects a service with `x-waiter-token`, or asks only for a service id. */
   | 'service'
@@ -49,7 +49,7 @@ export type HostVerdict = 'allowed' | 'page-of-a-token' | 'foreign-name'
 /** Matches host names of clusters and private networks. An attacker cannot register them on the Internet. */
 const PRIVATE_NAME = /\.(?:svc|local|internal|localhost)\.?$/
 
-/** Decides whether a request may name something other than the token of its host. */
+/** Decides whether a request may refer to a token or service other than the token that its `Host` header names. */
 export function judgeNaming(
   naming: Naming,
   host: { readonly name: string; readonly kind: HostKind },

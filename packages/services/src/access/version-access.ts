@@ -9,7 +9,8 @@ export interface TokenViewer {
   readonly requester: string | undefined
   readonly entitlements: Entitlements
   /**
-   * True if the request comes from a page on the token's host, which the current owner wrote, with the user's login.
+   * True if the request was sent, with the user's login, by a web page that the token's service served. The token's
+   * current owner controls such a page.
    */
   readonly isPage?: boolean
 }

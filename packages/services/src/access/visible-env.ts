@@ -2,8 +2,8 @@ import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { mayReadVersion, type TokenViewer } from './version-access.ts'
 
 /**
- * The placeholder for a hidden value. Writes that contain it are rejected, so a redacted token cannot be stored as a
- * copy.
+ * The placeholder for a redacted `env` value. Token writes that contain it are rejected, so that nobody stores a copy
+ * of a redacted token with placeholders instead of the real values.
  */
 export const HIDDEN = '<hidden>'
 

@@ -21,7 +21,7 @@ export interface OverridesInput {
   /** The request's body as parsed JSON. */
   readonly body: unknown
   readonly config: ServicesConfig
-  /** True if a token refers to the service. Other services get the policy `waiter` by default. */
+  /** True if a token refers to the service. A service without a token gets the scaling policy `waiter` by default. */
   readonly hasToken?: boolean
 }
 

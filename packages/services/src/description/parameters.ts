@@ -113,7 +113,9 @@ interface Declaration {
   readonly about: string
   /** If true, an override may change the parameter without creating a new service. */
   readonly isOverridable?: true
-  /** If true, the header's value is used as plain text. Other parameter headers are parsed as JSON. */
+  /**
+   * If true, the value of this parameter's `x-waiter-*` header is used as plain text instead of being parsed as JSON.
+   */
   readonly isTextHeader?: true
   /** The parameter is accepted for compatibility with the original Waiter, but is ignored. */
   readonly hasNoEffect?: true
@@ -128,7 +130,10 @@ const TEXT = { isTextHeader: true } as const
 const OVERRIDABLE = { isOverridable: true } as const
 const NO_EFFECT = { hasNoEffect: true } as const
 
-/** The order affects service ids. A new parameter may be inserted anywhere, but existing ones must not be reordered. */
+/**
+ * All service parameters. They are hashed into service ids in this order, so a new parameter may be inserted anywhere,
+ * but existing ones must not be reordered.
+ */
 const DECLARATIONS: Declarations = {
   'allowed-params': {
     ...TEXT,

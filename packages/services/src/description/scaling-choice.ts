@@ -70,7 +70,8 @@ export function chooseScaling({ definition, overrides, tokens, config }: Scaling
   const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
   return {
     policy,
-    // Keep one instance if clients bypass the routers, because their requests could not start one.
+    // A service whose clients connect directly to its instances never scales to zero, because their requests bypass the
+    // routers and so could not start an instance.
     scalesToZero: !hasMinimum && effective['idle-timeout-mins'] !== 0 && !isBypassService(effective),
     hasIdleTimeout: isSet('idle-timeout-mins'),
     keepsOneUntilMs: Math.max(0, ...tokens.map(token => rolloutEndOf(token, config))),

@@ -17,7 +17,10 @@ export interface StatusPageRecord {
   readonly without: readonly ServiceId[]
 }
 
-/** The most services without a status page that are recorded per token. Rollbacks do not reach older versions. */
+/**
+ * How many services that lack a `/status` page are recorded per token. Older ones can be dropped, because rollbacks do
+ * not go back that far.
+ */
 const SERVICES_MAX = 8
 
 /**
@@ -72,7 +75,7 @@ export function judgeHealthStatus(
 ): 'passed' | 'failed' | 'unsure' {
   if (status >= 200 && status < 300) return 'passed'
   if (statusPage === undefined || !isAnswerWithoutPage(status, effective)) return 'failed'
-  // The instance rejects the credentials that the check sent.
+  // If the health check sent credentials, a 401 means that the instance rejected them, not that the page is missing.
   if (status === UNAUTHORIZED && effective['health-check-authentication'] === 'standard') return 'failed'
   return statusPage === 'missing' ? 'passed' : 'unsure'
 }

@@ -26,7 +26,10 @@ export interface ValidationOptions {
   readonly config: ServicesConfig
   /** True for tokens, which may omit required parameters and may set `run-as-user: "*"`. */
   readonly missingRequiredAllowed: boolean
-  /** True if another token or a header may still set `ports`. Port indexes are then not checked against its default. */
+  /**
+   * True if the description may be incomplete, because another token or a header may still set `ports`. Port indexes
+   * are then not checked against the default number of ports.
+   */
   readonly isPartial?: boolean
   /** The policy that applies if `scaling-policy` is not set. Defaults to the policy that a new token would get. */
   readonly defaultPolicy?: ScalingPolicyName | undefined
@@ -114,7 +117,8 @@ function findZeroMinimum(
 ): DescriptionProblem[] {
   const parameter = 'min-instances'
   if (merged[parameter] !== 0) return []
-  // Accept a 0 that is inherited from a profile or the cluster's defaults, unless `scaling-policy` is set explicitly.
+  // Accept a minimum of 0 instances that is inherited from a profile or the cluster's defaults, unless `scaling-policy`
+  // is set explicitly.
   if (description[parameter] === undefined && merged['scaling-policy'] === undefined) return []
   if ((merged['scaling-policy'] ?? defaultPolicy ?? chooseDefaultPolicy(description, config)) !== 'waiter') return []
   const hint = `${parameter} may be 0 if you set scaling-policy to adaptive or kpa.`

@@ -60,7 +60,10 @@ function dataSource(kind: GrantKind): Shape {
   }
 }
 
-/** The key is required, because a toleration without one would match every taint. */
+/**
+ * The allowed fields of a Kubernetes toleration. `key` is required, because a toleration without one would match every
+ * taint.
+ */
 const toleration = fields(
   {
     key: granted('tolerations', labelKey),
@@ -92,7 +95,9 @@ export function listPodParameters(description: Partial<PodParameters>): readonly
   return names.filter(name => description[name] !== undefined && description[name] !== 0)
 }
 
-/** Lists the problems in a description's pod parameters, and the grants that they need. */
+/**
+ * Lists the problems in a description's pod parameters, and the resources in them that need an administrator's grant.
+ */
 export function inspectPodParameters(description: Partial<PodParameters>): Inspection {
   const found: Inspection = { problems: [], grants: [] }
   for (const name of listPodParameters(description)) SHAPES[name](description[name], name, found)

@@ -127,14 +127,17 @@ const otherContainer = fields(
 const container: Shape = (value, path, found) =>
   (isJsonObject(value) && value.name === APP_CONTAINER ? appContainer : otherContainer)(value, path, found)
 
-/** Matches Waiter's own label and annotation keys, and those that disable AppArmor or seccomp. No grant allows them. */
+/**
+ * Matches the label and annotation keys that a pod template may not set, even with an administrator's grant: Waiter's
+ * own, and those that disable AppArmor or seccomp.
+ */
 const RESERVED_KEY = /^(waiter|controller\.kubernetes\.io|[\w.]*security\.(alpha|beta)\.kubernetes\.io)\//
 const metadataKey: Shape = (value, path, found) => {
   if (RESERVED_KEY.test(String(value))) found.problems.push(`${path} is reserved.`)
   else labelKey(value, path, found)
 }
 
-/** An allow-list, so that a field that Kubernetes adds later is refused as well. */
+/** The fields that a pod template may set. All others are refused, including any that Kubernetes adds later. */
 export const podTemplate: Shape = fields({
   metadata: fields({
     annotations: textsBy(granted('annotations', metadataKey)),

@@ -25,8 +25,8 @@ export interface Inspection {
 }
 
 /**
- * An allow-list for a JSON value. One pass finds both what is invalid and what needs a grant, so the two cannot disagree about
- * which fields exist.
+ * A function that checks a JSON value against a list of allowed fields. It records both the invalid parts and those
+ * that need an administrator's grant, so that the two checks cannot disagree about which fields exist.
  */
 export type Shape = (value: unknown, path: string, found: Inspection) => void
 

@@ -5,7 +5,10 @@ import type { EffectiveDescription, ServiceDefinition, ServiceDescription } from
 import type { SourceToken, TokenRecord } from '../tokens/token.ts'
 import type { EffectiveTokenMetadata } from '../tokens/token-metadata.ts'
 
-/** The tokens that a request names and their contents, before users, headers and validation are applied. */
+/**
+ * The result of looking up the tokens that a request names. It precedes the choice of the run-as user, the merging of
+ * the request's headers, and validation.
+ */
 export interface Discovery {
   /** The names as the request gave them: token names or `^SERVICE-ID#<service-id>`. */
   readonly names: readonly string[]

@@ -110,8 +110,8 @@ function assemble(
         ? undefined
         : { token: down.token, owner: down.record.owner, message: down.record.maintenance!.message },
     isHttpsRedirected: metadata['https-redirect'],
-    // Require a single token. Otherwise one token could inject its variables into another user's service without
-    // authentication.
+    // Authentication can be disabled only if the request names a single token. Otherwise an anonymous request could
+    // combine tokens to inject one token's variables into another user's service.
     isAuthenticationDisabled: names.length === 1 && records[0]?.record.authentication === 'disabled',
     hasRawServiceId: found.some(one => one.kind === 'service'),
   }

@@ -17,12 +17,16 @@ export function readInterstitialQuery(query: string | null, nowMs: number): Inte
   if (!query.startsWith(BYPASS, start)) return { isBypassed: false, rest: query }
   const value = query.slice(start + BYPASS.length)
   const untilMs = /^\d{1,15}$/.test(value) ? Number(value) : 0
-  // Reject an expiry too far in the future, because the page cannot have created it.
+  // Also reject an expiry more than `BYPASS_MS` in the future, because Waiter's "service is starting" page never
+  // creates one.
   const isBypassed = nowMs <= untilMs && untilMs <= nowMs + BYPASS_MS
   return { isBypassed, rest: start === 0 ? null : query.slice(0, start - 1) }
 }
 
-/** Returns the query, with a bypass added, to which a page shown at `nowMs` redirects. */
+/**
+ * Returns the query to which the "service is starting" page, shown at `nowMs`, redirects. It has an added parameter
+ * that skips that page for a short time.
+ */
 export function withBypass(query: string | null, nowMs: number): string {
   return `${query === null || query === '' ? '' : `${query}&`}${BYPASS}${nowMs + BYPASS_MS}`
 }

@@ -13,7 +13,10 @@ import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
 
-/** The variable that is set on services that belong exclusively to their token. Instances get it as `WAITER_TOKEN`. */
+/**
+ * The `env` variable that holds the token's name in a service that is not shared with other tokens. Instances get it as
+ * `WAITER_TOKEN`.
+ */
 export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
 
 const EVERYBODY_HIS_OWN = createSimpleEntitlements()
@@ -23,7 +26,10 @@ export interface ResolveInput extends DiscoveryInput {
   readonly requester: string | undefined
   /** True when authentication is one-user, which needs no consents. */
   readonly isOneUser: boolean
-  /** The requester agreed that a host token without run-as-user runs as the requester. */
+  /**
+   * True if the requester has agreed that the service may run as them. This is needed if the request's host name
+   * selects a token without `run-as-user`.
+   */
   readonly hasConsent?: boolean
   /** The request only asks for the id, so a header may set `authentication`. */
   readonly isIdOnly?: boolean

@@ -18,7 +18,8 @@ function judge({ latest, obstacle, withdrawsBadVersions }: TokenStanding): reado
   if (!service.sources.some(({ version }) => version === etag))
     return ['idle', 'No request has come since the token was written.']
   const isJudged = succession !== undefined && withdrawsBadVersions
-  // A crashing version on probation counts as starting, because its next start either succeeds or gets it withdrawn.
+  // A crashing version that may still be withdrawn (on probation) is shown as starting instead of failed, because its
+  // next start either succeeds or gets it withdrawn.
   if (service.state === 'failing') return [isJudged && service.isCrashing ? 'starting' : 'failed', service.reason]
   if (service.state === 'starting') return ['starting', service.reason]
   if (succession?.kind === 'pending') return ['starting', succession.reason]

@@ -42,7 +42,8 @@ export interface ServiceStatus {
   /** The time of the last request, or 0 if there was none. */
   readonly lastRequestMs: Millis
   /**
-   * The version changes in which this service takes part. `version` is the etag of the token version that takes over.
+   * The rollouts from one token version to the next in which this service takes part. `version` is the etag of the
+   * newer token version.
    */
   readonly successions: readonly {
     readonly version: string
@@ -51,13 +52,18 @@ export interface ServiceStatus {
   }[]
 }
 
-/** A router's position in the status feed. Revisions of different epochs cannot be compared. */
+/**
+ * A router's position in the leader's feed of service status changes. `epoch` changes when the feed starts over, so
+ * revisions of different epochs cannot be compared.
+ */
 export interface StatusCursor {
   readonly epoch: string
   readonly revision: number
 }
 
-/** The changes after a cursor. In a new epoch, they start from an empty state. */
+/**
+ * The service statuses that changed after a cursor. If the cursor's epoch is outdated, they list all services afresh.
+ */
 export interface StatusChanges extends StatusCursor {
   readonly changed: readonly ServiceStatus[]
   readonly removed: readonly ServiceId[]

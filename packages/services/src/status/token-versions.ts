@@ -76,7 +76,8 @@ export interface RollbackInput {
 }
 
 /**
- * The keys that a rollback leaves as they are, so that it changes neither who controls the token nor its maintenance.
+ * The token keys that keep their current values in a rollback, so that a rollback changes neither who controls the
+ * token nor whether it is in maintenance.
  */
 const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
 

@@ -3,7 +3,7 @@ import type { ServicesConfig } from '../config.ts'
 /** Browsers resolve every name with this suffix to the local machine. */
 const LOCAL_SUFFIX = '.localhost'
 
-/** Returns the token names that a host may refer to, the full name first. */
+/** Returns the token names that a host name may refer to: `shop.localhost` gives `shop.localhost`, then `shop`. */
 export function hostReadings(host: string): readonly string[] {
   const name = withoutFinalDots(host)
   const isLocal = name.toLowerCase().endsWith(LOCAL_SUFFIX)

@@ -66,7 +66,7 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   } else if (!isPermitted('hand-over', role)) {
     return tokenError(403, 'User not allowed to delete token', { ...details, owner: existing.owner })
   }
-  // Clients that found no etag for a deleted token send a blank one.
+  // Treat a blank `If-Match` as absent for a deleted token, because clients send one when they found no etag for it.
   const isBlank = existing.deleted === true && ifMatch?.trim() === ''
   const conditions = { ifMatch: isBlank ? undefined : ifMatch, ifNoneMatch: input.ifNoneMatch }
   // Check `If-Match` and `If-None-Match` as if the token were present, because a hard delete also applies to a token

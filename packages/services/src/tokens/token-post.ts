@@ -89,7 +89,8 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     isPresent: live !== undefined,
   })
   if (unmet !== undefined) return err(unmet)
-  // Administrators copy existing tokens, so their names are not checked for conflicts.
+  // Check only a new token's name for conflicts with other host names. Writes in admin mode are exempt, because they
+  // copy existing tokens.
   const conflict =
     live !== undefined || isAdminMode
       ? undefined
@@ -152,7 +153,8 @@ function findKeyProblem(input: TokenPostInput, isAdminMode: boolean): TokenError
     ? Object.keys(pickParameters(body as ServiceDescription)).length === 0
     : !keys.some(key => editable.includes(key))
   if (isEmpty) return tokenError(400, `No parameters provided for ${token}`, { token })
-  // Scripts write back what they have read, which includes `cluster` and `deleted: false`. Both are ignored.
+  // Ignore `cluster` and `deleted: false` instead of refusing them, because scripts write back a token as they have
+  // read it, including these keys.
   const isIgnored = (name: string): boolean => name === 'cluster' || (name === 'deleted' && body.deleted === false)
   const system = isAdminMode ? undefined : SYSTEM_METADATA.find(name => Object.hasOwn(body, name) && !isIgnored(name))
   return system === undefined ? undefined : tokenError(400, `Cannot modify ${system} token metadata`, { token })

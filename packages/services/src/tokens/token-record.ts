@@ -24,8 +24,9 @@ export function pickEditable(record: JsonObject): JsonObject {
 }
 
 /**
- * Truncates a history so that at most `lengthMax` versions remain. An empty version replaces dropped versions of
- * release 0.1.0, so that `datesFromFirstRelease` stays true. Unlike a new field, it changes no etag.
+ * Truncates a token's history so that at most `lengthMax` versions remain. If versions of release 0.1.0 are dropped, an
+ * empty version takes their place, so that `datesFromFirstRelease` stays true. Unlike a new field, this marker changes
+ * no etag.
  */
 export function truncateHistory(record: PreviousToken | undefined, lengthMax: number): PreviousToken | undefined {
   if (record === undefined || lengthMax <= 0) return datesFromFirstRelease(record) ? {} : undefined

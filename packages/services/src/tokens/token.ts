@@ -9,7 +9,10 @@ export interface CorsRule {
   readonly methods?: readonly string[]
 }
 
-/** How a token's services relate to other tokens with the same description. */
+/**
+ * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
+ * (`legacy`). `default` depends on the cluster's configuration.
+ */
 export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
 
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */

@@ -45,8 +45,9 @@ export function translatePattern(source: string): Result<string, string> {
 }
 
 /**
- * Prepares a text for a translated pattern. Patterns match UTF-16 code units, but RE2 joins surrogate pairs. So all
- * units from the first surrogate upwards move to the next Unicode plane, in patterns too. This keeps their order.
+ * Prepares a text for matching against a translated pattern. JavaScript patterns match UTF-16 code units, but RE2 would
+ * read a surrogate pair as one character. So all code units from U+D800 upwards are shifted into the next Unicode
+ * plane, here and in the pattern. The shift keeps their order.
  */
 export function translateText(text: string): string {
   return text.replace(/[\ud800-\uffff]/g, unit => String.fromCodePoint(codePointOf(unit)))

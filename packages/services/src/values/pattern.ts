@@ -36,7 +36,8 @@ export function compilePattern(source: string): Result<Pattern, string> {
 function createPattern(re2: string): Pattern {
   const expression = RE2JS.compile(re2)
   return {
-    // `testExact` is faster, but it caches up to 8 MiB of states for each pattern. A matcher caches none.
+    // Use a matcher, which caches nothing, instead of the faster `testExact`, which caches up to 8 MiB of automaton
+    // states for each pattern.
     matches: text => text.length <= PATTERN_TEXT_CHARS_MAX && expression.matcher(translateText(text)).matches(),
   }
 }

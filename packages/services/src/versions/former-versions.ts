@@ -4,14 +4,17 @@ import { type ResolveInput, resolveDescriptor } from '../request/resolve-descrip
 import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 
-/** An earlier resolution of a request's tokens, from before one of their changes. */
+/** The service that a request would have reached before one of its tokens was changed. */
 export interface FormerVersion {
   readonly descriptor: Descriptor
   /** The token version that replaced this one. */
   readonly supersededBy: SourceToken & { readonly atMs: Millis }
 }
 
-/** The limit on steps back in time. Each token's history is bounded, but a request may name several tokens. */
+/**
+ * The most token changes that are undone to find a request's former versions. Each token's history is bounded, but a
+ * request may name several tokens.
+ */
 const STEPS_MAX = 16
 
 /**
@@ -33,7 +36,8 @@ export function* formerVersions(latest: Descriptor, input: ResolveInput): Genera
     const supersededBy = { token, version: tokenEtag(record), atMs: record['last-update-time'] ?? 0 }
     const resolved = resolveDescriptor({
       ...input,
-      // A former version that an administrator imported may lack system metadata; only its description matters here.
+      // The cast is safe: a former version that an administrator imported may lack system metadata, but only its
+      // service description is used here.
       findToken: name => (records.get(name) ?? input.findToken(name)) as TokenRecord | undefined,
     })
     if (resolved.ok) yield { descriptor: resolved.value, supersededBy }

@@ -7,7 +7,10 @@ export interface TrafficFigures {
   readonly finished: number
   /** The finished requests with a status of 500 or above, a broken connection, or a timeout. */
   readonly failed: number
-  /** A histogram of the time from the slot grant to the end of the response, indexed by `latencyBucket`. */
+  /**
+   * A histogram of the time from a request's assignment to an instance until the end of its response, indexed by
+   * `latencyBucket`.
+   */
   readonly latencyCounts: readonly number[]
 }
 
@@ -77,7 +80,8 @@ export function judgeVersion(input: JudgeInput): VersionVerdict {
 }
 
 /**
- * Returns the age above which an unfinished request counts as lingering, or undefined if the predecessor has no median.
+ * Returns the age in ms above which an unfinished request of the new version counts as too slow (lingering). Returns
+ * undefined if the previous version has no median latency to compare with.
  */
 export function lingeringAfterMs(predecessor: TrafficFigures, config: JudgeConfig): number | undefined {
   const median = medianOf(predecessor, config)

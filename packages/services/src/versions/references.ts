@@ -28,7 +28,9 @@ export interface StalenessInput {
 
 /** Describes a stale service, which no token refers to any more. */
 export interface Staleness {
-  /** When the service's last reference ended. Undefined if that is unknown because the token was removed. */
+  /**
+   * When the last token stopped referring to the service. Undefined if that is unknown because the token was removed.
+   */
   readonly sinceMs: Millis | undefined
   /** How long after `sinceMs` the service is kept for fallback: the fallback period plus the stale timeout. */
   readonly keepMs: Millis
@@ -71,7 +73,8 @@ function findEnd({ token, version }: SourceToken, input: StalenessInput): End {
   if (latest === undefined) return undefined
   const history = historyOf(latest)
   const source = history.find(record => tokenEtag(record) === version)
-  // The version is older than the stored history, so the last write is the best estimate.
+  // The token version has dropped out of the stored history, so the time at which it was replaced is unknown. Use the
+  // time of the token's latest write as an estimate.
   if (source === undefined) return latest['last-update-time']
   // Later writes may have left the service unchanged, so find the newest token version that still describes it.
   const description = describe(source)

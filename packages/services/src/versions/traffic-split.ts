@@ -30,7 +30,10 @@ export function checkTrafficSplit(value: unknown, name: string): string | undefi
   return isSticky ? undefined : `${name}.sticky must be cookie, or header: and the name of a header in lower case.`
 }
 
-/** Returns true if the newest version serves this bucket. Raising the percentage never takes a bucket away from it. */
+/**
+ * Returns true if a traffic split sends this hash bucket of clients to the newest version. Raising the percentage never
+ * moves a bucket back to the previous version.
+ */
 export function isForNewest(bucket: number, { percent }: TrafficSplit): boolean {
   return bucket < Math.round(percent * 100)
 }
@@ -41,8 +44,8 @@ export function bucketOf(token: string, key: string): number {
 }
 
 /**
- * Returns the bucket of the n-th request without a sticky key. Multiples of the golden ratio are evenly spread, so even
- * short runs of requests are split in the requested ratio.
+ * Returns the traffic split bucket of the n-th request that is not tied to a version by a cookie or header. Multiples
+ * of the golden ratio are evenly spread, so even short runs of requests are split in the requested ratio.
  */
 export function bucketOfCount(count: number): number {
   const GOLDEN = 0x9e3779b1
