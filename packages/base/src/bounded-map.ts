@@ -15,7 +15,10 @@ export class BoundedMap<Key, Value> {
     return this.#entries.has(key)
   }
 
-  /** Sets a value. An existing key keeps its age. Returns the key that was evicted to make room, if any. */
+  /**
+   * Sets a value. An existing key keeps its place in the eviction order. Returns the key that was evicted to make room,
+   * if any.
+   */
   set(key: Key, value: Value): Key | undefined {
     this.#entries.set(key, value)
     if (this.#entries.size <= this.#sizeMax) return undefined

@@ -23,8 +23,9 @@ export interface Clock extends Clocks {
 }
 
 /**
- * Converts a wall-clock time to the monotonic clock. Call it as soon as the time arrives: the result then survives
- * later changes of the wall clock. A time in the future was written before the clock was set back, and counts as now.
+ * Converts a wall-clock time to the monotonic clock. Convert a timestamp as soon as it is received or read, so that
+ * later changes of the wall clock do not affect it. A timestamp in the future was written before the clock was set
+ * back, and counts as now.
  */
 export function momentOf(wallMs: Millis, clocks: Clocks): Millis {
   return clocks.nowMs() - Math.max(0, clocks.wallMs() - wallMs)

@@ -9,7 +9,10 @@ const BLANK = 0x20
 const TAB = 0x09
 const EQUALS = 0x3d
 
-/** @param prefixes name prefixes; one that ends with `=` matches a whole name */
+/**
+ * Creates a test for whether a cookie's name starts with one of `prefixes`. A prefix that ends with `=` must match the
+ * whole name.
+ */
 export function createCookieTest(prefixes: readonly string[]): CookieTest {
   const names = prefixes.map(prefix => {
     const isWhole = prefix.endsWith('=')

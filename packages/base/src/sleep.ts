@@ -1,7 +1,10 @@
 import type { Clock } from './clocks.ts'
 import type { Millis } from './ids.ts'
 
-/** The part of `AbortSignal` that `sleep` needs. Pure packages have no platform types. */
+/**
+ * The part of `AbortSignal` that `sleep` needs. It is declared here because this code is compiled without Node or DOM
+ * types.
+ */
 interface Signal {
   readonly aborted: boolean
   addEventListener(type: 'abort', listener: () => void): void

@@ -47,7 +47,10 @@ export class FileReplacement implements Disposable {
     this.#descriptor = openSync(this.#temporary, 'wx', options.mode)
   }
 
-  /** Writes all of `piece`, or throws. `writeSync` would only return a smaller count on a nearly full disk. */
+  /**
+   * Writes all of `piece`, or throws. A plain `writeSync` is not enough: on a nearly full disk it writes only a part,
+   * without an error.
+   */
   write(piece: string | Uint8Array): void {
     writeFileSync(this.#descriptor, piece)
   }
