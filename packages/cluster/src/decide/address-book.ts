@@ -49,7 +49,10 @@ export class AddressBook {
   }
 }
 
-/** Timestamps a member's new address so that it supersedes the known one, even if the clock was set back. */
+/**
+ * Timestamps a member's new address later than its previous one, even if the clock was set back, because other nodes
+ * keep the address with the newer timestamp.
+ */
 export function stampAddress(
   address: Omit<MemberAddress, 'sinceMs'>,
   known: readonly MemberAddress[],

@@ -10,7 +10,7 @@ const LEADERLESS_MS_MAX = 5_000
  */
 const NOWHERE_MS_MAX = 1_000
 
-/** The reason why a stopping host need not wait any longer. */
+/** The reason why a stopping host no longer waits for its instances to move to other hosts. */
 export type DepartureEnd =
   /** No instances are left on this host. */
   | 'emptied'
@@ -44,7 +44,7 @@ export function judgeDeparture(
     return nowMs - leaderlessSinceMs >= LEADERLESS_MS_MAX ? { ...watch, end: 'leaderless' } : watch
   }
   const own = answer.find(host => host.hostId === hostId)
-  // The leader may still start instances here until it knows that this host is draining.
+  // Keep waiting until the leader reports this host as draining, because until then it may still start instances here.
   if (own?.drains !== true) return BEFORE_FIRST_ANSWER
   if (own.instances === 0) return { ...BEFORE_FIRST_ANSWER, end: 'emptied' }
   if (own.isEvacuating) return BEFORE_FIRST_ANSWER

@@ -35,10 +35,12 @@ export type MembersStep =
   | {
       readonly kind: 'change'
       readonly changes: readonly ConfChangeSingle[]
-      /** A voter that has been unreachable for too long. It is demoted to learner. */
+      /**
+       * The voter that this change demotes to learner because it has been unreachable for too long, if there is one.
+       */
       readonly replaced?: NodeId
     }
-  /** The leader is about to lose its vote, so it transfers leadership first. */
+  /** The next membership change would take the leader's own vote away, so it first transfers leadership to `to`. */
   | { readonly kind: 'transfer'; readonly to: NodeId }
   /** New members are still catching up. */
   | { readonly kind: 'wait' }
@@ -145,7 +147,10 @@ function toCandidates(
   return [...known, ...unknown].map(({ id, hostId }) => ({ id, hostId, rank: rankOf(id) }))
 }
 
-/** Chooses a successor, if there is one, for a leader that will lose its vote. */
+/**
+ * Chooses the node that takes over leadership if the current leader is not among the next voters. Returns undefined if
+ * there is none.
+ */
 function heirOf(conf: ConfState, chosen: readonly NodeId[], status: GroupStatus): NodeId | undefined {
   if (chosen.includes(status.id)) return undefined
   const able = status.progress.filter(

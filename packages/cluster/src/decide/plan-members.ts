@@ -28,7 +28,7 @@ export interface MembersFile {
   readonly members: readonly StoredMember[]
 }
 
-/** The id and first term of the Raft group that is created on the first start. */
+/** The id and first term of the Raft group that a host creates when it starts a new cluster. */
 export interface Founding {
   readonly group: string
   readonly term: number

@@ -4,8 +4,8 @@ import { NONE } from 'raft-ts'
 import type { RaftMember } from './raft-member.ts'
 
 /**
- * The retry interval for failed announcements. While there is no leader, all announcements are repeated at this
- * interval.
+ * The interval at which a control node retries failed announcements of its address. While there is no leader, it
+ * announces the address to all members at this interval.
  */
 const ROUND_MS = 1_000
 /**
@@ -90,8 +90,8 @@ export class Announcer {
 }
 
 /**
- * Whether this member is in the group and in contact with a leader. A removed member gets no messages, and never
- * campaigns once it knows of its removal.
+ * Whether this member is in the Raft group and in contact with a leader. A removed member fails this check: it gets no
+ * more messages, and it starts no election once it knows of its removal.
  */
 function hasLeaderContact({ store: { node } }: RaftMember): boolean {
   const { voters, votersOutgoing, learners } = node.conf

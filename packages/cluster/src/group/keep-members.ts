@@ -12,7 +12,7 @@ const LOOK_MS = 100
 const IDLE_LOOK_MS = 1_000
 const TRANSFER_MS = 2_000
 
-/** The desired members, according to the store. */
+/** Returns the members that the Raft group should have, according to the member records in the replicated store. */
 export function toWanted({ records, book }: RaftMember): readonly WantedMember[] {
   return records.all.flatMap(({ id, record }): WantedMember[] => {
     const isReachable = (book.get(id)?.grpc ?? '') !== ''

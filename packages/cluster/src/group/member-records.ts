@@ -24,7 +24,7 @@ export interface MemberRecord {
   readonly 'is-forced': boolean
 }
 
-/** A record, with the version that is needed to replace it. */
+/** A member record with its version in the store, which a compare-and-set needs in order to replace the record. */
 export interface StoredRecord {
   readonly id: number
   readonly version: Version

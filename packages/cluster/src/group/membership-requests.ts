@@ -160,7 +160,8 @@ export class MembershipRequests {
           `(waiter cluster leave ${nodeId} --force)`,
       )
     if (namesake?.record.state === 'joining' && namesake.record.grpc === '') return namesake.id
-    // A node joins only when it has no Raft log, so any earlier member with its name is dead.
+    // A node asks to join only when it has no Raft log, so any earlier member with the same node name has lost its log
+    // and cannot return.
     for (const id of new Set([replaces, namesake?.id ?? 0]))
       if (records.some(one => one.id === id)) await this.#update(id, record => ({ ...record, state: 'leaving' }))
     const id = await this.#nextId()

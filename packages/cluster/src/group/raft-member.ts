@@ -85,7 +85,10 @@ export class RaftMember implements MemberNode {
   readonly #transport: TcpTransport
   readonly #listeners = new Set<() => void>()
   readonly #memberListeners = new Set<() => void>()
-  /** The peer addresses already given to the transport. Setting one again would close its connection. */
+  /**
+   * The peer addresses already given to the Raft transport. They are remembered to skip unchanged ones, because setting
+   * an address again would close that peer's connection.
+   */
   readonly #transportPeers = new Map<NodeId, string>()
   /** The addresses of all members, and their records in the store. */
   readonly book: AddressBook
@@ -324,7 +327,10 @@ export class RaftMember implements MemberNode {
   }
 }
 
-/** Listens on the previous port if it is still free, else on another one. A configured port must be free. */
+/**
+ * Binds the Raft port. If the port from the previous run is taken, another one is used, unless the operator configured
+ * that port.
+ */
 async function bindTransport(raft: RaftStart, bind: Bind, secret: string, log: Logger): Promise<TcpTransport> {
   const key = Buffer.from(hkdfSync('sha256', secret, 'waiter', 'raft-transport v1', KEY_BYTES))
   const open = async (port: number): Promise<TcpTransport> => {

@@ -19,7 +19,10 @@ export class TimedDisk {
     }
   }
 
-  /** The age of the oldest unfinished sync. It reveals a hung disk, which would never show up in the histogram. */
+  /**
+   * How long the oldest unfinished fsync has been running. This reveals a hung disk, which the latency histogram cannot
+   * show because it only counts finished syncs.
+   */
   get waitMs(): number {
     const [oldest] = this.#pending
     return oldest === undefined ? 0 : performance.now() - oldest.sinceMs

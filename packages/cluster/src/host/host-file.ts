@@ -82,7 +82,7 @@ export function nameHost(
   return openHost(file)
 }
 
-/** Records that the cluster has removed all nodes of this host. */
+/** Records in `host.json` that the cluster has removed all nodes of this host. */
 export function noteLeft(file: string): void {
   write(file, { ...read(file), 'has-left': true })
 }

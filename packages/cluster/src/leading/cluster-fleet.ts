@@ -25,7 +25,7 @@ export interface ClusterFleetOptions {
   readonly term: Term
   readonly auth: NodeAuth
   readonly limits: ContactLimits
-  /** Whether this host is about to stop. Call `review` when the result changes. */
+  /** Whether this host is draining because it is about to stop. Call `ClusterFleet.review` when the result changes. */
   readonly drains: () => boolean
   /** A leaving host is removed after this time, even if it still runs instances. */
   readonly moveMsMax: number

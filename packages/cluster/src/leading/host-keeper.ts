@@ -63,7 +63,10 @@ export class HostKeeper implements HostSchedulerProvider {
     this.#isClosed = true
   }
 
-  /** Stops all instances because the host is shutting down. Watchers still receive the events. */
+  /**
+   * Stops all instances because the host is shutting down. A leader that watches this host still receives the resulting
+   * events.
+   */
   async stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void> {
     this.close()
     await this.#inTurn(async () => {

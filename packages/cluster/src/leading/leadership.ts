@@ -6,7 +6,7 @@ const RETRY_MS = 500
 
 /** The components that run while this node leads, for one term. */
 export interface LeaderSession {
-  /** Stops making decisions immediately. Running instances are not affected. */
+  /** Makes the leader's components stop making decisions immediately. Running service instances are not affected. */
   halt(): void
   /** Resolves when all components have stopped. */
   ended(): Promise<void>

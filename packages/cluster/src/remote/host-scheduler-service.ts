@@ -27,9 +27,10 @@ export interface KeptHost {
 /** Provides a control process with the scheduler of its host. */
 export interface HostSchedulerProvider {
   /**
-   * Takes the scheduler over for the leader of this term, from whichever process of the host had it.
+   * Makes this process run the host's scheduler for the leader of this term, taking it over from any other control
+   * process of the host.
    *
-   * @throws WaiterError `WTR_FENCED` when a higher term has acted
+   * @throws WaiterError `WTR_FENCED` if a leader with a higher term has already used the scheduler
    */
   take(fence: Fence): Promise<KeptHost>
   /**
