@@ -26,7 +26,10 @@ export interface GossipOptions {
   readonly incarnation: number
   readonly random: Prng
   readonly nowMs: number
-  /** Addresses of other members. They also reunite a partitioned group (S2), so they should include most members. */
+  /**
+   * Addresses of other members to contact when joining. They are also used to reconnect the group after a network
+   * partition (S2), so they should include most members.
+   */
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
   readonly rules?: Rules
@@ -59,7 +62,10 @@ const MISMATCH_SYNC_GAP_MS = 2_000
  * again after this delay. The delay gives the other members on its side time to announce that they are alive too.
  */
 const HEAL_FOLLOW_UP_MS = 1_000
-/** S2: about this many members of the group try to reach a seed or a dead member in each heal interval. */
+/**
+ * S2: in each `healIntervalMs`, about this many members of the group contact a seed or a member that was declared dead,
+ * in case a network partition has ended.
+ */
 const HEALERS_WANTED = 3
 /**
  * How many members that were declared dead are contacted in each attempt to heal a network partition. Several are
@@ -378,8 +384,8 @@ export class Gossip {
   }
 
   /**
-   * S1, S2: heals partitions. A member without peers contacts a seed. In a group, a few members contact seeds or dead
-   * members.
+   * S1, S2: reconnects the group after a network partition. A member without peers contacts a seed address. In a group,
+   * a few members contact seeds or members that were declared dead.
    */
   #heal(nowMs: number): void {
     const { healIntervalMs } = this.settings
@@ -443,7 +449,7 @@ export class Gossip {
     this.#effects.push(effect)
     if (effect.kind !== 'member') return
     const { id, state } = effect
-    // Send our row to a new member, and discard the state kept for members that are gone.
+    // Send our published state (row) to a new member, and discard what is stored for members that are gone.
     if (state === 'alive') this.#greet(id)
     else if (state === 'dead' || state === 'left') this.#spreader.forget(id)
     else if (state === 'reaped') this.#rows.drop(id)

@@ -13,7 +13,10 @@ export interface Claim {
   readonly address: Address
   readonly incarnation: number
   readonly state: MemberState
-  /** The member that made the claim. Suspicions from different members confirm each other (F2). */
+  /**
+   * The member that made the claim. If several different members suspect the same member, it is declared dead sooner
+   * (F2).
+   */
   readonly from: MemberId
 }
 

@@ -147,8 +147,8 @@ export class Membership {
   }
 
   /**
-   * M3, M4: handles a claim about this member, and refutes a wrong one by raising the incarnation. No other member may
-   * raise it.
+   * M3, M4: handles gossip about this member itself. It refutes a wrong claim, such as that it is dead, by raising its
+   * incarnation number, which only the member itself may do.
    */
   #hearOfSelf(claim: Claim): void {
     if (this.#hasLeft || claim.incarnation < this.#incarnation) return

@@ -50,7 +50,7 @@ export type Effect =
       readonly state: Claim['state'] | 'reaped'
       readonly previous: Claim['state'] | undefined
     }
-  /** Another member's row has changed. */
+  /** The key-value state (row) that another member publishes has changed. */
   | { readonly kind: 'row'; readonly id: MemberId }
   /** Another process uses this member's id, or peers still have the record of an earlier process with this id. */
   | { readonly kind: 'nameTaken'; readonly address: Address }

@@ -171,7 +171,10 @@ export class Prober {
     return undefined
   }
 
-  /** P2, P3: probes indirectly through other members, and over a stream in case only UDP is lost. */
+  /**
+   * P2, P3: after a direct ping got no answer, asks other members to ping the target, and also pings it over TCP in
+   * case only UDP packets are being lost.
+   */
   #askOthers(probe: Probe): void {
     const { settings, rules, emit, self } = this.#context
     probe.hasAskedOthers = true

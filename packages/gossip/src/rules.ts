@@ -20,7 +20,10 @@ export interface Rules {
   asksOthers(): boolean
   /** H3: time in which this process was paused does not count toward other members' timeouts. */
   forgivesOwnAbsence(): boolean
-  /** S2: seeds and lost members are retried periodically. */
+  /**
+   * S2: whether seed addresses and members that were declared dead are contacted periodically, to recover from a
+   * network partition.
+   */
   heals(): boolean
   /** R4: a delta applies only if it leaves no gap in the versions. */
   connects(delta: { readonly base: number }, known: RowPosition): boolean
@@ -28,7 +31,10 @@ export interface Rules {
    * R2: whether row position `a` is later than `b`. A higher generation is later even if its version number is lower.
    */
   isLater(a: RowPosition, b: RowPosition): boolean
-  /** R3: after a restart, a member's row continues at a higher generation than its peers have seen. */
+  /**
+   * R3: whether a restarted member gives its published state (row) a higher generation number than its peers have seen,
+   * so that it replaces their old copies.
+   */
   goesAboveEarlierLife(): boolean
   /** B1: an update is sent only a limited number of times. */
   sendsLimited(): boolean

@@ -56,7 +56,8 @@ export class Envelope {
     this.#keys = new Map(keys.map(key => [key.name, key]))
     this.#clocks = clocks
     this.#setClock = new SetClock(clocks)
-    // Reject packets from before the start, because they could be replays of packets that an earlier process received.
+    // Reject packets that were sent before this process started. It does not know which nonces its predecessor saw, so
+    // it could not recognize replays of them.
     this.#floorMs = clocks.wallMs() - 1
   }
 
@@ -89,8 +90,8 @@ export class Envelope {
   }
 
   /**
-   * Shifts the stored timestamps when the wall clock jumps. Packets carry wall-clock time, the only clock that hosts
-   * share.
+   * Shifts the stored packet timestamps when this host's wall clock jumps, so that replay detection keeps working.
+   * Packets must carry wall-clock time, because hosts share no monotonic clock.
    */
   #followWallClock(): void {
     const jumpMs = this.#setClock.takeJumpMs()

@@ -39,7 +39,7 @@ export interface GossipNodeOptions {
   readonly seeds?: readonly Address[]
   readonly settings?: Partial<GossipSettings>
   readonly log: Logger
-  /** Called when another member's row has changed. */
+  /** Called when the key-value state (row) that another member publishes has changed. */
   readonly onRow?: (id: MemberId) => void
   /** Called if a bug has stopped this member. The log has the details. */
   readonly onFailed?: () => void
@@ -282,7 +282,8 @@ export class GossipNode implements AsyncDisposable {
       what(this.#gossip, performance.now())
       this.#settle()
     } catch (error) {
-      // The application works without gossip, so this failure must not end it.
+      // Stop only the gossip member and log the error. The application can work without gossip, so the process must not
+      // exit.
       this.#options.log.error({ err: error }, 'a bug: gossip stopped after an internal error')
       void this.stop()
       this.#options.onFailed?.()

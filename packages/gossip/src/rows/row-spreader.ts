@@ -7,7 +7,10 @@ import { deltaBytes } from './row.ts'
 import type { RowMap } from './row-map.ts'
 import type { Digest, RowDelta, RowPosition } from './row-types.ts'
 
-/** The target size of a row message. Further rows go into the next message. */
+/**
+ * The target size of a message that carries members' published state (rows). Rows beyond this size go into the next
+ * message.
+ */
 const MESSAGE_BYTES_WANTED = 262_144
 const ROW_OVERHEAD_BYTES = 128
 /**
@@ -73,7 +76,10 @@ export class RowSpreader {
     return effects
   }
 
-  /** D3: returns all rows and versions that a peer with this digest lacks. */
+  /**
+   * D3: returns the messages that bring a peer up to date. The peer's `digest` says which version of each member's row
+   * it has.
+   */
   answer(peer: MemberId, digest: Digest, nowMs: number): StreamMessage[] {
     if (this.#rows.noteOwn(digest.get(this.#self))) this.isDirty = true
     this.#knownBy.set(peer, new Map(digest))

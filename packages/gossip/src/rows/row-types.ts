@@ -17,7 +17,10 @@ export interface RowEntry {
   readonly ttlMs: number
 }
 
-/** R4: the changes of a row between two versions. With `base` 0 it is the whole row, and replaces the old one. */
+/**
+ * R4: the changes of a member's published state (row) since version `base`. With `base` 0 the delta holds the whole
+ * row, and replaces the receiver's copy.
+ */
 export interface RowDelta {
   readonly owner: MemberId
   readonly generation: number

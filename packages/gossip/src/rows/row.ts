@@ -18,7 +18,10 @@ export class Row {
   readonly owner: MemberId
   generation: number
   version = 0
-  /** Deltas cannot start below this version, because earlier tombstones have been purged. */
+  /**
+   * The oldest version from which a delta can be computed. Records of earlier deletions (tombstones) have been purged,
+   * so a peer with an older version needs the whole row.
+   */
   #floor = 0
   #entries = new Map<string, Entry>()
   #bytes = 0
@@ -110,7 +113,8 @@ export class Row {
     for (const { key, value, version, ttlMs } of delta.entries) {
       const known = isSame ? previous.get(key) : undefined
       const heardMs = ttlMs === undefined ? Number.POSITIVE_INFINITY : nowMs + ttlMs
-      // R7: receiving the same entry again never extends its TTL.
+      // R7: if this version of the entry is already known, keep the earlier expiry time, so that receiving it again
+      // never extends its TTL.
       const expiresAtMs = known?.version === version ? Math.min(known.expiresAtMs, heardMs) : heardMs
       const absentSinceMs = value === undefined ? nowMs : undefined
       this.#put(key, { value, version, expiresAtMs, absentSinceMs })
