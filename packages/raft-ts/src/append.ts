@@ -48,7 +48,8 @@ export function onAppendResponse(machine: Machine, message: MsgAppResp, progress
     onReject(machine, message, progress)
     return
   }
-  // In the probe state even a stale acknowledgement is useful, because it shows that the follower responds.
+  // While the leader is still searching for the point where the logs match (the probe state), even a stale
+  // acknowledgement is useful, because it shows that the follower responds.
   const isNews = progress.maybeUpdate(message.index)
   if (!isNews && !(progress.match === message.index && progress.state === 'probe')) return
   if (progress.state === 'probe') progress.becomeReplicate()

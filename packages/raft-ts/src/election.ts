@@ -35,7 +35,8 @@ export function onVoteRequest(machine: Machine, message: MsgVote): void {
     (machine.vote === NONE && machine.leader === NONE) ||
     (isPreVote && message.term > machine.term)
   if (canVote && machine.log.isUpToDate({ index: message.index, term: message.logTerm })) {
-    // A pre-vote response carries the requested term, which the candidate has not entered yet.
+    // A granted pre-vote carries the term that the candidate asked about, instead of this node's own. The candidate has
+    // not entered that term yet.
     machine.send({ type, to: message.from, term: message.term, reject: false, ...knownCommit })
     if (!isPreVote) {
       machine.electionElapsed = 0

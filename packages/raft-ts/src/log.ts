@@ -9,7 +9,7 @@ export class RaftLog {
   readonly storage: LogReader
   readonly unstable: Unstable
   committed: LogIndex
-  /** The last index that was handed out to be applied. `applied <= applying <= committed`. */
+  /** The last index that a Ready has given to the application to apply. `applied <= applying <= committed`. */
   applying: LogIndex
   applied: LogIndex
   readonly #maxApplyBytes: number

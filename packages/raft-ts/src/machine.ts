@@ -34,7 +34,10 @@ export class Machine {
   electionElapsed = 0
   heartbeatElapsed = 0
   randomizedElectionTicks = 0
-  /** The ticks until an early campaign after the leader's process has exited, or 0. A new leader cancels it. */
+  /**
+   * The ticks until this node starts an election without waiting for its election timeout, because the leader's process
+   * has exited. 0 if none is planned. A new leader cancels it.
+   */
   hastenedTicks = 0
   /**
    * A pre-vote request that was ignored while the leader seemed alive. It is answered if the leader exits (rule E10).

@@ -72,7 +72,10 @@ export class Progress {
     this.#sentCommit = index
   }
 
-  /** Records sent entries. `replicate` advances `next` immediately, and `probe` waits for the response (rule P2). */
+  /**
+   * Records that entries were sent to the follower. In the `replicate` state, `next` advances immediately. In the
+   * `probe` state, sending pauses until the follower responds (rule P2).
+   */
   sentEntries(count: number, bytes: number): void {
     if (this.state === 'replicate') {
       if (count > 0) {

@@ -28,7 +28,9 @@ export interface Rules {
   adoptsPreVoteTerm(type: 'MsgPreVote' | 'MsgPreVoteResp'): boolean
   /** E6: a node that had contact with a leader within the election time-out refuses to vote. */
   refusesVotesInLease(): boolean
-  /** E10: a node that learns of the leader's exit starts with a pre-vote. */
+  /**
+   * E10: whether a node that learns that the leader's process has exited runs a pre-vote before it starts an election.
+   */
   asksBeforeHastenedElection(): boolean
   /** L3: the first index at which the log conflicts with the leader's entries, or 0. */
   firstConflict(log: RaftLog, entries: readonly Entry[]): LogIndex

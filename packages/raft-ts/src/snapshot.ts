@@ -26,7 +26,8 @@ function restore(machine: Machine, snapshot: Snapshot): boolean {
   const { log } = machine
   if (snapshot.index <= log.committed) return false
   if (machine.role !== 'follower') {
-    // This cannot happen, because a snapshot of this term first makes the node a follower. If it does, step down.
+    // A non-follower should never get here, because a snapshot message of the current term first makes the node a
+    // follower. Step down as a precaution.
     machine.becomeFollower(machine.term + 1, NONE)
     return false
   }

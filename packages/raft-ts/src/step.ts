@@ -67,8 +67,8 @@ function tickLeader(machine: Machine): void {
   if (machine.electionElapsed >= machine.settings.electionTicks) {
     machine.electionElapsed = 0
     if (machine.settings.checkQuorum) onCheckQuorum(machine)
-    // Abort a leadership transfer that has timed out (rule T3). Then leave a joint configuration, if the transfer
-    // delayed that.
+    // Abort a leadership transfer that has timed out (rule T3). Then propose to leave joint consensus if that is due,
+    // because proposals were blocked during the transfer.
     if (machine.role === 'leader') {
       machine.abortTransfer()
       maybeLeaveJoint(machine)
@@ -190,7 +190,8 @@ function stepFollower(machine: Machine, message: Message): StepAnswer {
       followerOnTransfer(machine, message)
       return undefined
     case 'MsgForgetLeader':
-      // Keep the leader if reads are lease-based, because it must not be replaced before its lease ends.
+      // Ignore the request to forget the leader if reads are lease-based, because the leader must not be replaced
+      // before its lease ends.
       if (machine.settings.readOnly === 'safe') machine.leader = NONE
       return undefined
     case 'MsgGone':

@@ -25,7 +25,8 @@ export class Tracker {
   }
 
   /**
-   * Switches to a new configuration. A new member's `next` starts at the last entry, which keeps the first probe cheap.
+   * Switches to a new configuration. A new member's `next` index starts at the last entry, so that the first append to
+   * it carries one entry instead of the whole log.
    */
   switchTo(conf: ConfState, lastIndex: LogIndex): void {
     this.conf = conf

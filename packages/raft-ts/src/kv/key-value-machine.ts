@@ -174,9 +174,10 @@ export class KeyValueMachine {
   }
 
   /**
-   * Replaces the whole state by an encoded one. Watchers that were behind get `lagged`.
+   * Replaces the whole state with an encoded one. Watchers that had not seen all changes get the result `lagged`, and
+   * must list the entries again.
    *
-   * @throws {MalformedBytes} when the bytes are damaged; the machine must not be used then
+   * @throws {MalformedBytes} if the bytes are damaged; the machine must not be used after that
    */
   restore(bytes: Uint8Array): void {
     const decoder = this.#decoder()

@@ -27,7 +27,10 @@ export type Admission =
 export type SessionFault =
   /** The session was never opened, is closed, or was evicted as the least recently used. */
   | 'unknownSession'
-  /** The client had declared that it would not retry this command. */
+  /**
+   * The command is a late retry. The client had declared that it would not retry it, so its cached result was
+   * discarded.
+   */
   | 'alreadyForgotten'
   /** The client has too many unacknowledged results. */
   | 'tooManyPending'

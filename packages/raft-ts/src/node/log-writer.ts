@@ -17,7 +17,9 @@ export class LogWriter {
   /** The tick at which the pending write began, or undefined if there is none. */
   #sinceTick: number | undefined
   #isStallTold = false
-  /** A hard state that differs from the last written one only in its commit index. */
+  /**
+   * A hard state whose write has been deferred, because it differs from the last written one only in its commit index.
+   */
   #unwritten: HardState | undefined
   #isNoted = false
 

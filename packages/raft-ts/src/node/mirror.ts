@@ -18,7 +18,10 @@ export interface MirrorContent {
   readonly entries: readonly Entry[]
 }
 
-/** An in-memory copy of the durable log, which the core reads. It is updated only after the disk. */
+/**
+ * An in-memory copy of the durable log, which the Raft state machine reads synchronously. A change is applied to this
+ * copy only after it is on disk.
+ */
 export class LogMirror {
   readonly #log: MemoryStorage
   #hardState: HardState

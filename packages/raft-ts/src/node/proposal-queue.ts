@@ -29,8 +29,8 @@ export interface ProposalLimits {
 }
 
 /**
- * The pending proposals. They are first queued, so that those of one event loop turn are appended as one batch. Then
- * they wait until their log index is applied.
+ * The pending proposals. They are first queued, so that those from one event loop iteration are appended to the log as
+ * one batch. Then they wait until their log index is applied.
  */
 export class ProposalQueue<R> {
   readonly #limits: ProposalLimits
@@ -65,7 +65,10 @@ export class ProposalQueue<R> {
     }
   }
 
-  /** Settles the proposals that wait for this entry's index. Those from another term were overwritten. */
+  /**
+   * Settles the proposals that wait for this entry's index. A proposal from a different term than the entry's fails,
+   * because another leader's entry has replaced it.
+   */
   onApplied(entry: Entry, result: R): void {
     const waiting = this.#waiting.get(entry.index)
     if (waiting === undefined) return

@@ -244,7 +244,7 @@ export class RaftNode<R> implements AsyncDisposable {
       this.#reads.flush(this.#raw)
       if (this.#raw.hasReady()) await this.#carryOut(this.#raw.ready())
       else await new Promise<void>(resolve => (this.#wake = resolve))
-      // Yield, so that all input of this event loop turn is handled in one batch.
+      // Yield, so that all messages and proposals from this event loop iteration are handled in one batch.
       await new Promise<void>(resolve => setImmediate(resolve))
     }
   }
@@ -255,8 +255,8 @@ export class RaftNode<R> implements AsyncDisposable {
     this.#send(ready.messages)
     const writing = ready.mustSync ? this.#writer.write(ready) : undefined
     if (writing === undefined && ready.hardState !== undefined) this.#writer.noteLater(ready.hardState)
-    // Apply the committed entries that are already durable here at once, because they need not wait for the current
-    // write.
+    // Committed entries that are already on this node's disk need not wait for the write in progress, so apply them
+    // now.
     const early = ready.snapshot === undefined ? this.#applyDurable(ready.committed) : 0
     await writing
     this.#send(ready.messagesAfterAppend)
@@ -321,7 +321,8 @@ export class RaftNode<R> implements AsyncDisposable {
   async #onSnapshot(message: MsgSnap, chunks: AsyncIterable<SnapshotChunk>): Promise<void> {
     this.#checkRunning()
     const { index } = message.snapshot
-    // The snapshot is stale, so skip its content. The core responds with this node's commit index.
+    // This node has already committed everything in the snapshot, so do not download its content. Stepping the message
+    // makes Raft reply with this node's commit index.
     if (index <= this.#raw.status().hardState.commit) {
       this.#guard(() => this.#raw.step(message))
       return

@@ -25,7 +25,7 @@ export interface OutboundPeerOptions {
 export class OutboundPeer {
   readonly #options: OutboundPeerOptions
   #socket: Socket | undefined
-  /** The earliest time of the next connection attempt, on the process's clock. */
+  /** The earliest time of the next connection attempt, on the monotonic clock. */
   #retryAtMs = 0
   /** When the oldest unanswered data was sent, or undefined if there is none. */
   #unansweredSinceMs: number | undefined

@@ -123,7 +123,7 @@ export class WalLogStorage implements LogStorage {
     const { hardState } = this.#mirror
     if (commit <= hardState.commit || this.#failure !== undefined || this.#isClosed) return
     this.#mirror.setHardState({ ...hardState, commit })
-    // A failure is stored and reported by the next call.
+    // Ignore the rejection here. A failed write is remembered, and the next call to this storage throws its error.
     this.#enqueue(undefined).catch(() => undefined)
   }
 
@@ -135,7 +135,8 @@ export class WalLogStorage implements LogStorage {
       await this.#nameSnapshot(id)
       const previous = this.#mirror.snapshot
       this.#mirror.saved(id)
-      // Remove the older of the two snapshots. It may be this one, if the leader has sent a newer one meanwhile.
+      // Remove whichever is older of the previous snapshot and the one just saved. The one just saved can be the older,
+      // if the leader has sent a newer snapshot meanwhile.
       await this.#removeIfSuperseded(previous)
       await this.#removeIfSuperseded(id)
     })
@@ -264,7 +265,7 @@ export class WalLogStorage implements LogStorage {
   }
 
   async #nameSnapshot(id: SnapshotId): Promise<void> {
-    // This snapshot is already stored under its final name.
+    // Skip the rename if this snapshot is already stored under its final file name.
     if (isSame(this.#mirror.snapshot, id)) return
     const { directory, fileSystem } = this.#options
     await fileSystem.rename(this.#temporaryPath(id), join(directory, snapshotName(id)))
