@@ -53,8 +53,9 @@ export interface Scheduler {
    */
   noteBusy?(instance: InstanceRef, forMs: number): void
   /**
-   * True if no earlier leader can know the instance, not even one that still believes it leads: the instance started
-   * after the first listing, and only this watcher saw it. If the method is absent, this is not known for any instance.
+   * True if no earlier leader can know of the instance, not even one that still believes it leads, because the instance
+   * started after this leader first listed the services and was reported only to this leader. If a scheduler omits the
+   * method, any instance may be known to an earlier leader.
    */
   isUnheard?(instance: InstanceRef): boolean
   /** Whether any host has been declared dead. If so, an unlisted instance may be running on that host. */
@@ -232,7 +233,7 @@ export interface InstanceRecord extends InstanceRef {
   readonly message: string | null
   /** The last lines of a failed instance's stderr. Empty for other instances. */
   readonly stderrTail: string
-  /** Diagnostics for a slow or failed start. Absent if there are none, or if the host runs an earlier release. */
+  /** Diagnostics for a slow or failed start. Absent if there are none, or if the host runs an older Waiter release. */
   readonly findings?: StartFindings
   readonly logDirectory: string | null
   /**

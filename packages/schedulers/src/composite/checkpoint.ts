@@ -5,9 +5,15 @@ import type { LeaderStore, StoreEntry } from '../platform/leader-store.ts'
 import type { ServiceRecord } from '../scheduler.ts'
 import { pause, type Timers } from '../timers.ts'
 
-/** Changes are collected for this long, so that a burst of starts costs one write per service. */
+/**
+ * Changes to instances are batched for this long before they are saved to the store, so that a burst of starts costs
+ * one write per service.
+ */
 const SAVE_EVERY_MS = 500
-/** The interval at which the leader confirms that the checkpoint is current. */
+/**
+ * The interval at which the leader stores a timestamp to show that its saved list of instances (the checkpoint) is
+ * still up to date.
+ */
 const CONFIRM_EVERY_MS = 60_000
 /** The maximum age of a usable checkpoint. The addresses in an older one may have been reused by other services. */
 export const AGE_MS_MAX: number = 5 * CONFIRM_EVERY_MS
@@ -59,7 +65,10 @@ export class Checkpoint {
       }
       return this.#ageMs() <= AGE_MS_MAX ? texts.map(text => JSON.parse(text) as SavedService) : []
     } catch (error) {
-      log.warn({ err: error, platform }, 'cannot read the checkpoint of the platform; continuing without it')
+      log.warn(
+        { err: error, platform },
+        'cannot read the instance list that the previous leader saved; continuing without it',
+      )
       return []
     }
   }
@@ -77,7 +86,8 @@ export class Checkpoint {
         await this.#save(signal)
         isFailing = false
       } catch (error) {
-        if (!isFailing && !signal.aborted) log.warn({ err: error, platform }, 'cannot save the checkpoint; retrying')
+        if (!isFailing && !signal.aborted)
+          log.warn({ err: error, platform }, 'cannot save the instance list for the next leader; retrying')
         isFailing = true
       }
       await pause(timers, SAVE_EVERY_MS, signal)

@@ -104,8 +104,8 @@ export class CompositeScheduler implements Scheduler {
   async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const owner = this.#admit(id, fence)
     const links = new Set(this.#view.holdersOf(id))
-    // Skip an unreachable platform that never created the service, so that the service can be deleted during the
-    // outage.
+    // Also delete the service on the platform that it is assigned to, but only if that platform is reachable. A service
+    // that the platform has not created yet can thus be deleted during an outage.
     if (owner?.outage === null) links.add(owner)
     this.#view.stopExpecting(id)
     this.#updates.delete(id)

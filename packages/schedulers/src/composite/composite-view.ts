@@ -33,7 +33,10 @@ export class CompositeView {
     this.#hub.close()
   }
 
-  /** The platforms that have a service. There are several only after a change of the configuration. */
+  /**
+   * Returns the platforms on which this service exists. There are several only if a configuration change has assigned
+   * the service to a different platform.
+   */
   holdersOf(id: ServiceId): readonly PlatformLink[] {
     return this.#options.links.filter(link => link.mirror.has(id))
   }
@@ -71,8 +74,8 @@ export class CompositeView {
       if (this.holdersOf(id).length === 0) this.#hub.publish(event)
       else this.#relist()
     } else if (isNew && !this.#expected.delete(id)) {
-      // An earlier leader's create call has arrived late. Relist, because the leader adopts services only from
-      // listings.
+      // This leader did not create the service, so an earlier leader's create call must have arrived late. Send the
+      // full list of services again, because the leader adopts unknown services only from such a list.
       this.#relist()
     } else if (owner === link) {
       if (event.kind === 'service') this.#publishService(link, event)

@@ -17,7 +17,8 @@ const OUTAGE_CHECK_EVERY_MS = 250
 const RECOVERY_WAIT_MS = 5_000
 
 /**
- * Returns when an instance first passed a health check, from the checkpoint. Used by platforms that cannot store this.
+ * Returns when an instance first passed a health check, as saved by the previous leader in the cluster's store. Drivers
+ * use it if their platform cannot store that time.
  */
 export type HealthySince = (id: InstanceId) => Millis | null
 
@@ -65,7 +66,10 @@ export class PlatformLink {
   /** Aborts when the driver delivers its first listing. */
   readonly #listed = new AbortController()
   #driver: Scheduler | undefined
-  /** Stands in for the driver while its first listing is late. */
+  /**
+   * The instances that the previous leader saved. They are used until the driver has listed the platform's services, if
+   * that takes too long.
+   */
   #fallback: { readonly inventory: Inventory; readonly outage: PlatformOutage } | undefined
   #outage: PlatformOutage | null = null
   #isReady = false
@@ -102,7 +106,10 @@ export class PlatformLink {
     return this.#outage && `Platform ${this.platform.name} is unreachable: ${this.#outage.reason}`
   }
 
-  /** The component that currently checks the health of the instances. */
+  /**
+   * The object that currently runs the instances' health checks: the driver or, until the driver has listed its
+   * services, the fallback inventory of instances that the previous leader saved.
+   */
   get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost'> | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }

@@ -339,7 +339,10 @@ export class FleetScheduler implements Scheduler {
   #settle(follower: HostFollower, what: string, work: (fence: Fence) => Promise<void>): void {
     if (this.#fence === undefined) return
     work(this.#fence).catch(error =>
-      this.#log.warn({ err: error, hostId: follower.host.hostId, what }, 'cannot update a reconnected host'),
+      this.#log.warn(
+        { err: error, hostId: follower.host.hostId, what },
+        'cannot apply a change that a host missed while it was disconnected',
+      ),
     )
   }
 
@@ -394,7 +397,10 @@ export class FleetScheduler implements Scheduler {
     return owner
   }
 
-  /** Waits briefly for a host that just became unreachable, because another of its processes often takes over. */
+  /**
+   * Throws unless the host is reachable. If it has only just become unreachable, this waits briefly first, because
+   * another Waiter process on that host often takes over.
+   */
   async #requireHeard(follower: HostFollower): Promise<void> {
     if (!follower.isReachable && follower.contact === 'up')
       await this.#reports.until(() => follower.isReachable || follower.contact !== 'up')

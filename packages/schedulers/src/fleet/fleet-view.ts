@@ -10,7 +10,10 @@ export class FleetView {
   readonly #hub = new EventHub(() => this.#list())
   /** The leader's latest definitions. A host that was disconnected may have older ones. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
-  /** Services whose only host has left. They have no instances, and stay listed until the leader acts on them. */
+  /**
+   * Services whose only host has left the cluster. They have no instances, and stay listed until the leader scales or
+   * deletes them.
+   */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
   /** The requested counts that watchers see, unchanged, while a service's instances are being moved between hosts. */
   readonly #counts = new Map<ServiceId, number>()
@@ -77,7 +80,10 @@ export class FleetView {
     }
   }
 
-  /** Runs `work` while watchers see the service's count as unchanged. */
+  /**
+   * Runs `work` while the service's requested instance count is frozen for watchers, so that moving instances between
+   * hosts does not look like scaling.
+   */
   async whileCounting(id: ServiceId, work: () => Promise<void>): Promise<void> {
     const service = this.describe(id)
     if (service === undefined) return
@@ -119,7 +125,9 @@ export class FleetView {
     }
   }
 
-  /** Publishes the removal of a host, which must already be gone from the followers. */
+  /**
+   * Tells watchers that a host has left the cluster. The caller must first remove the host from the `#followers` map.
+   */
   hostLeft(follower: HostFollower, wallMs: Millis): void {
     const away = follower.contact === 'up' ? {} : { hostContact: follower.contact }
     for (const id of follower.mirror.serviceIds) {

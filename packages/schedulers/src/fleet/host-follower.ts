@@ -24,7 +24,7 @@ export interface HostFollowerOptions {
   readonly timers: Timers
   readonly limits: ContactLimits
   readonly log: Logger
-  /** Called after the mirror has applied an event. */
+  /** Called after an event from the host has been applied to the leader's copy of that host's state (`mirror`). */
   readonly onEvent: (follower: HostFollower, event: SchedulerEvent) => void
   /** Called when the host becomes reachable or unreachable, or is declared dead. */
   readonly onContact: (follower: HostFollower) => void
@@ -34,7 +34,9 @@ export interface HostFollowerOptions {
 export class HostFollower {
   readonly host: FleetHost
   readonly mirror: SchedulerMirror = new SchedulerMirror()
-  /** The resources of placements that the host has not reported yet. */
+  /**
+   * The CPU and memory of instances that the leader has assigned to this host, but that the host has not reported yet.
+   */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
   /** True while the host is draining. It then gets new instances only if no other host can take them. */
   drains = false
@@ -53,7 +55,7 @@ export class HostFollower {
     this.#silentSinceMs = options.timers.nowMs()
   }
 
-  /** Whether the host is reachable, in which case the mirror is up to date. */
+  /** Whether the host is reachable. If so, the leader's copy of its state (`mirror`) is up to date. */
   get isReachable(): boolean {
     return this.#silentSinceMs === undefined
   }

@@ -7,13 +7,19 @@ import { countMissing, type Placement, type PlacementOptions } from './placement
 
 /** A service that has never become healthy on a host is moved to another after this many consecutive failures. */
 const FAILURES_BEFORE_MOVE = 2
-/** The delay before a full host's missing instances move to the next host. A full host retries once per second. */
+/**
+ * How long a host that is out of capacity keeps the instances that it cannot start, before they are assigned to the
+ * next host. It matches the interval at which such a host retries a launch.
+ */
 const PASS_ON_MS = 1_000
 
 export interface ServiceMoverOptions extends PlacementOptions {
   readonly view: FleetView
   readonly placement: Placement
-  /** Runs `work` after the service's pending changes. It does nothing until the leader has issued its first command. */
+  /**
+   * Runs `work` once the pending changes to the service have finished. It skips `work` until the leader has issued its
+   * first command, because the leader's term (`fence`) is unknown before that.
+   */
   inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void>
 }
 
@@ -84,8 +90,8 @@ export class ServiceMover {
   }
 
   /**
-   * Moves instances that a full host rejects to the next host, round-robin, because the fleet does not know which host
-   * has capacity. Each step handles one host, so that every host has time to try them.
+   * Moves instances that a host has no capacity for to the next host, round-robin, because the leader does not know
+   * which host has capacity. Each call moves them by one host, so that every host has time to try starting them.
    */
   async #passOn(id: ServiceId, fence: Fence): Promise<void> {
     const from = this.#findRefusing(id)

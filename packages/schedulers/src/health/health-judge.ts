@@ -3,7 +3,10 @@ import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
 import type { InstanceState } from '../scheduler.ts'
 import type { ProbeResult } from './health-probe.ts'
 
-/** A response status that persists for this long is considered stable, not a startup effect. */
+/**
+ * If health checks return the same HTTP status for this long, it is taken as the instance's normal response rather than
+ * a temporary one during startup.
+ */
 const STEADY_MS = 1_000
 /** A starting instance is checked many times a second, but at most one failure counts in this interval. */
 const START_FAILURE_EVERY_MS = 1_000
@@ -27,7 +30,10 @@ export type HealthRules = Pick<ServiceDefinition, 'effective' | 'statusPage'>
 export class HealthJudge {
   readonly #startedAtMs: Millis
   #state: InstanceState
-  /** Whether the instance was accepted as having no status page. Such responses then count as healthy. */
+  /**
+   * Whether the instance has been accepted as healthy. If it has no health endpoint, the non-2xx responses that it
+   * gives instead then count as passed checks.
+   */
   #isAccepted: boolean
   #hasStatusPage = false
   /** The latest response status, and since when it has been unchanged. */
@@ -52,7 +58,8 @@ export class HealthJudge {
   }
 
   /**
-   * Whether the instance appears to have no status page, but its response has not been stable long enough to accept.
+   * Whether a starting instance responds but appears to have no health endpoint. It counts as healthy only once it has
+   * returned the same HTTP status for long enough.
    */
   get isSettling(): boolean {
     return this.#state === 'starting' && this.#answer !== undefined

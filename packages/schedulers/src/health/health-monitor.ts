@@ -14,9 +14,15 @@ const EARLY_PROBE_MS_MIN = 1
 const EARLY_MS = 40
 /** The shortest probe interval while responses are not 2xx. It is longer because a status page may be expensive. */
 const NOT_READY_PROBE_MS_MIN = 10
-/** The probe interval while an instance without a status page must show that its response is stable. */
+/**
+ * The probe interval for a starting instance that appears to have no health endpoint. Such an instance counts as
+ * healthy once it has returned the same HTTP status for a while.
+ */
 const SETTLING_PROBE_MS_MIN = 50
-/** The probe interval as a fraction of the time since the start. Readiness is thus detected at most 2 % late. */
+/**
+ * The interval between health probes of a starting instance, as a fraction of the time since it started. For example,
+ * after 10 s it is probed every 200 ms, so readiness is detected at most 2 % late.
+ */
 const PROBE_DISTANCE_PART = 0.02
 /** With more starting instances than this, probes slow down so that they cannot saturate the machine. */
 const FULL_RATE_STARTS_MAX = 8
@@ -24,10 +30,16 @@ const FULL_RATE_STARTS_MAX = 8
 const RECOVERY_PROBE_MS_MIN = 250
 /** The check interval for a healthy instance of an unused service, unless its description sets one. */
 const RESTING_INTERVAL_MS = 60_000
-/** Each instance on the host adds this much to the idle check interval, so that busy hosts check less often. */
+/**
+ * The health check interval of unused services grows by this much per instance on the host, so that hosts with many
+ * instances check each one less often.
+ */
 const RESTING_INTERVAL_MS_EACH = 200
 const RESTING_INTERVAL_MS_MAX = 300_000
-/** The offset between the first checks of instances that are adopted or used again at the same time. */
+/**
+ * Staggers health checks by this much per instance when many are due at once: after Waiter adopts running instances, or
+ * when an unused service gets requests again.
+ */
 const CROWD_DISTANCE_MS = 2
 /** The first interval of a healthy instance is shortened by up to this fraction, as jitter. */
 const FIRST_INTERVAL_CUT_MAX = 0.5
@@ -53,7 +65,10 @@ export interface HealthMonitorOptions {
   readonly hosts: readonly string[]
   /** The port to which client requests are forwarded. */
   readonly port: number
-  /** The target of health checks if they use another port. That server may also listen at another address. */
+  /**
+   * The addresses and port of the health endpoint, if it is on a different port than the service itself. It may then
+   * also listen on a different address.
+   */
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
   readonly password: string
   readonly startedAtMs: Millis
@@ -69,7 +84,7 @@ export interface HealthMonitorOptions {
   onReport(report: HealthReport): void
 }
 
-/** An instance's state after a health check. A flag that was reported once stays in all later reports. */
+/** An instance's state after a health check. `flags` is cumulative: it includes the flags of all earlier reports. */
 export interface HealthReport {
   readonly state: InstanceState
   /** True if the instance has failed too many consecutive checks and must be replaced. */

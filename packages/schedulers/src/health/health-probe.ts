@@ -10,7 +10,10 @@ const BODY_BYTES_MAX = 64 * 1024
 /** How long the body is drained in the background after the status line has arrived. */
 const BODY_MS_MAX = 1000
 
-/** A timer that fires this late means that this process stalled, not the instance. */
+/**
+ * If a health check's timeout fires more than this late, Waiter's own event loop was blocked, so the instance is not to
+ * blame for the missing response.
+ */
 const HELD_UP_MS = 500
 /** Error codes that indicate a resource shortage in this process or machine, not a problem with the instance. */
 const OWN_PROBLEMS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
@@ -65,7 +68,10 @@ export function findListener(target: ListenerTarget, signal: AbortSignal): Promi
   return connectFirst<ListenerResult>(target, signal, (_socket, host, finish) => finish({ kind: 'found', host }))
 }
 
-/** Connects to the first address that accepts and passes the socket to `use`. Any result but a response closes it. */
+/**
+ * Connects to the first address that accepts a connection, and passes the socket to `use`. The socket is closed when
+ * the probe finishes, unless the result is an HTTP response.
+ */
 function connectFirst<Result extends { readonly kind: string }>(
   target: ListenerTarget,
   signal: AbortSignal,

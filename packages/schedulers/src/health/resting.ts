@@ -3,7 +3,10 @@ import type { ServiceDefinition } from '@waiter/services'
 
 /** A service counts as resting, and is checked less often, after it has been unused for this long. */
 export const REST_AFTER_MS = 30_000
-/** The default interval. Any other value is assumed to have been configured deliberately. */
+/**
+ * The default of `health-check-interval-secs`. A service with any other value is assumed to have chosen it
+ * deliberately, so its health checks do not slow down while it is unused.
+ */
 const DEFAULT_HEALTH_CHECK_INTERVAL_SECS = 10
 
 /** Whether the service has been unused for a while and its description sets no check interval. */

@@ -2,7 +2,7 @@ import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 
 /** Lines that one instance wrote at about the same time. */
 export interface OutputChunk {
-  /** Increases with each chunk of one source. */
+  /** The chunk's sequence number within its source, which is a host's output archive or one log file on a platform. */
   readonly position: number
   /** The write time by the host's wall clock, or null if the platform does not record it. */
   readonly timeMs: Millis | null
@@ -22,7 +22,7 @@ export interface OutputQuery {
   readonly untilMs: Millis
   /** The last position already read from each source. Null requests the newest lines. */
   readonly after: Readonly<Record<string, number>> | null
-  /** Each source stops after the chunk that reaches one of these limits. */
+  /** The limits on lines and characters returned per output source. The chunk that reaches a limit is the last one. */
   readonly linesMax: number
   readonly charsMax: number
 }

@@ -39,7 +39,7 @@ export class Inventory {
   readonly #services = new Map<ServiceId, InventoryService>()
   readonly #hub = new EventHub(() => this.list(), { isReady: false })
   readonly #conditions: Conditions
-  /** The sizes of these two sets determine the rate of health checks. */
+  /** The ids of running and of starting instances. They are counted to slow down health checks when there are many. */
   readonly #running = new Set<InstanceId>()
   readonly #starting = new Set<InstanceId>()
   #isListed = false

@@ -26,7 +26,10 @@ export interface InstanceHooks {
 export interface RemoteInstanceOptions
   extends Pick<HealthMonitorOptions, 'timers' | 'password' | 'startingCount' | 'runningCount' | 'isResting'> {
   readonly hooks: InstanceHooks
-  /** The instance's index among those adopted together, or undefined if it has just started. */
+  /**
+   * The instance's index among the running instances that a new leader adopts, which staggers their health checks.
+   * Undefined if the instance has just started.
+   */
   readonly place: number | undefined
   definition(): ServiceDefinition
   onChange(record: InstanceRecord): void
@@ -137,8 +140,8 @@ export class RemoteInstance {
     const healthyAtMs = isFirstPass ? timers.wallMs() : before.healthyAtMs
     this.#record = { ...before, state, flags, healthCheckStatus: status, findings: { check }, healthyAtMs }
     if (isGivenUp) {
-      // A connect timeout means that the host is dropping packets. The platform may not notice until the instance has
-      // ended.
+      // A connect timeout means that the host is dropping packets, so mark it as unreachable here. The platform may not
+      // notice the problem before this instance is reported as ended.
       if (check.problem === 'timeout' && host === null) this.#record = { ...this.#record, hostContact: 'given-up' }
       this.end(describeGivenUp(definition().effective, healthyAtMs !== null))
       hooks.onGivenUp(this)
