@@ -98,8 +98,8 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
-    // Delay the write: the leader calls this after a service's first health check, while the first request is still
-    // waiting.
+    // Delay this write so that it does not slow down a cold start: the leader updates a service right after its first
+    // health check, while the first client request is still waiting.
     await pause(this.#parts.timers, BACKGROUND_DELAY_MS, this.#parts.signal)
     await this.#order(definition.id, fence, async service => {
       if (service?.definition === undefined) return

@@ -19,9 +19,9 @@ import { Upkeep } from './write/upkeep.ts'
 export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSpecOptions, keyof AccessPolicy> {
   /** The default namespace. If undefined, the kubeconfig's namespace is used. */
   readonly namespace?: string | undefined
-  /** The access rules. If absent, nothing is granted. */
+  /** The rules that let users use other namespaces and resources such as Secrets. If absent, nothing is granted. */
   readonly access?: readonly AccessRule[]
-  /** The source of profiles. If absent, there are none. */
+  /** The configuration that defines profiles (named sets of service defaults). If absent, there are no profiles. */
   readonly servicesConfig?: ServicesConfig
   /** How long a service may wait for a node or for quota before a deployment error is reported. Defaults to 0. */
   readonly capacityWaitMs?: number

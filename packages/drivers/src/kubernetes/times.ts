@@ -14,7 +14,10 @@ export interface Times {
   readonly heartbeatMs: number
   /** The interval between rounds of background reconciliation. */
   readonly upkeepMs: number
-  /** Most containers start within this time. For slower ones, the pod's events are read at this interval. */
+  /**
+   * How long a pod may take to start before Waiter reads its events to find out why, and the interval between such
+   * reads. Most containers start sooner.
+   */
   readonly eventsMs: number
 }
 

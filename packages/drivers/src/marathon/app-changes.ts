@@ -73,8 +73,9 @@ export class AppChanges {
     const { api, apps, inventory } = this.#options
     const app = await apps.refresh(appIdOf(serviceId))
     if (app?.findTask(instanceId) === undefined) return undefined
-    // Wait while a surplus task is being killed. It may be this task, if the response to an earlier call was lost, and
-    // a second call would then kill a healthy task.
+    // Wait while the app has more tasks than requested, which means that a kill is in progress. If that kill is an
+    // earlier attempt for this task whose response was lost, repeating it would lower the count again and kill a
+    // healthy task.
     if (!(await inventory.until(() => app.activeCount <= app.requested, SETTLE_MS)))
       throw schedulerError('WTR_MARATHON_BUSY', `Marathon is still stopping a task of ${app.id}.`)
     const task = app.findTask(instanceId)
@@ -83,8 +84,8 @@ export class AppChanges {
     task.isRemoved ||= await api.killTask(app.id, task.id, { scale: true })
     await apps.refresh(app.id)
     if (!task.isRemoved) return undefined
-    // Wait for the kill to start. The next change cancels this deployment, and Marathon could then kill a different
-    // task.
+    // Wait until Marathon has begun to kill the task. Otherwise the next change to the app would cancel the deployment
+    // that performs the kill, and Marathon could then kill a different task.
     await inventory.until(() => app.findTask(instanceId) === undefined, SETTLE_MS)
     return { app, task }
   }

@@ -68,7 +68,8 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
     backoffFactor: effective['restart-backoff-factor'],
     maxLaunchDelaySeconds: LAUNCH_DELAY_SECS_MAX,
     taskKillGracePeriodSeconds: Math.ceil(computeStopGraceMs(effective) / 1000),
-    // With equal timeouts, Marathon kills an unreachable task that comes back late instead of its replacement.
+    // Use the same timeout for replacing and for expunging an unreachable task. If the task comes back afterwards,
+    // Marathon then kills it and keeps its replacement.
     unreachableStrategy: { inactiveAfterSeconds: UNREACHABLE_SECS, expungeAfterSeconds: UNREACHABLE_SECS },
   }
 }

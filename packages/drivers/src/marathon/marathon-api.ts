@@ -27,8 +27,8 @@ interface Call {
 }
 
 /**
- * The calls of Marathon's REST API that Waiter uses. Changes are forced, because a deployment locks its app for as long as
- * tasks fail or wait for offers.
+ * The calls of Marathon's REST API that Waiter uses. Changes are sent with `force=true`, because a Marathon deployment
+ * otherwise locks its app for as long as tasks fail or wait for offers.
  */
 export class MarathonApi {
   readonly #options: MarathonApiOptions
@@ -69,8 +69,8 @@ export class MarathonApi {
   }
 
   /**
-   * Kills a task. Returns false if it does not exist. With `scale` there is no retry, because each call lowers the
-   * count.
+   * Kills a task. Returns false if it does not exist. With `scale`, Marathon also lowers the app's instance count, so
+   * the call is not retried: a retry could lower the count twice.
    */
   async killTask(appId: string, taskId: string, { scale }: { scale: boolean }): Promise<boolean> {
     const path = `/v2/apps${appId}/tasks/${encodeURIComponent(taskId)}?scale=${scale}&force=true`

@@ -105,7 +105,10 @@ export class MarathonApp {
     this.#context.inventory.wake()
   }
 
-  /** Records the app's last failure in case its event was missed. It may stem from an earlier app with this id. */
+  /**
+   * Records the app's last task failure, in case the event stream missed it. A failure from before the last
+   * configuration change is ignored, because it may belong to an earlier app with the same id.
+   */
   #noteLastFailure({ lastTaskFailure: failure, versionInfo }: App): void {
     if (failure === undefined || failure.taskId === this.#lastFailureId) return
     this.#lastFailureId = failure.taskId

@@ -159,7 +159,8 @@ export class MarathonScheduler implements Scheduler {
       await admit(this.#options, { term })
       await this.#api.killTask(appId, taskId, { scale: false })
     } catch (error) {
-      if (!signal.aborted) log.warn({ err: error, taskId }, 'cannot kill a task that has failed its health checks')
+      if (!signal.aborted)
+        log.warn({ err: error, taskId }, 'cannot kill a task that has failed its health checks; retrying later')
     }
   }
 }

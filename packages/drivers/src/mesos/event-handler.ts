@@ -9,7 +9,10 @@ export interface EventHandlerOptions extends OfferLoopOptions, ReconcilerOptions
   readonly maintenance: Maintenance
 }
 
-/** Handles the events of one subscription. Offers, pending reconciliations and acknowledgements end with it. */
+/**
+ * Handles the events of one subscription to the Mesos master. Held offers, pending reconciliations and the record of
+ * acknowledged updates are discarded when the subscription ends.
+ */
 export class EventHandler {
   readonly #subscription: Subscription
   readonly #options: EventHandlerOptions

@@ -35,8 +35,8 @@ export interface MasterLinkOptions {
 export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
   const { masters, store, reachability, timers, signal, log } = options
   for (let turn = 0, failures = 0; !signal.aborted; ) {
-    // Mesos accepts whoever subscribes last. Only the leader can write to the store, so this write stops a deposed
-    // leader.
+    // Mesos hands the framework to whoever subscribes last, so first confirm that this node still leads: rewriting the
+    // framework id throws on a deposed leader, because only the leader can write to the store.
     await store.saveFrameworkId(store.frameworkId)
     const subscription = new Subscription(masters[turn % masters.length] ?? '', options)
     const beganMs = timers.nowMs()
@@ -60,8 +60,8 @@ export async function staySubscribed(options: MasterLinkOptions): Promise<void> 
 }
 
 /**
- * Handles the events of one subscription. Returns only after registering a new framework, so that the next subscription
- * can set the real failover timeout.
+ * Handles the events of one subscription until it fails. If it registered a new framework, which has only a short
+ * failover timeout, it returns instead, so that the caller resubscribes with the configured timeout.
  */
 async function follow(subscription: Subscription, options: MasterLinkOptions): Promise<void> {
   const { store, framework, reachability, log } = options
@@ -72,8 +72,8 @@ async function follow(subscription: Subscription, options: MasterLinkOptions): P
       handler?.receive(event)
       continue
     }
-    // This write stops a leader that was deposed in the meantime. It would otherwise kill its successor's tasks as
-    // unknown.
+    // This write throws if this node was deposed while it was subscribing. A deposed leader that continued would not
+    // recognize its successor's tasks, and would kill them.
     await store.saveFrameworkId(subscription.frameworkId)
     if (frameworkId === undefined) return
     reachability.succeeded()

@@ -131,8 +131,8 @@ export class MesosScheduler implements Scheduler {
       if (task === undefined || task.service !== service) return undefined
       const wasActive = isActive(task)
       task.stopReason ??= reason
-      // Store the lower count first. If Waiter crashes before it deletes the task's record, the next leader adopts the
-      // task and counts it again.
+      // Store the lower count before stopping the task. If Waiter crashes between the two steps, the task's record
+      // still exists, so the next leader adopts the task and raises the count again.
       if (wasActive) await this.#change(service, { requested: service.requested - 1 })
       return task
     })

@@ -18,7 +18,10 @@ export interface GroupList {
 
 /** The exit code of getent for an unknown name. */
 const EXIT_UNKNOWN = 2
-/** The exit code of `timeout`. An unreachable directory service (LDAP) can block a look-up for minutes. */
+/**
+ * The exit code of the `timeout` command when the account lookup takes too long. The lookup has a timeout because an
+ * unreachable directory service (LDAP) can block it for minutes.
+ */
 const EXIT_LATE = 124
 const OUTPUT_BYTES_MAX = 1024 * 1024
 /** Excludes numeric names, which the system would interpret as the id of another user. */

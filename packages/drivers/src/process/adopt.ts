@@ -9,7 +9,7 @@ import { isAlive } from './process-table.ts'
 import { applyEnded, createServiceState, type ServiceState } from './service-state.ts'
 import { readChangeMs, type StoredInstance } from './state-files.ts'
 
-/** The number of services adopted before yielding to the event loop. They take about 2 ms. */
+/** How many services are adopted at startup before yielding to the event loop. One batch takes about 2 ms. */
 const SERVICES_PER_TURN_MAX = 25
 
 /** The state adopted from an earlier Waiter. */
@@ -22,7 +22,7 @@ export interface Adoption {
 
 /**
  * Adopts the state that an earlier Waiter left in the data directory. Running instances keep running, ended ones are
- * recorded, and processes without a file are killed. Unreadable files do not stop it.
+ * recorded, and instance processes that have no state file are killed. An unreadable file does not abort the adoption.
  */
 export async function adoptServices(context: InstanceContext): Promise<Adoption> {
   const services = new Map<ServiceId, ServiceState>()

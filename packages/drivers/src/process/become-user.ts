@@ -9,11 +9,14 @@ export interface Start {
   readonly gid?: number
 }
 
-/** The prefix that hides variables from setpriv. Bash removes it once it runs as the user ({@link UNVEIL}). */
+/**
+ * The prefix added to the names of a service's environment variables, so that they cannot affect setpriv while it runs
+ * as root. Bash removes the prefix once it runs as the service's user ({@link UNVEIL}).
+ */
 const VEIL = 'WAITER_ENV_'
 /**
- * Matches the variables that are not renamed while setpriv runs. Waiter searches process environments for them, and
- * setpriv ignores them.
+ * Matches the environment variables that keep their names while setpriv switches users. They cannot affect setpriv, and
+ * Waiter needs them to find an instance's processes.
  */
 const PLAIN = /^(?:WAITER_|BASH_ENV$)/
 

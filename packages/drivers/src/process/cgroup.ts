@@ -61,7 +61,10 @@ export class Cgroup {
     return version === undefined ? null : new Cgroup(path, version)
   }
 
-  /** The file to which a process writes 0 to move itself into a v1 cgroup. Moving itself avoids a system-wide lock. */
+  /**
+   * The path of the `tasks` file of a v1 cgroup. A process joins the cgroup by writing 0 to it, which avoids the
+   * system-wide kernel lock that moving another process takes.
+   */
   get tasks(): string {
     return join(this.path, 'tasks')
   }
@@ -115,7 +118,7 @@ export class Cgroup {
   }
 }
 
-/** Moves a process into a cgroup. That takes some milliseconds, because Linux waits for all processors. */
+/** Moves a process into a cgroup. This takes a few milliseconds, because the kernel synchronizes with all CPUs. */
 export async function moveToCgroup(path: string, pid: number): Promise<void> {
   await writeFile(join(path, 'cgroup.procs'), String(pid))
 }

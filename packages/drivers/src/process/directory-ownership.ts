@@ -37,7 +37,8 @@ export class DirectoryOwnership {
   isOwner(): boolean {
     const owner = readFields(this.#ownerPath)
     if (owner === undefined || owner.nonce === this.#nonce) return true
-    // A scheduler of an older term was delayed between checking the fence and taking the directory.
+    // If the owner file names an older term, take the directory back. That scheduler passed its term check before we
+    // opened the directory, but was delayed and overwrote the owner file after us.
     const isOlder = typeof owner.term === 'number' && owner.term < this.#term
     if (isOlder) this.#take()
     return isOlder

@@ -53,7 +53,10 @@ function describeTree(context: InstanceContext): (stored: StoredInstance) => Pro
   }
 }
 
-/** Describes processes that have no state file, so their start time is unknown. */
+/**
+ * Builds a process tree for leftover processes that have no state file. Their pid and start time are unknown, so they
+ * are identified only by the instance's working directory.
+ */
 function describeStrays(sandbox: string): ProcessTree {
   return { pid: null, startTicks: null, sandbox, known: new Set() }
 }

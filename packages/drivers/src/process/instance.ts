@@ -34,7 +34,7 @@ export interface InstanceContext {
   readonly advertise: string | undefined
   password(id: string): string
   startingCount(): number
-  /** The running instances of all services. */
+  /** Returns the number of running instances across all services on this host. */
   runningCount(): number
   /** Returns a random number in [0, 1). */
   chance(): number
@@ -130,7 +130,10 @@ export class Instance {
     return computeStopGraceMs(this.setup.definition.effective)
   }
 
-  /** Starts monitoring the process. `place` is the index of an adopted instance, and staggers its health checks. */
+  /**
+   * Starts monitoring the process. If several running instances are adopted after a restart of Waiter, `place` is this
+   * one's index among them, which staggers their health checks.
+   */
   start(place = 0): void {
     void this.setup.child?.exited.then(exit => {
       if (exit === null) this.setup = { ...this.setup, child: null }
@@ -296,7 +299,8 @@ export class Instance {
     if (!isSameHealth(this.record, next)) {
       const isWorthWriting = next.state !== this.record.state
       this.record = next
-      // Notify first, because requests are waiting. The file is only needed after a crash, when health is rechecked.
+      // Report the change before writing the state file, because client requests may be waiting for this instance. The
+      // file is only read after a crash of Waiter, and health is then checked again anyway.
       this.#context.onChange(this)
       if (isWorthWriting) this.#write(false)
     }
@@ -371,7 +375,10 @@ export class Instance {
     if (graceMs === 0) return
     const { serviceId, instanceId } = this.record
     const text = `It was still running ${graceMs / 1_000} s after SIGTERM and got SIGKILL; if it needs longer to stop, raise termination-grace-period-secs.`
-    this.#context.log.warn({ serviceId, instanceId, reason: text }, 'an instance did not stop in time')
+    this.#context.log.warn(
+      { serviceId, instanceId, reason: text },
+      'an instance did not stop within its grace period; sending SIGKILL',
+    )
     if (this.#ending?.state !== 'killed') return
     this.#ending = { ...this.#ending, message: `${this.#ending.message.replace(/\.$/, '')}. ${text}` }
   }
@@ -446,8 +453,8 @@ function describeExit(exit: Exit, wasHealthy: boolean): Ending {
   if (exit.signal !== null) return { state: 'failed', message: `Killed by signal ${exit.signal}`, flag: null }
   if (exit.code === null)
     return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
-  // A clean exit after serving is not a failure. A clean exit before ever serving is one, so that waiting clients learn
-  // that the command exits instead of listening.
+  // Exit code 0 is not a failure if the instance has been healthy. If it never was, it counts as a failure, so that
+  // waiting clients are told that the command exited instead of listening on its port.
   return {
     state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
     message: `Exited with code ${exit.code}`,

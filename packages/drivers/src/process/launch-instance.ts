@@ -8,7 +8,10 @@ import { Instance, type InstanceContext } from './instance.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 
-/** Instances pretend to run on ten hosts, so that "fails on distinct hosts" rules can be met on one machine. */
+/**
+ * The number of loopback addresses over which instances are spread. Each address looks like a separate host, so that
+ * rules which require failures on several hosts also work on a single machine.
+ */
 const LOOPBACK_HOSTS = 10
 /** The range of the random suffix of an instance id. The suffix keeps ids created in the same millisecond unique. */
 const ID_CHANCE = 36 ** 6

@@ -14,7 +14,7 @@ export interface LauncherHooks {
   /** Whether the scheduler still owns the data directory. */
   isOwner(): boolean
   onLaunched(service: ServiceState, instance: Instance): void
-  /** Called when a service gets a new launch problem, or loses its problem. */
+  /** Called when the reason why a service's instances cannot be launched changes, or when a launch succeeds again. */
   onProblemChange(service: ServiceState): void
 }
 
@@ -84,8 +84,8 @@ export class Launcher {
         definition: service.definition,
         streak: service.streak,
         isStillWanted: () => {
-          // Remove this launch from the pending count immediately. Otherwise the next launch would count it and be
-          // dropped too.
+          // If this launch is no longer needed, remove it from the pending count immediately. Otherwise the next launch
+          // would still count it, consider itself surplus, and be cancelled too.
           if (!this.#isStillWanted(service)) settle()
           return isPending
         },

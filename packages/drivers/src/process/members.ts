@@ -18,8 +18,8 @@ export class Members {
   }
 
   /**
-   * Groups the live processes of a snapshot by the instance's process tree that they belong to, without reading
-   * cgroups.
+   * Assigns the live processes in a snapshot of `/proc` to the instances (process trees) that they belong to. Cgroup
+   * membership is not consulted.
    */
   sort(snapshot: ProcessSnapshot, trees: Iterable<ProcessTree>): Map<ProcessTree, readonly ProcessEntry[]> {
     this.#workplaces.prune(snapshot)

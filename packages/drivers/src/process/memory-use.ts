@@ -6,7 +6,10 @@ import { hasProcess, type ProcessEntry } from './process-table.ts'
 const BYTES_PER_KIB = 1024
 /** Shared memory changes slowly, so a measurement is reused for this long. */
 const LOOK_MS_MIN = 10_000
-/** `Pss_Anon`, `Pss_Shmem` and `SwapPss` of `/proc/PID/smaps_rollup`. */
+/**
+ * Matches the lines of `/proc/PID/smaps_rollup` that count towards a process's memory use: its proportional share of
+ * anonymous, shared and swapped memory, in KiB.
+ */
 const OWN_KIB = /^(?:Pss_Anon|Pss_Shmem|SwapPss): +(\d+) kB$/gm
 /**
  * Matches the total `Pss`, the fallback for older kernels that do not separate anonymous memory from the page cache.
@@ -41,7 +44,8 @@ export class MemoryUse {
    * killing, and may kill only one of several processes.
    */
   async findOveruse(entries: readonly ProcessEntry[], limitBytes: number, nowMs: Millis): Promise<number | null> {
-    // A process enters its cgroup when it starts. If that failed, only this check limits it.
+    // If the cgroup has processes, the kernel enforces the memory limit. If the instance failed to join its cgroup at
+    // startup, only the measurement below enforces it.
     this.#isHeld ||= (this.#cgroup?.listPids().length ?? 0) > 0
     if (this.#isHeld) return this.findKill(limitBytes)
     const usedBytes = await this.measure(entries, limitBytes, nowMs)
@@ -75,7 +79,8 @@ async function readOwnBytes({ pid, rssBytes }: ProcessEntry): Promise<number> {
   try {
     return parseOwnBytes(await readFile(`/proc/${pid}/smaps_rollup`, 'latin1'))
   } catch (error) {
-    // The process has exited, or has changed its user, in which case only its resident memory is readable.
+    // A process that has exited uses no memory. If the file is unreadable because the process has changed its user,
+    // fall back to its resident memory.
     const { code } = error as NodeJS.ErrnoException
     return code === 'ESRCH' || (code === 'ENOENT' && !hasProcess(pid)) ? 0 : rssBytes
   }

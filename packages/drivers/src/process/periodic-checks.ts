@@ -20,7 +20,7 @@ const SWEEP_RARITY = 600
 const ROUND_SHARE_MAX = 0.001
 /** A higher CPU share for the check that detects the exit of adopted processes, because nothing else detects it. */
 const GONE_SHARE_MAX = 0.0025
-/** The longest interval between two rounds. */
+/** The upper limit on the interval of a periodic instance check, however expensive the check is. */
 const ROUND_INTERVAL_MS_MAX = 30_000
 const MICROSECONDS_PER_MS = 1_000
 const BYTES_PER_MIB = 1024 * 1024

@@ -44,7 +44,8 @@ export class PortPool {
       const port = this.#takeCandidate()
       if (port !== null && (await this.#tryPort(port))) reserved.push(port)
     }
-    // Use quarantined ports, oldest first. That is less harmful than starting nothing for two minutes.
+    // If too few ports are free, use recently released (quarantined) ones, oldest first. Reusing a port early is less
+    // harmful than starting no instance until the quarantine ends, by default after two minutes.
     for (const port of reserved.length < count ? [...this.#restsUntilMs.keys()] : []) {
       if (reserved.length === count) break
       if (!this.#restsUntilMs.delete(port)) continue // another launch took it meanwhile

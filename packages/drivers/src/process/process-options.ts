@@ -120,7 +120,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
   }
 }
 
-/** The environment of an instance in an unnamed cluster. */
+/** Computes the default environment of an instance, using `waiter` as the cluster name. */
 function computePlainEnvironment(
   definition: ServiceDefinition,
   allocation: InstanceAllocation,

@@ -63,8 +63,8 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
 }
 
 /**
- * The limit on launches per event loop iteration; each takes milliseconds. In a burst, a low value makes the first
- * services ready sooner, and a high value the last ones.
+ * The limit on launches per event loop iteration; each launch blocks for milliseconds. When many services start at
+ * once, a lower limit gets the first ones ready sooner, and a higher limit finishes the whole burst sooner.
  */
 const LAUNCHES_PER_TURN = 4
 
@@ -216,8 +216,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   /**
-   * Whether the directory's previous owner does not know this instance. It knows only the instances that were adopted
-   * from it.
+   * Whether the scheduler that previously owned the data directory cannot know this instance. That is true for every
+   * instance that this scheduler started itself instead of adopting it.
    */
   isUnheard({ instanceId }: InstanceRef): boolean {
     return !this.#adoptedIds.has(instanceId)
@@ -354,7 +354,12 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       { dataDir: this.#files.dataDir },
       'another scheduler took over the data directory; stopping this one',
     )
-    this.stop().catch(cause => this.#log.error({ cause: String(cause) }, 'cannot stop the replaced scheduler'))
+    this.stop().catch(cause =>
+      this.#log.error(
+        { cause: String(cause) },
+        'cannot stop this scheduler after another took over its data directory',
+      ),
+    )
     return false
   }
 

@@ -84,7 +84,7 @@ export class ProcessTable {
   }
 }
 
-/** A process without its environment. */
+/** The fields of a process that come from `/proc/PID/stat`, which excludes those read from its environment. */
 export type ProcessStat = Omit<ProcessEntry, 'sandbox'>
 
 const statBuffer = Buffer.allocUnsafe(STAT_BYTES_MAX)
@@ -93,7 +93,8 @@ const statBuffer = Buffer.allocUnsafe(STAT_BYTES_MAX)
 export function readStat(pid: number): ProcessStat | null {
   const bytes = readInto(statBuffer, `/proc/${pid}/stat`)
   if (bytes <= 0) return null
-  // The name may contain any character, even parentheses and spaces. One letter and then numbers follow it.
+  // The process name is in parentheses and may itself contain parentheses and spaces, so search for its end from the
+  // right. Only the state letter and numeric fields follow it.
   const nameEnd = statBuffer.lastIndexOf(CLOSING_PARENTHESIS, bytes - 1)
   const nameStart = statBuffer.indexOf(OPENING_PARENTHESIS) + 1
   if (nameStart <= 0 || nameEnd < nameStart) return null

@@ -50,9 +50,11 @@ export function findMembers(
 
 interface TreeIndex {
   readonly trees: readonly ProcessTree[]
-  /** The processes that adopt orphans: init, and a user's systemd above this process. */
+  /**
+   * The pids that become the parent of an orphaned process: init, and any per-user systemd among Waiter's ancestors.
+   */
   readonly reapers: ReadonlySet<number>
-  /** The start time of the oldest tree, in clock ticks. */
+  /** The start time of the oldest instance's main process, in clock ticks since boot. */
   readonly firstTicks: number
   readonly readWorkplace: ReadWorkplace
   readonly byKnown: ReadonlyMap<string, ProcessTree>
@@ -114,7 +116,8 @@ function ownerBySession(index: TreeIndex, entry: ProcessEntry): ProcessTree | un
 }
 
 function ownerByWorkplace(index: TreeIndex, entry: ProcessEntry): ProcessTree | undefined {
-  // Exclude a user's shell in that directory, and its commands: they have a terminal or a live parent.
+  // Do not mistake a person's shell in the instance's directory, or its commands, for processes of the instance. Unlike
+  // a daemon, they have a terminal or a live parent.
   if (entry.terminal !== 0 || entry.startTicks < index.firstTicks || !index.reapers.has(entry.parentPid))
     return undefined
   const tree = index.bySandbox.get(index.readWorkplace(entry) ?? '')

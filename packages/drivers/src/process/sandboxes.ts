@@ -66,8 +66,8 @@ export function cutPath(path: string, folder: string, names: number): string | n
 }
 
 /**
- * Finds a parent directory that not all users may traverse, or returns null. Instances of other users still start below
- * it, but cannot use the path of their own directory.
+ * Finds the outermost directory on this path that not all users may traverse, or returns null. An instance that runs as
+ * another user still starts below such a directory, but cannot open its own files by their absolute path.
  */
 export function findBarrier(directory: string): string | null {
   const parent = dirname(directory)

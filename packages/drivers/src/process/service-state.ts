@@ -120,7 +120,10 @@ export function applyEnded(service: ServiceState, record: InstanceRecord): reado
 
 /** A service counts as idle after this time without use. */
 const IDLE_AFTER_MS = 1_000
-/** The restart delay after an idle instance exits with code 0. It gives the leader time to cancel the replacement. */
+/**
+ * The restart delay after an instance of an idle service exits with code 0. It gives the leader time to scale the
+ * service down instead of having the instance replaced.
+ */
 const IDLE_EXIT_PAUSE_MS = 500
 
 /** Records a failure and schedules the next start: immediately after the first failure, then with back-off. */

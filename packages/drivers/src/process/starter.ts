@@ -21,7 +21,7 @@ export interface Ancestor {
   /** The soft limit on open files, or null if there is none. */
   readonly openFiles: number | null
   readonly ignoresHangUp: boolean
-  /** Whether its environment shows that `nohup` executed it. Its children may inherit that. */
+  /** Whether the process's environment shows that `nohup` started it. Child processes may inherit that evidence. */
   readonly wasNohup: boolean
 }
 
@@ -51,7 +51,8 @@ export function listStarters(pid: number, look: LookAtAncestor = readAncestor): 
  */
 export function isStartedByNohup(pid: number = process.pid, look: LookAtAncestor = readAncestor): boolean {
   const starters = listStarters(pid, look)
-  // The shell's own environment proves nothing, because nohup may have started its terminal.
+  // Ignore the environment of the last ancestor, the user's shell. A trace of nohup there may only mean that the
+  // terminal was started with nohup, not that Waiter was.
   return starters.some(({ ignoresHangUp }) => ignoresHangUp) || starters.slice(0, -1).some(({ wasNohup }) => wasNohup)
 }
 

@@ -174,7 +174,10 @@ export class StateFiles {
 
   #moveAside(path: string, why: string): void {
     const corruptDir = join(this.dataDir, 'corrupt')
-    this.#log.error({ path, why, movedTo: corruptDir }, 'unreadable state file moved aside; its processes are stopped')
+    this.#log.error(
+      { path, why, movedTo: corruptDir },
+      'an unreadable state file is being moved aside; Waiter will stop the processes that it described',
+    )
     try {
       mkdirSync(corruptDir, { recursive: true, mode: 0o700 })
       const kept = readdirSync(corruptDir).sort()

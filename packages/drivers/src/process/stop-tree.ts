@@ -17,7 +17,10 @@ export interface StopTreeDependencies {
   readonly findMembers: (tree: ProcessTree) => Promise<readonly ProcessEntry[]>
   readonly timers: Timers
   readonly log: Logger
-  /** Resolves when the main process has exited. It only ends a wait early, and is not required. */
+  /**
+   * Resolves when the main process has exited, which triggers the next check for remaining processes early. Stopping
+   * also works if it never resolves.
+   */
   readonly exited: Promise<unknown>
   /** Whether the scheduler has been closed. If so, no further signal is sent. */
   isClosed(): boolean

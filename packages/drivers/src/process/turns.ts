@@ -1,6 +1,7 @@
 /**
- * The event loop iterations between the first two tasks of a burst. Reporting a healthy instance takes about this many:
- * connect, send the health check, read the response, review the service, and notify the routers.
+ * The number of event loop iterations between the first two instance launches of a burst. That is about how many it
+ * takes to report the first instance as healthy: connect, send the health check, read the response, review the service,
+ * and notify the routers.
  */
 const FIRST_GAP_TURNS = 8
 
@@ -14,7 +15,7 @@ export class Turns {
   readonly #perTurnMax: number
   readonly #waiting: (() => void)[] = []
   #isRunning = false
-  /** How many turns of this burst have run tasks. */
+  /** The number of event loop iterations that have run tasks since the current burst of tasks began. */
   #steps = 0
   #gapTurns = 0
 

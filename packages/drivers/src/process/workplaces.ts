@@ -11,7 +11,7 @@ const FILES_MAX = 256
 const FOR_WRITING = /^flags:\s*\d*[1-3]$/m
 const REAL_USER = /^Uid:\s*(\d+)/m
 
-/** Returns the instance directory in which an orphan works, or null if there is none. */
+/** Returns the instance working directory that an orphaned process is using, or null if it uses none. */
 export type ReadWorkplace = (entry: ProcessEntry) => string | null
 
 /**

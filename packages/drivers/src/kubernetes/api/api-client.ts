@@ -12,8 +12,8 @@ export const CALL_MS_MAX = 20_000
 /** The response size limit. It is large enough for a page of ReplicaSets with the largest service definitions. */
 const BODY_BYTES_MAX = 128 * 1024 * 1024
 /**
- * The attempt limit for 5xx responses and broken connections. Then the call fails, and the leader retries with the
- * instance count that it wants by then.
+ * The limit on attempts per API call after 5xx responses or broken connections. When it is reached, the call fails, and
+ * the leader later retries the scaling operation with an up-to-date instance count.
  */
 const ATTEMPTS_MAX = 4
 

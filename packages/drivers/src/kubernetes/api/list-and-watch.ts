@@ -37,7 +37,10 @@ export class ListAndWatch<T extends KubeObject> {
   readonly #options: ListAndWatchOptions<T>
   #version = ''
   #nextListMs: Millis = Number.NEGATIVE_INFINITY
-  /** True if the last watch failed or delivered no event, in which case the server may not know `#version`. */
+  /**
+   * True if the last watch failed or delivered no event. The API server may then have been restored from a backup, and
+   * may not know the resource version (`#version`) from which the watch resumes.
+   */
   #isInDoubt = false
   #failures = 0
   /** Interrupts the current watch or back-off. */
@@ -48,7 +51,10 @@ export class ListAndWatch<T extends KubeObject> {
     this.#options = options
   }
 
-  /** Call this before a write. If no event follows, the watch is considered stalled and is reopened. */
+  /**
+   * Call this before writing an object to Kubernetes. Every write causes a watch event, so if none arrives in time, the
+   * watch is considered stalled and is reopened.
+   */
   expectEvent(): void {
     this.#echo ??= this.#options.timers.setTimer(this.#options.times.echoMs, () => {
       this.#echo = undefined
@@ -87,7 +93,10 @@ export class ListAndWatch<T extends KubeObject> {
     else if (!hasStatus(error, 429)) this.#options.onProblem(error)
   }
 
-  /** Detects an etcd restore from backup. After one, a watch from a newer version succeeds but delivers no events. */
+  /**
+   * Whether our resource version is newer than the API server's, which means that etcd was restored from a backup. A
+   * watch from such a version would succeed but deliver no events.
+   */
   async #isVersionFromFuture(): Promise<boolean> {
     if (!this.#isInDoubt) return false
     const { metadata } = await this.#options.api.get<ObjectList<T>>(this.#options.path, { limit: 1 })

@@ -48,8 +48,8 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
   const rules = findRules(user, namespace, policy)
   if (namespace !== policy.namespace) {
     if (rules.length === 0) return `User ${user} may not use namespace ${namespace}. ${HOW_TO_GRANT}`
-    // Refuse env from another user's token outside the default namespace, where the run-as-user might be able to read
-    // it from the pod with kubectl.
+    // A service with environment variables from another user's token may run only in the default namespace. Elsewhere
+    // its run-as-user might be able to read those variables from the pod with kubectl.
     if (envOwnersOf(effective).length > 0)
       return `This service has the env of another user's token, so it cannot run in namespace ${namespace}. Use the token unchanged, or create your own.`
   }
@@ -62,8 +62,8 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
 }
 
 /**
- * Whether a ReplicaSet in this namespace may run the service that it claims to run. Teams can often write to their own
- * namespace, and must not receive the requests of other teams' services that way.
+ * Whether a ReplicaSet in this namespace may run the service that it claims to run. Without this check, a team could
+ * create a ReplicaSet in its own namespace that poses as another team's service and receives its requests.
  */
 export function belongsIn(
   namespace: string,
@@ -71,8 +71,8 @@ export function belongsIn(
   policy: AdoptionPolicy,
 ): boolean {
   if (namespace === policy.namespace) return true
-  // Compute the effective description again from `core`. The service id is a hash of `core`, so `core` can be verified,
-  // but the stored effective description cannot.
+  // Recompute the effective description (with defaults applied) from the core description. The stored effective
+  // description could be forged, whereas `core` can be verified, because the service id contains its hash.
   const effective = computeEffectiveDescription(core, policy.servicesConfig)
   return (
     id.endsWith(computeServiceId(core, '')) &&
@@ -103,7 +103,8 @@ function findRules(user: string, namespace: string, policy: AccessPolicy): reado
 
 function matches(patterns: readonly string[], name: string, user: string): boolean {
   return patterns.some(pattern => {
-    // A user name with a dot or a star could match the names of other users.
+    // Substitute `{user}` only if the user name is a plain DNS label. With a dot or a star in the name, the expanded
+    // pattern could match resources of other users.
     if (pattern.includes(USER) && !DNS_LABEL.test(user)) return false
     const expanded = pattern.replaceAll(USER, user)
     return expanded.endsWith('*') ? name.startsWith(expanded.slice(0, -1)) : name === expanded

@@ -24,9 +24,12 @@ export const ANNOTATIONS = {
   definition: 'waiter/definition',
   /** The leader that changed the ReplicaSet last: its group and its term. */
   leader: 'waiter/leader',
-  /** The `uid` of each pod that a scale-down has removed from the replica count. */
+  /** The annotation that lists the `uid` of each pod for which a scale-down has already lowered the replica count. */
   removed: 'waiter/removed-pods',
-  /** When Waiter last made the controller retry pods that a quota had refused. */
+  /**
+   * The annotation that Waiter sets to the current time to make the ReplicaSet controller retry creating pods that a
+   * resource quota had rejected.
+   */
   retried: 'waiter/retried-at',
   /** Records when the pod's current instance first passed a health check. */
   healthy: 'waiter/healthy',

@@ -10,7 +10,10 @@ import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
 import { isLackOfRoom, toStartError } from './trouble.ts'
 
-/** The tombstone limit. Late events arrive within seconds, and far fewer ReplicaSets are deleted in that time. */
+/**
+ * How many deleted ReplicaSets are remembered, so that late events about them can be ignored. Such events arrive within
+ * seconds, and far fewer ReplicaSets are deleted in that time.
+ */
 const TOMBSTONES_MAX = 10_000
 
 export interface ClusterCacheOptions extends InstanceContext {
@@ -27,7 +30,10 @@ export interface ClusterCacheOptions extends InstanceContext {
  */
 export class ClusterCache {
   readonly services: Map<ServiceId, KubeService> = new Map()
-  /** The services that this leader is creating. Any other new ReplicaSet is unknown to the leader. */
+  /**
+   * The services that this leader is creating right now. A new ReplicaSet of any other service was created by someone
+   * else, so the leader has yet to learn of it.
+   */
   readonly creating: Set<ServiceId> = new Set()
   /** When a pod was last deleted, which freed its share of a quota. */
   podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
@@ -167,8 +173,8 @@ export class ClusterCache {
   }
 
   /**
-   * Schedules a new listing, because the leader adopts services only from listings. A former leader's last call may
-   * create a service after the first listing.
+   * Schedules sending the full list of services to the leader again, because it adopts unknown services only from such
+   * a list. A former leader's last API call may create a service after the first list was sent.
    */
   #relistSoon(): void {
     if (!this.#options.inventory.isListed) return

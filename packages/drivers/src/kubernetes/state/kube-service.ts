@@ -9,11 +9,14 @@ export interface PodEntry {
   facts: PodFacts
   seenAtMs: Millis
   /**
-   * The instance in the pod's container, or undefined while the container is not running. If it is set but has ended,
-   * the pod must be deleted.
+   * The instance in the pod's container, or undefined while the container is not running. If Waiter has marked this
+   * instance as ended although its container still runs, the pod must be deleted.
    */
   instance: RemoteInstance | undefined
-  /** All runs with a restart count below this value have been reported as ended. */
+  /**
+   * Each restart of the pod's container is a new instance. Instances whose restart count is below this value have
+   * already been reported as ended.
+   */
   endedBelow: number
   /** The latest warning in the pod's events, and when the events were last read. */
   warning: Trouble | null
@@ -26,7 +29,10 @@ export interface KubeService {
   /** Undefined if the ReplicaSet was deleted, or if only its pods have been seen so far. */
   set: SetFacts | undefined
   setSeenAtMs: Millis
-  /** Set while the leader considers the service to exist, even if another client deletes its ReplicaSet. */
+  /**
+   * The service's definition. It stays set until the leader deletes the service, even if another Kubernetes client
+   * deletes the ReplicaSet.
+   */
   definition: ServiceDefinition | undefined
   /** All pods that claim to belong to the service, by `uid`. */
   readonly pods: Map<string, PodEntry>
@@ -68,7 +74,7 @@ export function isActive(pod: PodFacts | undefined): boolean {
   return pod !== undefined && !pod.isTerminating && !pod.isFinished
 }
 
-/** Whether the replica count has already been lowered for this pod. */
+/** Whether a scale-down has chosen this pod for deletion and has already lowered the replica count for it. */
 export function isRemoved({ set }: KubeService, { uid }: PodFacts): boolean {
   return set?.removed.has(uid) === true
 }
@@ -91,8 +97,8 @@ export function isServing(entry: PodEntry): boolean {
 }
 
 /**
- * Returns the replica count minus pending removals. The leader lowers its own count when it requests a removal, and
- * events must not raise it again while the removal is in progress.
+ * Returns the replica count minus the pods whose removal is in progress. The leader lowers its own count as soon as it
+ * requests a removal, so reporting the ReplicaSet's unchanged count would wrongly raise it again.
  */
 export function countRequested({ set, pendingRemovals }: KubeService): number {
   if (set === undefined) return 0

@@ -41,7 +41,7 @@ export interface PodFacts {
   readonly isNodeLost: boolean
   /** Set if Waiter has marked the pod for removal. */
   readonly stopReason: string | null
-  /** The instance that has passed a health check of Waiter, and when. */
+  /** Which instance of this pod passed Waiter's health check, and when. Null if none has been recorded on the pod. */
   readonly healthy: { readonly instanceId: InstanceId; readonly atMs: Millis } | null
   /** The current run and the previous one. Empty until the container has started. */
   readonly runs: readonly Run[]

@@ -59,7 +59,8 @@ export function describeFailedCreate(message = ''): Trouble {
  */
 export function readEventTrouble(events: readonly KubeEvent[]): Trouble | null {
   const latest = events
-    // The scheduler's events may be written after the kubelet's first one.
+    // Ignore kube-scheduler events. They can be written after the kubelet's first event, and would then hide its
+    // warning.
     .filter(({ reason }) => reason !== 'Scheduled' && reason !== 'FailedScheduling')
     .sort((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion))
     .at(-1)

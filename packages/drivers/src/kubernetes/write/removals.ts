@@ -87,13 +87,17 @@ export class Removals {
     return { orders, done }
   }
 
-  /** Deletes the pod by name if the controller has not chosen it, and waits until it is gone. */
+  /**
+   * After a scale-down, deletes the pod directly if the ReplicaSet controller has not deleted it, and waits until the
+   * pod is gone.
+   */
   async #verify(service: KubeService, { entry: { facts }, graceMs, instanceId }: Order): Promise<void> {
     const { inventory, pods, log } = this.#options
     const isLeft = (): boolean => isActive(service.pods.get(facts.uid)?.facts)
     await inventory.until(() => !isLeft() || service.set?.isObserved !== false, CONTROLLER_MS_MAX)
     const ownGraceMs = service.definition === undefined ? 0 : computeStopGraceMs(service.definition.effective)
-    // The count is already lowered, so the kill must not fail now. If this call fails, `Upkeep` deletes the pod later.
+    // The replica count is already lowered, so the kill must not be reported as failed. If deleting the pod fails here,
+    // background reconciliation (`Upkeep`) deletes it later.
     if (isLeft() || graceMs < ownGraceMs)
       await pods
         .delete(facts, graceMs)

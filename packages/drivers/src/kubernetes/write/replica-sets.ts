@@ -134,8 +134,8 @@ export class ReplicaSets {
   }
 
   /**
-   * Handles a name conflict. The existing ReplicaSet comes from an earlier attempt, or from another Waiter in the
-   * namespace.
+   * Handles a create call that found a ReplicaSet with the same name. That ReplicaSet was created either by an earlier
+   * attempt of this cluster, and is adopted, or by another Waiter cluster that shares the namespace.
    */
   async #adopt({ id }: ServiceDefinition, { namespace, name }: ObjectName): Promise<void> {
     const { api, cache, specOptions } = this.#options

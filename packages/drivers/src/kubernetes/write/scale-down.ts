@@ -50,8 +50,9 @@ export async function removePods(
   const unready = (): PodEntry[] => stayingPods(service).filter(entry => !entry.facts.isReady && !chosen.has(entry))
   await mark(service, victims, tools)
   await inventory.until(() => !unready().some(isServing), READY_MS_MAX)
-  // The controller deletes unready pods first, regardless of deletion cost. To keep a starting pod, delete the victims
-  // by name. Lowering the count then removes their replacements, which are newer.
+  // The controller deletes unready pods first, regardless of deletion cost, so it would delete a starting pod that must
+  // stay. Instead, delete the chosen pods directly. The controller creates replacements, and lowering the count then
+  // removes those, because they are the newest.
   if (unready().length > 0) {
     await Promise.all(victims.map(({ entry, graceMs }) => pods.delete(entry.facts, graceMs)))
     await untilSeen(inventory, () => !stayingPods(service).some(entry => chosen.has(entry)))
@@ -91,14 +92,18 @@ export async function dropUnstarted(
 function planRemoval(service: KubeService, set: SetFacts, chosen: ReadonlySet<PodEntry>): SetChange | undefined {
   const added = [...chosen].map(({ facts }) => facts.uid).filter(uid => !set.removed.has(uid))
   if (added.length === 0) return undefined
-  // Keep a replica for every other serving pod. If the API was slow, a removed pod's replacement may already serve.
+  // Never lower the count below the number of serving pods that must stay. If the API was slow, the replacement of a
+  // deleted pod may already be serving requests.
   const serving = stayingPods(service).filter(entry => isServing(entry) && !chosen.has(entry)).length
   const replicas = Math.min(set.replicas, Math.max(set.replicas - added.length, serving))
   const earlier = [...set.removed].filter(uid => isActive(service.pods.get(uid)?.facts))
   return { spec: { replicas }, annotations: { [ANNOTATIONS.removed]: [...earlier, ...added].join(',') } }
 }
 
-/** Gives the victims the lowest deletion cost, and clears the marks that an interrupted removal has left. */
+/**
+ * Gives the pods to be removed the lowest deletion cost, so that the controller deletes them first. Also clears that
+ * cost from other pods, where an interrupted scale-down may have left it.
+ */
 async function mark(
   service: KubeService,
   victims: readonly Victim[],

@@ -18,8 +18,8 @@ export interface TermFenceOptions {
 }
 
 /**
- * Keeps the highest term in a Lease, so that a deposed leader stops writing. A newly founded group takes the Lease over, and the
- * leader of the former group stops.
+ * Keeps the highest leader term in a Kubernetes Lease, so that a deposed leader stops writing. If a new Raft group is
+ * founded, its leader takes over the Lease, and the former group's leader stops.
  */
 export class TermFence {
   readonly #options: TermFenceOptions

@@ -44,7 +44,8 @@ export interface UpkeepOptions {
 type Task = () => Promise<void>
 
 /**
- * Runs background reconciliation. Each round derives its work from the cache, so an outage or a crash loses nothing.
+ * Runs background tasks on pods, such as deleting failed ones and reading their events. Each round derives its tasks
+ * from the cached cluster state instead of a queue, so no task is lost in an outage or a crash.
  */
 export class Upkeep {
   readonly #options: UpkeepOptions

@@ -12,7 +12,10 @@ const UNSTORED_FAILOVER_SECS = 60
 
 const CAPABILITIES = ['MULTI_ROLE', 'PARTITION_AWARE', 'TASK_KILLING_STATE', 'GPU_RESOURCES']
 
-/** The framework starts with suppressed offers. Without `frameworkId` the call registers a new framework. */
+/**
+ * Builds the SUBSCRIBE call, which tells the master to send no offers until Waiter asks for them. Without
+ * `frameworkId`, the call registers a new framework.
+ */
 export function createSubscribeCall(settings: FrameworkSettings, frameworkId: string | undefined): object {
   const { name, roles, principal, failoverTimeoutSecs } = settings
   const id = frameworkId === undefined ? undefined : { value: frameworkId }

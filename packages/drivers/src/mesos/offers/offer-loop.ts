@@ -24,8 +24,9 @@ export interface OfferLoopOptions {
 }
 
 /**
- * Responds to every offer of one subscription immediately, and requests offers only while instances are missing. Rounds
- * do not overlap, so a DECLINE or SUPPRESS never arrives after a later REVIVE.
+ * Accepts or declines every Mesos resource offer immediately, and requests offers only while instances are missing.
+ * Batches of offers are handled one at a time, so a call that stops offers (DECLINE, SUPPRESS) never arrives after a
+ * later call that asks for them again (REVIVE).
  */
 export class OfferLoop {
   readonly #options: OfferLoopOptions
@@ -33,8 +34,8 @@ export class OfferLoop {
   readonly #reconciler: Reconciler
   readonly #offers = new Map<string, Offer>()
   /**
-   * The services that were matched against every offer since the last REVIVE. For other services, a decline filter may
-   * be hiding a suitable offer.
+   * The services that have been matched against every offer since Waiter last asked for all offers again (REVIVE). Any
+   * other service might fit an offer that Waiter has declined, and that the master is therefore withholding.
    */
   #covered = new Set<Service>()
   #isSuppressed = true
@@ -110,8 +111,8 @@ export class OfferLoop {
   }
 
   /**
-   * Reconciles unreachable tasks whose agent is sending offers again. Returns their services, which may not need
-   * replacements.
+   * Asks the master for the state of unreachable tasks whose agent is sending offers again. Returns the services of
+   * these tasks, which need no replacements if the tasks turn out to be running.
    */
   #askAboutReturnedTasks(offers: readonly Offer[]): Set<Service> {
     const agentIds = new Set(offers.map(offer => offer.agent_id.value))
@@ -130,7 +131,7 @@ export class OfferLoop {
       const stored = createStoredTask(offers[0], { ...common, serviceId: service.definition.id, ports })
       return { task: await tracker.add(service, stored), resources }
     })
-    // A service may have been deleted during the writes.
+    // Skip tasks that were stopped while they were being written to the store, for example by deleting their service.
     const wanted = (await Promise.all(storing)).filter(({ task }) => task.stopReason === undefined)
     const task_infos = wanted.map(({ task, resources }) => createTaskInfo(task, resources, taskSettings))
     const operations = [{ type: 'LAUNCH', launch: { task_infos } }] as const

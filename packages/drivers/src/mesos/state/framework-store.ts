@@ -112,7 +112,8 @@ export class FrameworkStore {
     const value = record && JSON.stringify(record)
     const attempt = () => this.#options.store.compareAndSet(this.#prefix + name, this.#versions.get(name) ?? 0, value)
     return this.#lock.run(name, async () => {
-      // A conflict usually means that an earlier attempt took effect although it reported an error.
+      // After a version conflict, retry with the current version. A conflict usually means that our own earlier attempt
+      // was written although it reported an error.
       for (let isWritten = false; !isWritten; ) {
         const outcome = await this.#retry(attempt)
         isWritten = outcome.kind === 'written'

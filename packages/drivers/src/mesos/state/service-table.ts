@@ -10,7 +10,10 @@ const OFFER_PATIENCE_MS = 3_000
 export interface Task {
   stored: StoredTask
   readonly service: Service
-  /** The service's count of consecutive failures when this task was launched. Tasks that fail together count once. */
+  /**
+   * The service's count of consecutive failures when this task was launched. It lets several tasks that were launched
+   * together and all fail count as one failure.
+   */
   readonly streak: number
   /** Set once Mesos has reported TASK_RUNNING. */
   instance?: RemoteInstance
@@ -41,7 +44,7 @@ export function countActive({ tasks }: Service): number {
   return [...tasks].filter(isActive).length
 }
 
-/** The services, and which of them wait for offers. */
+/** Holds the services that run on Mesos, and tracks which of them are waiting for resource offers. */
 export class ServiceTable {
   readonly #services = new Map<ServiceId, Service>()
   /** The time at which each service began to wait, oldest first. */

@@ -52,7 +52,10 @@ export class Reconciler {
     Promise.all(rounds).catch(error => this.#subscription.fail(error))
   }
 
-  /** Must be called after the launch of a task, and after each of its updates. */
+  /**
+   * Updates whether the master must still be asked about this task. Call it after launching the task and after each of
+   * its status updates.
+   */
   review(taskId: string): void {
     const { tracker, log } = this.#options
     const task = tracker.tasks.get(taskId)
@@ -71,8 +74,8 @@ export class Reconciler {
 
   /** Starts an implicit reconciliation. Tasks that it does not confirm are reconciled explicitly in the next round. */
   #doubtAll(): void {
-    // Skip tasks without an instance. They are already in `#open`, or their ACCEPT is in flight and the master would
-    // report them as gone.
+    // Skip tasks that have never been reported as running. Either they are already awaiting reconciliation (`#open`),
+    // or their launch call is still in flight, in which case the master would wrongly report them as gone.
     for (const [id, { instance }] of this.#options.tracker.tasks) if (instance !== undefined) this.#open.add(id)
     void this.#subscription.send({ type: 'RECONCILE', reconcile: { tasks: [] } })
   }

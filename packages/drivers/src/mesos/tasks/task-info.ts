@@ -5,7 +5,10 @@ import type { Resource } from '../api/messages.ts'
 import type { Task } from '../state/service-table.ts'
 import { nameOf } from './task-records.ts'
 
-/** Only the agent knows the path of the sandbox, so a shell sets the variables that hold it. */
+/**
+ * A shell command that sets WAITER_SANDBOX when the task starts. Waiter cannot set the variable in advance, because
+ * only the Mesos agent knows the path of the task's working directory.
+ */
 const SET_SANDBOX = 'export WAITER_SANDBOX="$MESOS_SANDBOX";'
 const SET_HOME = 'export HOME="$MESOS_SANDBOX";'
 /** Matches the variables that Waiter itself sets in `env`. They are safe, because no executor reads them. */
@@ -73,14 +76,14 @@ export function createTaskInfo(
     resources,
     command: { ...commandOf(effective), user: settings.user ?? effective['run-as-user'], environment: { variables } },
     container: containerOf(effective, settings),
-    // The command executor ignores a kill policy in the KILL call.
+    // Set the grace period at launch, because the Mesos command executor ignores one that is sent with the KILL call.
     kill_policy: { grace_period: { nanoseconds: Math.round(computeStopGraceMs(effective) * 1e6) } },
     labels: { labels: [{ key: 'waiter/user', value: effective['run-as-user'] }] },
   }
 }
 
 function commandOf({ cmd, image, env }: EffectiveDescription): object {
-  // Without a shell and a value, Mesos runs the entry point of the image.
+  // If the service has an image but no command, `shell: false` makes Mesos run the image's entry point.
   if (image !== undefined) return cmd ? { shell: true, value: `${SET_SANDBOX} ${cmd}` } : { shell: false }
   // Bash runs the command, as it does for a local process.
   const script = `${SET_SANDBOX}${'HOME' in env ? '' : SET_HOME} exec /bin/bash -c "$1"`

@@ -11,7 +11,8 @@ const PHASES: Readonly<Record<string, TaskPhase>> = {
   TASK_RUNNING: 'running',
   TASK_KILLING: 'killing',
   TASK_UNREACHABLE: 'unreachable',
-  // A master that has lost its registry reports this state for tasks that are still running.
+  // TASK_UNKNOWN does not prove that the task has ended: a master that has lost its registry of agents reports it for
+  // tasks that are still running.
   TASK_UNKNOWN: 'unreachable',
   TASK_LOST: 'gone',
   TASK_DROPPED: 'gone',

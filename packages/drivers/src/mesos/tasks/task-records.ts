@@ -6,7 +6,7 @@ import type { StoredTask } from '../state/framework-store.ts'
 
 const DEFAULT_AGENT_PORT = 5051
 
-/** Each attempt to launch gets a new id, so no id can be launched twice. */
+/** Creates the stored record of a new task. Each launch attempt gets a new task id, so no id is launched twice. */
 export function createStoredTask(
   { agent_id, hostname, url }: Offer,
   launch: Pick<StoredTask, 'serviceId' | 'frameworkId' | 'ports' | 'launchedAtMs'>,

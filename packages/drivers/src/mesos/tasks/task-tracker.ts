@@ -37,7 +37,7 @@ export interface TaskTrackerOptions {
   readonly timers: Timers
   readonly signal: AbortSignal
   readonly log: Logger
-  /** Does nothing while the framework is not subscribed. */
+  /** Sends a KILL call for the task to the Mesos master. Does nothing while Waiter is not subscribed to the master. */
   sendKill(name: TaskName): void
 }
 
@@ -161,8 +161,8 @@ export class TaskTracker {
   }
 
   /**
-   * Raises the requested count to include surplus tasks. They may be serving requests, so the leader must drain them
-   * first.
+   * Raises the requested count if more tasks are active than requested. The surplus tasks may be serving requests, so
+   * they are left for the leader to drain and scale down instead of being killed here.
    */
   #coverActive(service: Service): void {
     const active = countActive(service)

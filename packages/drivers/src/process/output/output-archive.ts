@@ -6,14 +6,17 @@ import type { OutputChunk } from '@waiter/schedulers'
 
 /** The size limit of a segment. It is small, because readers parse a whole segment at once. */
 const SEGMENT_BYTES_MAX = 256 * 1024
-/** Retention removes whole segments, so each one covers at most this share of a service's limits. */
+/**
+ * The largest fraction of a service's output retention limits that one archive file (segment) may cover. Old output is
+ * deleted a whole file at a time, so larger files would lose too much at once.
+ */
 const SEGMENT_SHARE = 1 / 4
 /** The limit on the number of segments, because each one has an entry in memory. */
 export const SEGMENTS_MAX = 50_000
 const SEGMENT_NAME = /^(.+)\.([0-9a-z]{1,11})\.jsonl$/
 /**
- * Positions are the sequence numbers of output chunks. They start at the current time in microseconds, or this far past
- * the newest segment if the clock was set back.
+ * Archived output chunks have increasing sequence numbers (positions), which start at the current time in microseconds.
+ * If the clock was set back, they start this far past the first position of the newest archive file instead.
  */
 const POSITION_GAP = 1_000_000
 

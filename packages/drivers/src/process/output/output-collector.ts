@@ -41,8 +41,8 @@ interface Followed {
 }
 
 /**
- * The read offsets from which the next process resumes. They are saved after the chunks, so a crash may duplicate
- * lines.
+ * How far each instance's output files have been archived, so that Waiter can resume after a restart. The offsets are
+ * saved after the output itself, so a crash may archive some lines twice.
  */
 interface Progress {
   readonly source: string

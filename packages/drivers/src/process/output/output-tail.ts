@@ -3,9 +3,12 @@ import type { Millis } from '@waiter/base'
 import { findLineStart, splitLines } from '@waiter/schedulers/driver'
 import { openOwnFile } from '../log-files.ts'
 
-/** If more output than this is unread, only the newest piece is kept. */
+/** If more than this many bytes of an output file are unread, the older output is skipped and only the end is read. */
 export const BACKLOG_BYTES_MAX: number = 4 * 1024 * 1024
-/** Copying blocks the process, which may be the leader. So a backlog is copied in pieces of this size. */
+/**
+ * The limit on bytes copied from an output file at once. Copying blocks the event loop of this process, which may also
+ * be the cluster's leader.
+ */
 export const PIECE_BYTES_MAX: number = 256 * 1024
 /** A line without a line feed counts as complete after this time. */
 const UNFINISHED_MS_MAX = 2_000

@@ -23,7 +23,8 @@ export async function readArchive(archive: OutputArchive, source: string, query:
   let chunks: OutputChunk[] = []
   let limit = Number.POSITIVE_INFINITY
   for (const segment of segments) {
-    // Segments of different services overlap, so even a full page may need chunks from the next segment.
+    // Stop only when a segment (archive file) lies entirely beyond the page. A full page is not enough, because
+    // segments of different services overlap in time, so the next one may still hold chunks that belong in the page.
     if (nearestOf(segment) > limit) break
     chunks = chunks.concat((await readSegment(archive, segment)).filter(isWanted))
     chunks.sort((a, b) => direction * (a.position - b.position))

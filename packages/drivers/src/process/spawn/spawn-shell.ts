@@ -57,7 +57,7 @@ export async function spawnShell(wanted: ShellSpawn, warn: Warn): Promise<Child>
   }
   return {
     pid,
-    // A child is not reaped before the event loop turns, so its entry exists even if it has ended already.
+    // Node reaps a child only in a later event loop iteration, so `/proc/PID/stat` exists even if the child has exited.
     startTicks: readStat(pid)?.startTicks ?? 0,
     exited: new Promise(resolve => child.once('exit', (code, signal) => resolve({ code, signal }))),
     unref: () => child.unref(),

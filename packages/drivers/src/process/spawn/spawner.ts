@@ -2,7 +2,10 @@ import type { Logger, Millis } from '@waiter/base'
 import { ForkServer } from './fork-server.ts'
 import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
 
-/** This many consecutive starts count as a burst. Starting the fork server costs about as much as these starts. */
+/**
+ * After this many instance starts in quick succession, Waiter starts a helper process (the fork server) that spawns
+ * instances more cheaply. Starting the helper costs about as much as this many direct starts.
+ */
 const BURST_STARTS = 10
 /** A longer pause between two starts ends the burst. */
 const BURST_PAUSE_MS_MAX = 1000
