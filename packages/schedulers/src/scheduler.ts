@@ -189,7 +189,10 @@ export interface ServiceRecord {
   readonly startError?: StartError | null
   /** Set if stopping other instances may help. The leader then redistributes capacity. Hosts on 0.1.0 never set it. */
   readonly noRoom?: NoRoom | undefined
-  /** How many requested instances have been scheduled, even if not running yet. Defaults to the running count. */
+  /**
+   * How many of the requested instances have been assigned to a machine, even if they are not running yet. Defaults to
+   * the number of running instances.
+   */
   readonly placed?: number
   /** The running instances and the most recently ended ones (10 failed, 12 killed). */
   readonly instances: readonly InstanceRecord[]
@@ -242,7 +245,10 @@ export interface InstanceRecord extends InstanceRef {
    * counts as requested. An ended instance keeps the value if its connections may not have been closed.
    */
   readonly hostContact?: 'lost' | 'given-up'
-  /** Set if the leader checks the instance's health, so that `state` is current even if its host is unreachable. */
+  /**
+   * Set if the leader, rather than the instance's host, runs the health checks. `state` then stays current even while
+   * the host is reported as unreachable.
+   */
   readonly isStillChecked?: true
   /** Set if the platform can remove the instance even though its host is unreachable. */
   readonly isRemovable?: true

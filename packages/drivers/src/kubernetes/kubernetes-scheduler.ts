@@ -23,7 +23,10 @@ import { BACKGROUND_DELAY_MS } from './times.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
 import { dropUnstarted } from './write/scale-down.ts'
 
-/** How long an operation waits for the initial list of objects. After that it fails, and the leader retries it. */
+/**
+ * How long a scheduler operation waits for Waiter's first list of ReplicaSets and pods. After that the operation fails,
+ * and the leader retries it.
+ */
 const LISTING_MS_MAX = 30_000
 
 export interface KubernetesParts extends RemovalsOptions {

@@ -1,10 +1,16 @@
 /** The intervals of the scheduler. Tests shorten them. */
 export interface Times {
-  /** The server ends each watch after this time, and sends a bookmark just before. */
+  /** The lifetime of a Kubernetes watch. The API server sends a bookmark event just before it ends the watch. */
   readonly watchSecs: number
-  /** A watch that is silent for this long, which exceeds its lifetime, is assumed to have a half-open connection. */
+  /**
+   * A watch that delivers nothing for this long is assumed to have a dead connection. The value exceeds `watchSecs`,
+   * after which the API server would have ended a working watch.
+   */
   readonly silenceMs: number
-  /** A watch is reopened if it does not show Waiter's own write within this time. That normally takes milliseconds. */
+  /**
+   * How long Waiter waits for the watch event caused by its own write before it reopens the watch as stalled. The event
+   * normally arrives within milliseconds.
+   */
   readonly echoMs: number
   /** The interval between full lists, which pick up any change that a watch has missed. */
   readonly listEveryMs: number

@@ -58,7 +58,8 @@ export class AppChanges {
   }
 
   /**
-   * Lowers the instance count, but never below the number of tasks, because Marathon would then choose which to kill.
+   * Lowers the app's instance count, but never below its number of tasks. With a lower count Marathon, rather than
+   * Waiter, would choose which tasks to kill.
    */
   async lower(id: ServiceId, to: number): Promise<boolean> {
     const app = await this.#options.apps.refresh(appIdOf(id))

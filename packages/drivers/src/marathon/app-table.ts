@@ -20,7 +20,10 @@ export class AppTable {
   /** Reads that have not started yet, by app id. A burst of events shares one read. */
   readonly #queued = new Map<string, Promise<MarathonApp | undefined>>()
   readonly #reading = new Set<string>()
-  /** Apps that were read while the listing was under way. The listing may be older than those reads. */
+  /**
+   * The ids of apps that were read individually while the request for all apps was in flight. The response to that
+   * request may be older than those reads.
+   */
   #overlapping: Set<string> | undefined
 
   constructor(options: AppTableOptions) {

@@ -23,7 +23,10 @@ export interface FollowOptions {
   readonly signal: AbortSignal
 }
 
-/** Keeps the app table up to date until the signal aborts. An event only triggers a new read of its app. */
+/**
+ * Keeps the cache of Marathon apps up to date until the signal aborts. Each Marathon event causes its app to be read
+ * again from the API.
+ */
 export async function followMarathon(options: FollowOptions): Promise<void> {
   const { reachability, timers, signal } = options
   let failures = 0

@@ -9,8 +9,8 @@ import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
 
 export const TASK_ID_FIELD = 'marathon/task-id'
 /**
- * The limit on task-ended events kept until the app is next read. Further ended tasks are reported without Marathon's
- * message.
+ * How many events about ended tasks are buffered until the app is next read from Marathon. Tasks beyond the limit are
+ * still reported as ended, but without Marathon's explanation.
  */
 const PENDING_ENDS_MAX = 1_000
 

@@ -116,8 +116,8 @@ export class MarathonScheduler implements Scheduler {
   }
 
   /**
-   * Updates only the cached definition, because changing the app would restart its tasks. Each new leader reapplies the
-   * overrides.
+   * Updates only Waiter's cached service definition, because changing the Marathon app would restart its tasks. The
+   * update need not be stored here, because each new leader applies the service's overrides again.
    */
   update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     return this.#change(definition.id, fence, async () => this.#apps.get(appIdOf(definition.id))?.redefine(definition))

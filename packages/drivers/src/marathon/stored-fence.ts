@@ -5,7 +5,7 @@ import { fencedError, type LeaderStore, type StoreEntry } from '@waiter/schedule
 export interface StoredFenceOptions {
   readonly store: LeaderStore
   readonly platform: string
-  /** The group of control nodes. Terms of different groups cannot be compared. */
+  /** Identifies the Raft group that elects the leaders. Terms of different groups cannot be compared. */
   readonly group: string
 }
 

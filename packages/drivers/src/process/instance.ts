@@ -59,7 +59,10 @@ export interface InstanceSetup {
   readonly sandbox: string
   readonly pid: number
   readonly startTicks: number
-  /** Null when nothing reports the exit: the process was adopted, or its fork server has gone. */
+  /**
+   * The child process handle. Null if Waiter gets no exit event for the process, because an earlier Waiter started it,
+   * or because the helper process that spawned it (the fork server) has exited.
+   */
   readonly child: Child | null
   readonly cgroup: Cgroup | null
   /** The number of consecutive failures of the service when this instance started. */
@@ -391,7 +394,8 @@ export class Instance {
     else this.#context.ports.release(ports)
     const removal = this.setup.cgroup === null ? undefined : removeWhenEmpty(this.setup.cgroup, this.#context.log)
     this.#context.onFinish(this)
-    // Waiter exits after its last instance, so the cgroup must be removed before then.
+    // Count the instance as finished only once its cgroup is removed, because a Waiter that is shutting down exits as
+    // soon as its last instance has finished.
     this.#finished.resolve(removal)
   }
 

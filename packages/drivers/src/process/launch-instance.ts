@@ -23,7 +23,8 @@ export interface Launch {
   readonly definition: ServiceDefinition
   readonly streak: number
   /**
-   * Checked before and after the spawn, because the service may be scaled down or the scheduler replaced at any time.
+   * Whether the instance is still needed. It is checked before and after the spawn, because the service may be scaled
+   * down, or another scheduler may take over, at any time.
    */
   isStillWanted(): boolean
 }

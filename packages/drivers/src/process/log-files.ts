@@ -28,7 +28,7 @@ export const LOG_COPIES_KEPT = 2
 export interface LastWords {
   /** Last lines of stderr: at most 20 lines and 2 KiB; empty when it cannot be read. */
   readonly stderrTail: string
-  /** The last lines of stdout. Absent if stdout is empty or stderr is not. */
+  /** The last lines of stdout. Present only if stderr is empty and stdout is not. */
   readonly stdoutTail?: string
 }
 

@@ -4,7 +4,9 @@ import type { Cgroup } from './cgroup.ts'
 import { hasProcess, type ProcessEntry } from './process-table.ts'
 
 const BYTES_PER_KIB = 1024
-/** Shared memory changes slowly, so a measurement is reused for this long. */
+/**
+ * How long an exact measurement of an instance's memory is reused. It is expensive, and shared memory changes slowly.
+ */
 const LOOK_MS_MIN = 10_000
 /**
  * Matches the lines of `/proc/PID/smaps_rollup` that count towards a process's memory use: its proportional share of

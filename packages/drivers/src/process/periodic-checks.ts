@@ -18,7 +18,10 @@ const SWEEP_RARITY = 600
  * takes 20 ms, so it runs every 20 s.
  */
 const ROUND_SHARE_MAX = 0.001
-/** A higher CPU share for the check that detects the exit of adopted processes, because nothing else detects it. */
+/**
+ * The fraction of a CPU core that may be spent polling for the exit of processes that an earlier Waiter started. It is
+ * higher than for the other periodic checks, because these processes send no exit event.
+ */
 const GONE_SHARE_MAX = 0.0025
 /** The upper limit on the interval of a periodic instance check, however expensive the check is. */
 const ROUND_INTERVAL_MS_MAX = 30_000

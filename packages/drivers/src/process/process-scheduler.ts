@@ -420,7 +420,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     return service.deletion
   }
 
-  /** If the service's file cannot be removed, its instances stop anyway, and the service stays without instances. */
+  /**
+   * Stops a service's instances and removes the service. If its state file cannot be deleted, the instances are still
+   * stopped, but the service remains, with no instances.
+   */
   async #remove(service: ServiceState, reason: string, graceMs: number): Promise<void> {
     const { id } = service.definition
     let failure: WaiterError | undefined

@@ -14,7 +14,10 @@ export interface ProcessTree {
   readonly cgroup?: Cgroup | null
   /** The instance's working directory, which `WAITER_SANDBOX` names in everything it starts. */
   readonly sandbox: string
-  /** Known members, by {@link processKey}. They stay members even if their session and parent change. */
+  /**
+   * The processes already known to belong to the instance, by {@link processKey}. They keep belonging to it even if
+   * their session and parent change.
+   */
   known: ReadonlySet<string>
 }
 

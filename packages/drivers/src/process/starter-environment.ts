@@ -1,5 +1,8 @@
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
-/** Only the PATH, locale and time zone are inherited. Any other variable could be a secret. */
+/**
+ * Matches the variables that instances inherit from Waiter's environment: PATH, locale and time zone. Any other
+ * variable could hold a secret.
+ */
 const PASSED_ON = /^(?:PATH|LANG|LC_[A-Z]+|TZ)$/
 
 /** The variables that instances inherit from the shell that started Waiter: only PATH, locale and time zone. */

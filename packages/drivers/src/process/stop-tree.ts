@@ -4,7 +4,9 @@ import { waitAtMost } from '@waiter/schedulers/driver'
 import { isAlive, type ProcessEntry } from './process-table.ts'
 import { processKey, type ProcessTree } from './process-tree.ts'
 
-/** The delay before the first check after a signal. Most processes exit within it. */
+/**
+ * The delay between signalling an instance's processes and first checking whether they have exited. Most have by then.
+ */
 const POLL_FIRST_MS = 2
 const POLL_GROWTH = 1.5
 const POLL_MAX_MS = 100

@@ -18,7 +18,7 @@ export interface CompositeViewOptions {
 export class CompositeView {
   readonly #options: CompositeViewOptions
   readonly #hub = new EventHub(() => this.#list(), { isReady: false })
-  /** Services that the leader has asked for, and that their platform has not announced yet. */
+  /** Services that the leader has asked a platform to create, and that the platform has not reported yet. */
   readonly #expected = new Map<ServiceId, { readonly link: PlatformLink; readonly state: ServiceState }>()
 
   constructor(options: CompositeViewOptions) {

@@ -10,10 +10,13 @@ import { SchedulerMirror } from '../scheduler-mirror.ts'
 import { pause, type Timers } from '../timers.ts'
 import { Checkpoint, type SavedService } from './checkpoint.ts'
 
-/** How long a new leader waits for a platform's first listing. Scaling is paused on all platforms until then. */
+/** How long a new leader waits for a platform to list its services. Scaling is paused on all platforms meanwhile. */
 const FIRST_LISTING_MS_MAX = 2_000
 const OUTAGE_CHECK_EVERY_MS = 250
-/** A call waits this long for an outage to end. Then it fails, and the leader decides whether it is still needed. */
+/**
+ * How long a scheduler call waits for an unreachable platform to recover. The call then fails, and the leader decides
+ * whether to repeat it.
+ */
 const RECOVERY_WAIT_MS = 5_000
 
 /**

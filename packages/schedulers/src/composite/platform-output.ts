@@ -8,7 +8,8 @@ export const PLATFORM_INSTANCES_MAX = 16
 const STREAMS = ['stdout', 'stderr'] as const
 
 /**
- * Reads output from a remote platform. Its lines have no timestamps, so the query's time range selects whole instances.
+ * Reads instance output from a remote platform such as Kubernetes. The lines have no timestamps, so the query's time
+ * range only selects which instances are read, not which of their lines.
  */
 export async function readPlatformOutput(
   driver: Pick<Scheduler, 'readLog'>,

@@ -30,7 +30,7 @@ export interface FleetSchedulerOptions {
   readonly name?: string
   readonly timers?: Timers
   readonly limits?: ContactLimits
-  /** How long the first commands wait for hosts that have not responded yet. */
+  /** How long a new leader's first scheduler calls wait for hosts that have not listed their instances yet. */
   readonly firstWordMsMax?: number
   readonly log?: Logger
 }
@@ -161,7 +161,10 @@ export class FleetScheduler implements Scheduler {
     })
   }
 
-  /** Lowers the count on hosts that have not started all their requested instances. */
+  /**
+   * Lowers a service's requested count towards `to` without stopping any instance, by cancelling instances that hosts
+   * have not started yet.
+   */
   async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
     let isLowered = false
     await this.#inTurn(id, fence, async () => {

@@ -15,7 +15,10 @@ export class FleetView {
    * deletes them.
    */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
-  /** The requested counts that watchers see, unchanged, while a service's instances are being moved between hosts. */
+  /**
+   * The frozen requested count of each service whose instances are being moved between hosts. Watchers see this count
+   * instead of the temporarily changing sum over the hosts.
+   */
   readonly #counts = new Map<ServiceId, number>()
 
   constructor(followers: ReadonlyMap<string, HostFollower>) {

@@ -8,7 +8,10 @@ import type { ProbeResult } from './health-probe.ts'
  * a temporary one during startup.
  */
 const STEADY_MS = 1_000
-/** A starting instance is checked many times a second, but at most one failure counts in this interval. */
+/**
+ * At most one failed health check of a starting instance is counted per this interval, because such an instance is
+ * checked many times a second.
+ */
 const START_FAILURE_EVERY_MS = 1_000
 
 /** One health check and its result. */

@@ -9,7 +9,10 @@ import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
 const FIRST_PROBE_MS = 2
 /** The shortest probe interval while an instance starts. A refused connection costs about 100 µs. */
 const STARTING_PROBE_MS_MIN = 4
-/** The shortest probe interval right after the spawn. A small server listens within 10 ms. */
+/**
+ * The shortest health probe interval just after a process is spawned. It is this short because a small server starts
+ * listening within 10 ms.
+ */
 const EARLY_PROBE_MS_MIN = 1
 const EARLY_MS = 40
 /** The shortest probe interval while responses are not 2xx. It is longer because a status page may be expensive. */
@@ -41,11 +44,14 @@ const RESTING_INTERVAL_MS_MAX = 300_000
  * when an unused service gets requests again.
  */
 const CROWD_DISTANCE_MS = 2
-/** The first interval of a healthy instance is shortened by up to this fraction, as jitter. */
+/**
+ * The first health check interval after an instance becomes healthy is randomly shortened by up to this fraction, so
+ * that instances that started together are not checked together.
+ */
 const FIRST_INTERVAL_CUT_MAX = 0.5
 /** The initial timeout of a check during startup. It doubles after each timeout, to allow slow health pages. */
 const ANSWER_MS_MIN = 1000
-/** The timeout of a check for an instance that has served. */
+/** The timeout of a health check for an instance that has been healthy before. */
 const ANSWER_MS_MAX = 5000
 /**
  * A health check without a response is reported as late after this time, so that the instance can be marked as busy

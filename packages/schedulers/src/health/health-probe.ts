@@ -3,7 +3,7 @@ import { connect as connectTcp, isIPv4, type Socket } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import type { BackendProto } from '@waiter/services'
 
-/** A longer status line is not valid HTTP. */
+/** The size limit of the status line in a health check response. A longer line is treated as invalid HTTP. */
 const STATUS_LINE_BYTES_MAX = 8 * 1024
 /** Up to this much of the body is read, so that a simple server does not see its response aborted. */
 const BODY_BYTES_MAX = 64 * 1024

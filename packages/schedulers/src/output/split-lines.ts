@@ -3,7 +3,7 @@ export const CHUNK_BYTES_MAX: number = 16 * 1024
 const LINE_FEED = 0x0a
 const CHARACTER_BYTES_MAX = 4
 
-/** Whole lines, and the offset at which the next ones begin. */
+/** One or more complete lines of output (`text`), and the byte offset at which the next line begins (`end`). */
 export interface Lines {
   readonly text: string
   readonly end: number

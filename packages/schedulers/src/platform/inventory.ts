@@ -66,7 +66,10 @@ export class Inventory {
     this.wake()
   }
 
-  /** Sends watchers a new listing. The leader needs one to notice that somebody else has deleted a service. */
+  /**
+   * Sends watchers the full list of services again. The leader needs such a list to notice that a service was deleted
+   * on the platform by someone else.
+   */
   relist(): void {
     if (this.#isListed) this.#hub.relist()
   }
@@ -164,7 +167,7 @@ export class Inventory {
     return this.#conditions.until(isTrue, timeoutMs)
   }
 
-  /** Makes `until` check again, after a change in the driver's own state. */
+  /** Makes pending `until` calls recheck their conditions. A driver calls this after its own state has changed. */
   wake(): void {
     this.#conditions.wake()
   }

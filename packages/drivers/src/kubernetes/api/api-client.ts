@@ -29,7 +29,7 @@ interface Call {
 export interface ApiClientOptions {
   readonly connection: Connection
   readonly timers: Timers
-  /** Aborts all calls, because a deposed leader must not retry its writes. */
+  /** Aborts all API calls when this node stops leading, so that a deposed leader does not retry its writes. */
   readonly signal: AbortSignal
 }
 

@@ -2,7 +2,10 @@ import { WaiterError } from '@waiter/base'
 import type { Status } from './objects.ts'
 
 const MESSAGE_CHARS_MAX = 2_000
-/** Caps `Retry-After`, so that a proxy cannot suspend a watch for hours. */
+/**
+ * The longest `Retry-After` delay that is honored, so that a proxy in front of the API server cannot make Waiter wait
+ * for hours before it reopens a watch.
+ */
 const RETRY_AFTER_MS_MAX = 60_000
 
 /** A call that the API server refused, or did not answer. */

@@ -69,7 +69,10 @@ function loadFile(config: KubeConfig, file: string): void {
   config.makePathsAbsolute(dirname(file))
 }
 
-/** Detects the client library's fallback: without any kubeconfig, it would connect to a port on localhost. */
+/**
+ * Whether the Kubernetes client library found no kubeconfig and fell back to its built-in default, which connects to a
+ * port on localhost.
+ */
 function isFallback(config: KubeConfig): boolean {
   return config.getCurrentContext() === 'loaded-context'
 }

@@ -26,7 +26,7 @@ export interface AccessPolicy {
 }
 
 export interface AdoptionPolicy extends AccessPolicy {
-  /** Needed because a service's profile may set its namespace. */
+  /** The configuration that defines profiles (named sets of service defaults), which may set a service's namespace. */
   readonly servicesConfig: ServicesConfig
 }
 

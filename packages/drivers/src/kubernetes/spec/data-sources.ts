@@ -22,7 +22,7 @@ export function renderDataSources(effective: EffectiveDescription): DataFields {
 function add(fields: DataFields, kind: 'configMap' | 'secret', { name, key, env, path }: DataSource): void {
   if (path !== undefined) {
     const volume = `waiter-data-${fields.volumes.length}`
-    // Without `items`, a misspelt key would be mounted as an empty directory.
+    // Name the key in `items`, so that a misspelt key fails the mount instead of appearing as an empty directory.
     const items = key === undefined ? undefined : [{ key, path: key }]
     fields.volumes.push({ name: volume, [kind]: { [kind === 'secret' ? 'secretName' : 'name']: name, items } })
     fields.volumeMounts.push({ name: volume, mountPath: path, subPath: key, readOnly: true })

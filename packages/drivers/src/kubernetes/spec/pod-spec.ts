@@ -106,7 +106,8 @@ function createAppContainer(
 }
 
 /**
- * Creates a sidecar or init container. Without a memory limit, it is limited to its request or the service's memory.
+ * Creates a sidecar or init container. If its template sets no memory limit, the limit is the container's memory
+ * request or, without one, the service's memory.
  */
 function createOtherContainer(
   template: TemplateContainer,

@@ -50,7 +50,10 @@ export class ClusterCache {
     this.#options = options
   }
 
-  /** @param readAtMs the start time of the consistent read that returned the object, if it came from one */
+  /**
+   * Adds or updates a ReplicaSet in the cache. If the object came from a direct API read rather than a watch event,
+   * `readAtMs` is the time at which that read began.
+   */
   changeSet(object: ReplicaSet, readAtMs: Millis = Number.NEGATIVE_INFINITY): void {
     const { policy, timers, log } = this.#options
     const { uid, namespace, name, deletionTimestamp } = object.metadata
@@ -196,8 +199,8 @@ export class ClusterCache {
 }
 
 /**
- * Whether `next` replaces the cached ReplicaSet. A consistent read replaces anything seen earlier, even with a lower
- * version, because etcd may have been restored.
+ * Whether `next` is newer than the cached ReplicaSet. The result of a direct API read replaces anything cached before
+ * that read began, even if its resource version is lower, because etcd may have been restored from a backup.
  */
 function supersedes(next: SetFacts, readAtMs: Millis, { set, setSeenAtMs }: KubeService): boolean {
   if (set === undefined) return true

@@ -69,7 +69,7 @@ export class ClusterWatch {
     void this.#beat()
   }
 
-  /** Call this before a write, so that a stalled watch is detected. */
+  /** Call this before writing to Kubernetes. If no watch event follows the write, the watch is reopened as stalled. */
   expectEvent(resource: Resource, namespace: string): void {
     for (const feed of this.#feedsOf(namespace)) if (feed.resource === resource) feed.watch.expectEvent()
   }

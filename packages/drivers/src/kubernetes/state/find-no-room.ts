@@ -14,7 +14,8 @@ const PATTERNS: readonly (readonly [PlatformResource, RegExp])[] = [
 const FITS_NO_NODE = /preemption: 0\/(\d+) nodes are available: \1 Preemption is not helpful/
 
 /**
- * Returns the exhausted resources, or undefined if stopping other pods cannot help (e.g. no node matches the selector).
+ * Returns the resources whose shortage keeps a service's pods from starting. Returns undefined if stopping other pods
+ * cannot help, for example because no node matches the node selector.
  */
 export function findNoRoom(trouble: Trouble | null, set: SetFacts | undefined): NoRoom | undefined {
   if (trouble === null || set === undefined || !isLackOfRoom(trouble) || FITS_NO_NODE.test(trouble.message))

@@ -6,7 +6,7 @@ import { readPodTrouble, type Trouble } from './trouble.ts'
 
 /** One run of the pod's container, which is one instance. */
 export interface Run {
-  /** The container's restart count at the start of this run. */
+  /** The container's restart count when this instance started. Each restart of the container is a new instance. */
   readonly restarts: number
   readonly instanceId: InstanceId
   readonly startedAtMs: Millis
@@ -75,8 +75,9 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
 }
 
 /**
- * Detects a NotReady node without needing permission to read nodes. The kubelet changes `Ready` and `ContainersReady`
- * together, unless a readiness gate is closed, but the node controller changes only `Ready`.
+ * Whether the pod's node is NotReady, inferred from the pod so that Waiter needs no permission to read nodes. On a lost
+ * node, the node controller sets `Ready` to false but leaves `ContainersReady` true. The kubelet changes both together,
+ * unless a readiness gate is closed.
  */
 function isNodeLost({ conditions = [] }: Pod['status'] = {}): boolean {
   const ready = conditions.find(({ type }) => type === 'Ready')

@@ -5,7 +5,10 @@ import { ANNOTATIONS } from '../spec/names.ts'
 import { describeFailedCreate, type Trouble } from './trouble.ts'
 
 const PORTS_MAX = 10
-/** The parameters that instances and their health checks require. */
+/**
+ * The service parameters, with their types, that a definition read from a ReplicaSet must have, because instances and
+ * their health checks depend on them.
+ */
 const NEEDED_TYPES = {
   env: 'object',
   ports: 'number',
@@ -15,7 +18,7 @@ const NEEDED_TYPES = {
   'run-as-user': 'string',
 }
 
-/** Identifies a leader. Terms increase within a group, and are not comparable across groups. */
+/** Identifies a leader by its Raft group and term. Terms of different Raft groups cannot be compared. */
 export interface LeaderMark {
   readonly group: string
   readonly term: Term

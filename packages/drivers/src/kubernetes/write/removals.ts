@@ -6,7 +6,10 @@ import { isActive, isRunning, type KubeService, type PodEntry } from '../state/k
 import { removePods, type ScaleDownTools } from './scale-down.ts'
 import type { TermFence } from './term-fence.ts'
 
-/** How long to wait for the ReplicaSet controller, which by default deletes only 20 pods per second. */
+/**
+ * How long to wait for the ReplicaSet controller to delete a pod after a scale-down. By default the controller deletes
+ * only 20 pods per second.
+ */
 const CONTROLLER_MS_MAX = 10_000
 /** How long to wait for a pod to disappear after its grace period. A pod on a lost node never disappears. */
 export const GONE_MS_MAX = 10_000

@@ -89,8 +89,8 @@ export class ReplicaSets {
   }
 
   /**
-   * Touches the ReplicaSet so that the controller retries a rejected pod at once, instead of backing off for up to 16
-   * minutes.
+   * Updates an annotation on the ReplicaSet, which makes its controller retry creating rejected pods at once instead of
+   * backing off for up to 16 minutes.
    */
   async retry({ set }: KubeService): Promise<void> {
     if (set === undefined) return

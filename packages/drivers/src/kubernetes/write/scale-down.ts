@@ -15,9 +15,15 @@ import type { SetFacts } from '../state/read-replica-set.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets, SetChange } from './replica-sets.ts'
 
-/** How long to wait for a write to appear in the watch. This is enough to detect a stalled watch and reopen it. */
+/**
+ * How long a scale-down waits for its changes to pods to appear as watch events. The time is long enough to detect a
+ * stalled watch and reopen it.
+ */
 const ECHO_MS_MAX = 10_000
-/** How long to wait for a serving pod to become Ready, which takes one or two probes. */
+/**
+ * How long a scale-down waits for Kubernetes to mark a pod as Ready when Waiter already routes requests to it. That
+ * takes one or two readiness probes.
+ */
 const READY_MS_MAX = 5_000
 
 export interface ScaleDownTools {
@@ -124,8 +130,8 @@ async function mark(
 }
 
 /**
- * Waits until our watch shows a write. By then the controller has been sent the event too, and our pod cache is
- * current.
+ * Waits until a change that Waiter made to pods appears in its own watch. By then the ReplicaSet controller has been
+ * sent the same event, and Waiter's pod cache is up to date.
  */
 async function untilSeen(inventory: Inventory, isSeen: () => boolean): Promise<void> {
   if (await inventory.until(isSeen, ECHO_MS_MAX)) return

@@ -19,7 +19,10 @@ const CALLS_AT_ONCE_MAX = 4
 /** The limit on event queries per round. The server scans all events of a namespace for each query. */
 const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
-/** Kubernetes updates quota usage shortly after a pod is deleted, so rejected pods are retried for this many rounds. */
+/**
+ * For how many background rounds after a pod's deletion Waiter retries pods that a resource quota rejected. One round
+ * is not enough, because Kubernetes updates quota usage with a short delay.
+ */
 const QUOTA_RETRY_ROUNDS = 3
 /**
  * The limit on quota retries per round, because each is a write that makes the controller create pods. The remaining
@@ -55,7 +58,7 @@ export class Upkeep {
     this.#options = options
   }
 
-  /** Starts the next round early. */
+  /** Starts the next round of background tasks now instead of waiting for the interval. */
   wake(): void {
     this.#wake.abort()
   }

@@ -70,7 +70,7 @@ export class HttpClient {
       method,
       agent: isSecure ? this.#secure : this.#plain,
       headers: { ...this.#headers, ...headers },
-      // The JSON parser of Mesos refuses half a surrogate pair.
+      // Replace unpaired UTF-16 surrogates in strings, because the Mesos JSON parser rejects them.
       body: JSON.stringify(body, (_, value) => (typeof value === 'string' ? value.toWellFormed() : value)),
       signal,
       responseTimeout: { ms: ANSWER_MS_MAX, createError: tooSlow },

@@ -7,7 +7,10 @@ export interface FrameworkSettings {
   readonly failoverTimeoutSecs: number
 }
 
-/** If Waiter crashes before it has stored a new framework id, Mesos removes the empty framework after this time. */
+/**
+ * The failover timeout of a newly registered framework. It is short, so that Mesos soon removes the empty framework if
+ * Waiter crashes before it has stored the framework id.
+ */
 const UNSTORED_FAILOVER_SECS = 60
 
 const CAPABILITIES = ['MULTI_ROLE', 'PARTITION_AWARE', 'TASK_KILLING_STATE', 'GPU_RESOURCES']

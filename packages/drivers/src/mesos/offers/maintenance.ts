@@ -6,7 +6,8 @@ import type { Subscription } from '../api/subscription.ts'
 /** Instances are moved off an agent this long before its maintenance, so that slow replacements have time to start. */
 const LEAD_MS = 15 * 60_000
 /**
- * The master repeats an inverse offer at this interval while maintenance is scheduled and the agent still has tasks.
+ * The interval at which the master repeats its request to vacate an agent (an inverse offer), as long as maintenance is
+ * scheduled and the agent still has tasks.
  */
 const REPEAT_SECS = 30
 /**

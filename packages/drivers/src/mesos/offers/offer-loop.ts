@@ -11,8 +11,8 @@ import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from 
 import { ResourcePool } from './resource-pool.ts'
 
 /**
- * Asks the master to offer declined resources only to other frameworks for 30 s. New demand clears this filter, and
- * newly freed resources bypass it.
+ * Tells the master not to offer declined resources to Waiter again for 30 s. Waiter lifts this filter when it needs new
+ * instances, and the filter does not apply to newly freed resources.
  */
 const FILTERS = { refuse_seconds: 30 }
 

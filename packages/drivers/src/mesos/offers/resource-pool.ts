@@ -64,7 +64,8 @@ export class ResourcePool {
       for (const [{ resource }, units] of this.#draw(name, toUnits(needs[name])))
         resources.push({ ...resource, scalar: { value: units / UNITS } })
     for (const [{ resource, ranges, left }, count] of this.#draw('ports', needs.ports)) {
-      // Random ports make it unlikely that a late request for an ended instance reaches its successor.
+      // Choose ports at random, so that a late request for an ended instance is unlikely to reach a new one on its
+      // port.
       const taken = Array.from({ length: count }, (_, done) =>
         cutOut(ranges, Math.floor(this.#chance() * (left + count - done))),
       )

@@ -35,7 +35,7 @@ export interface FrameworkStoreOptions {
   readonly store: LeaderStore
   /** The name of the platform in the configuration. */
   readonly platform: string
-  /** The term of this leader, and the group that elected it. Terms of different groups cannot be compared. */
+  /** This leader's term, and the Raft group that elected it. Terms of different groups cannot be compared. */
   readonly term: Term
   readonly group: string
   readonly timers: Timers

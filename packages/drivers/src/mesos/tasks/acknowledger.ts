@@ -3,7 +3,10 @@ import type { Timers } from '@waiter/schedulers'
 import type { TaskStatus } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 
-/** An agent resends an update after 10 s if the acknowledgement was lost. A copy that arrives sooner is a duplicate. */
+/**
+ * A repeated status update is not acknowledged again within this time. An agent whose acknowledgement was lost resends
+ * only after 10 s, so an earlier copy is just a duplicate.
+ */
 const DUPLICATE_MS = 8_000
 
 /** Acknowledges each status update once. An agent withholds a task's next update until the last one is acknowledged. */

@@ -35,7 +35,7 @@ export interface ReconcilerOptions {
 export class Reconciler {
   readonly #subscription: Subscription
   readonly #options: ReconcilerOptions
-  /** Tasks that are not confirmed as running. */
+  /** The ids of tasks that the master has not confirmed as running, and that Waiter therefore keeps asking about. */
   readonly #open: Set<string>
   /** Tasks from before this subscription for which the master has not sent a status update yet. */
   readonly #unanswered: Set<string>

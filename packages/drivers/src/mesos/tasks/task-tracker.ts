@@ -18,9 +18,14 @@ import { factsOf, nameOf, sandboxOf } from './task-records.ts'
 
 /** The launch timeout in minutes. It is long enough to pull a large image. */
 export const LAUNCH_MINS_MAX = 15
-/** The delay before a relaunch. It prevents a busy loop if an agent drops every task. */
+/**
+ * The delay before replacing a task that Mesos failed to launch. It prevents a busy loop if an agent drops every task.
+ */
 const RELAUNCH_MS = 500
-/** If a kill is not confirmed this long after its grace period, the agent or the master is down. */
+/**
+ * How long to wait, beyond the grace period, for Mesos to confirm a kill. After that, the agent or the master is
+ * assumed to be down.
+ */
 const CONFIRMATION_MS_MAX = 10_000
 /**
  * How long to wait for the stderr of an instance that served requests. It is short, because routers keep using the

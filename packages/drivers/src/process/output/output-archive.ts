@@ -37,7 +37,10 @@ export interface Segment {
    * The time of the last write. For a file left by an earlier process, it is infinite until the file is first checked.
    */
   writtenAtMs: Millis
-  /** When the segment stops accepting chunks. Zero if it is closed because its last line may be incomplete. */
+  /**
+   * The time after which no more output is appended to this file. Zero if the file's last line may be incomplete, so
+   * that nothing is appended to a broken line.
+   */
   openUntilMs: Millis
 }
 

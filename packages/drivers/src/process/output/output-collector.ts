@@ -12,7 +12,7 @@ import { OutputTail, PIECE_BYTES_MAX } from './output-tail.ts'
 import { readArchive } from './read-archive.ts'
 
 const ROUND_MS = 1_000
-/** The pause after a round that left output unread. */
+/** The delay before collecting instance output again if the previous pass left some of it unread. */
 const CATCH_UP_MS = 100
 /** The limit on instances read per round. Any others wait for a later round, which bounds the cost of a round. */
 const INSTANCES_PER_ROUND = 50
@@ -29,7 +29,7 @@ export interface OutputCollectorOptions extends OutputSettings {
   readonly directory: string
   readonly timers: Timers
   readonly log: Logger
-  /** False once another process has taken over the directory. */
+  /** Whether this scheduler still owns the data directory. False once another Waiter process has taken it over. */
   isOwner(): boolean
 }
 

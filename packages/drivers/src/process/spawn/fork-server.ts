@@ -4,8 +4,8 @@ import type { ForkReport, ForkRequest } from './fork-server-main.ts'
 import type { Child, Exit, ShellSpawn } from './spawn-shell.ts'
 
 /**
- * The inactivity timeout. After it, the server is considered stuck if a request is pending, and unused if it has no
- * children. A fork takes only milliseconds.
+ * How long the fork server (a helper process that spawns instances) may be silent. It then counts as stuck if a spawn
+ * request is pending, because a fork takes only milliseconds, or as unused if it has no children.
  */
 const SILENCE_MS_MAX = 30_000
 /** V8 flags that keep the fork server's memory use low. */

@@ -10,7 +10,10 @@ import { readStat } from '../process-table.ts'
 /** The files in the working directory that an instance writes to. */
 export const OUTPUT_NAMES = ['stdout', 'stderr'] as const
 
-/** Everything that a shell is started with. It is plain data, so the fork server can receive it. */
+/**
+ * The parameters for spawning an instance's shell. They are plain data, so that they can be sent to the helper process
+ * that spawns shells during bursts (the fork server).
+ */
 export interface ShellSpawn {
   readonly shell: string
   readonly command: string
@@ -37,7 +40,7 @@ export interface Child {
    * Resolves with the exit status, or with null if the fork server has exited. The process may then still be running.
    */
   readonly exited: Promise<Exit | null>
-  /** Lets Waiter's process end while the child runs. */
+  /** Allows Waiter to exit while the child process is still running. */
   unref(): void
 }
 

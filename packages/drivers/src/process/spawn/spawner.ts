@@ -7,7 +7,7 @@ import { type Child, type ShellSpawn, spawnShell } from './spawn-shell.ts'
  * instances more cheaply. Starting the helper costs about as much as this many direct starts.
  */
 const BURST_STARTS = 10
-/** A longer pause between two starts ends the burst. */
+/** Two instance starts count as part of the same burst if they are at most this far apart. */
 const BURST_PAUSE_MS_MAX = 1000
 
 /** Starts shells. Occasional ones are spawned by this process, and bursts by a fork server. */
