@@ -70,10 +70,10 @@ t.test('a crash-looping child is restarted with back-off', async t => {
     process.kill(pid, 'SIGKILL')
     await eventually(() => deaths().length > death || undefined, 'its death to be noticed')
   }
-  t.strictSame(
-    deaths().map(({ fields }) => fields.delayMs),
-    [0, 200, 400],
-  )
+  const [first, second = 0, third = 0, ...more] = deaths().map(({ fields }) => fields.delayMs as number)
+  t.strictSame([first, more], [0, []])
+  t.ok(second >= 100 && second <= 200, `the second delay is ${second} ms`)
+  t.ok(third >= 200 && third <= 400, `the third delay is ${third} ms`)
 })
 
 t.test('the cause of a failed start is reported', async t => {

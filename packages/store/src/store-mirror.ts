@@ -1,15 +1,12 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
-import type { Logger } from '@waiter/base'
+import { Backoff, type BackoffLimits, type Logger } from '@waiter/base'
 import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
 
-/** The delay before a lost watch is reopened. It doubles up to the maximum. */
-const RETRY_MS_FIRST = 50
-const RETRY_MS_MAX = 2_000
-/**
- * A lost watch is logged as a warning once the retry delay has grown to this value. By then several retries have
- * failed, over more than 1.5 s.
- */
-const WARN_FROM_MS = 1_600
+/** The delays before a lost watch is reopened. */
+const RETRY: BackoffLimits = { firstMs: 50, maxMs: 2_000 }
+/** Retries are logged as warnings once the watch has been lost for this long. */
+const WARN_AFTER_MS = 1_500
 
 export interface StoreMirrorOptions<T> {
   readonly store: KeyValueStore
@@ -68,21 +65,27 @@ export class StoreMirror<T> {
 
   /** Starts to watch the store. The promise resolves after `stop`. */
   async run(): Promise<void> {
-    let retryMs = RETRY_MS_FIRST
-    while (!this.#stopped.signal.aborted) {
+    const { log, prefix } = this.#options
+    const { signal } = this.#stopped
+    const backoff = new Backoff(RETRY, Math.random)
+    let waitedMs = 0
+    while (!signal.aborted) {
+      let cause: string | undefined
       try {
         await this.#follow(() => {
-          retryMs = RETRY_MS_FIRST
+          backoff.reset()
+          waitedMs = 0
         })
       } catch (error) {
-        const { log, prefix } = this.#options
-        // A change of leader interrupts every watch for a few hundred milliseconds. That needs no warning.
-        const level = retryMs < WARN_FROM_MS ? 'info' : 'warn'
-        const cause = error instanceof Error ? error.message : String(error)
-        log[level]({ cause, prefix, retryMs }, 'lost the watch on the store; serving cached data and retrying')
+        cause = error instanceof Error ? error.message : String(error)
       }
-      await pause(retryMs, this.#stopped.signal)
-      retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
+      const retryMs = backoff.nextMs()
+      // A change of leader interrupts every watch for a few hundred milliseconds. That needs no warning.
+      const level = waitedMs < WARN_AFTER_MS ? 'info' : 'warn'
+      if (cause !== undefined)
+        log[level]({ cause, prefix, retryMs }, 'lost the watch on the store; serving cached data and retrying')
+      await delay(retryMs, undefined, { signal }).catch(() => undefined)
+      waitedMs += retryMs
     }
   }
 
@@ -219,17 +222,4 @@ export class StoreMirror<T> {
     this.#highestVersion = Math.max(this.#highestVersion, version)
     for (const [name, deletedAt] of this.#deleted) if (deletedAt <= version) this.#deleted.delete(name)
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    if (signal.aborted) return resolve()
-    const end = (): void => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = setTimeout(end, ms)
-    signal.addEventListener('abort', end, { once: true })
-  })
 }

@@ -3,7 +3,7 @@ import type { IncomingMessage, RequestOptions } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Readable } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
-import { WaiterError } from '@waiter/base'
+import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
 import { readBody } from '@waiter/base/http'
 import type { Cluster, HttpSettings } from '../config/cluster.ts'
 import { VERSION } from '../version.ts'
@@ -44,7 +44,7 @@ export interface WaiterClient {
 
 /** Limits a buffered response. The largest are files, which Waiter sends 64 MiB at a time. */
 const BODY_BYTES_MAX = 65 * 1024 * 1024
-const RETRY_FIRST_MS = 200
+const RETRY: BackoffLimits = { firstMs: 200, maxMs: 120_000 }
 /** Limits the whole request, even if data keeps arriving slowly. */
 const TOTAL_TIMEOUT_MS = 3_700_000
 const OK = 200
@@ -75,7 +75,7 @@ export function createClient(options: {
           // A `WaiterError` comes from the request's `download` callback, so do not report it as a connection failure.
           throw outcome.error instanceof WaiterError ? outcome.error : connectionProblem(cluster, outcome.error)
         }
-        await wait(RETRY_FIRST_MS * 2 ** attempt)
+        await wait(computeRetryMs(RETRY, attempt, Math.random))
       }
     },
   }

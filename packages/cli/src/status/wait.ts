@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { WaiterError } from '@waiter/base'
+import { Backoff, type BackoffLimits, WaiterError } from '@waiter/base'
 import type { DeploymentReport } from '@waiter/services/status'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -28,8 +28,7 @@ export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
 const TIMEOUT_S = 300
 const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
-const PAUSE_MS_FIRST = 50
-const PAUSE_MS_MAX = 500
+const POLLING: BackoffLimits = { firstMs: 50, maxMs: 500 }
 /**
  * How long the CLI watches a new version after it starts to get requests. Under load, Waiter rolls back a failing
  * version within this time.
@@ -49,14 +48,15 @@ export async function* poll<Answer>(
   { waitTimeout = TIMEOUT_S }: WaitOptions,
 ): AsyncGenerator<Answer> {
   const deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
-  for (let pauseMs = PAUSE_MS_FIRST; performance.now() < deadlineMs; pauseMs = Math.min(PAUSE_MS_MAX, pauseMs * 2)) {
+  const backoff = new Backoff(POLLING, Math.random)
+  while (performance.now() < deadlineMs) {
     try {
       yield await read()
     } catch (error) {
       if (!mayPass(error)) throw error
       tell(error.message)
     }
-    await wait(pauseMs)
+    await wait(backoff.nextMs())
   }
 }
 

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { NO_DATA, type NodeId } from 'raft-ts'
 import { nextMembersStep, type WantedMember } from '../decide/next-members-step.ts'
@@ -51,9 +52,11 @@ export async function keepMembers(member: RaftMember, nextId: number, options: K
       if (signal.aborted) return
       log.warn({ err: error }, 'could not change the members of the control group; retrying')
     }
-    await pause(isSettled ? IDLE_LOOK_MS : LOOK_MS, signal, wake =>
-      isSettled ? member.onMembersChange(wake) : undefined,
-    )
+    const changed = new AbortController()
+    const unsubscribe = isSettled ? member.onMembersChange(() => changed.abort()) : undefined
+    const wake = AbortSignal.any([signal, changed.signal])
+    await delay(isSettled ? IDLE_LOOK_MS : LOOK_MS, undefined, { signal: wake }).catch(() => undefined)
+    unsubscribe?.()
   }
 }
 
@@ -143,21 +146,3 @@ async function tidyRecords(member: RaftMember): Promise<boolean> {
  *
  * @param subscribe registers a callback that ends the pause early, and returns a function that unregisters it
  */
-function pause(
-  ms: number,
-  signal: AbortSignal,
-  subscribe: (wake: () => void) => (() => void) | undefined,
-): Promise<void> {
-  return new Promise(resolve => {
-    if (signal.aborted) return resolve()
-    const end = (): void => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      unsubscribe?.()
-      resolve()
-    }
-    const timer = setTimeout(end, ms)
-    signal.addEventListener('abort', end, { once: true })
-    const unsubscribe = subscribe(end)
-  })
-}

@@ -1,10 +1,9 @@
 import { type ChildProcess, fork } from 'node:child_process'
-import { type Logger, WaiterError } from '@waiter/base'
+import { type BackoffLimits, computeRetryMs, type Logger, WaiterError } from '@waiter/base'
 import type { ChildAddresses, ChildNews, FromChild, NewsForChild, StartMessage, ToChild } from './messages.ts'
 
 /** The longest restart delay of a crash-looping child. The first restart is immediate, and then the delay doubles. */
-const RESTART_DELAY_MS_MAX = 5_000
-const RESTART_DELAY_MS_FIRST = 100
+const RESTART: BackoffLimits = { firstMs: 100, maxMs: 5_000 }
 /** A child that has run this long resets the restart back-off. */
 const HEALTHY_AFTER_MS = 10_000
 /** The time that a child gets to exit after its grace period, before SIGKILL. */
@@ -155,7 +154,7 @@ export class SupervisedChild {
 
   #restart(cause: string): void {
     if (performance.now() - this.#startedAtMs > HEALTHY_AFTER_MS) this.#deaths = 0
-    const delayMs = this.#deaths === 0 ? 0 : Math.min(RESTART_DELAY_MS_MAX, RESTART_DELAY_MS_FIRST * 2 ** this.#deaths)
+    const delayMs = this.#deaths === 0 ? 0 : computeRetryMs(RESTART, this.#deaths, Math.random)
     this.#deaths += 1
     this.#options.onDeath?.()
     this.#log.warn({ entry: this.#entry, cause, delayMs }, 'a child process died; restarting it')
