@@ -56,12 +56,12 @@ t.test('after a crash of Waiter, instances are adopted with their ports and are 
   const dataDir = makeDir(t)
   const waiter = await startWaiter(t, dataDir, fastKitchenCommand(), 2)
   await waiter.crash()
-  const { view, scheduler, timers } = await openScheduler(t, { dataDir })
+  const { view, scheduler, clock } = await openScheduler(t, { dataDir })
   await view.until('listing', () => view.listings === 1)
   const facts = (all: readonly InstanceRecord[]) =>
     all.map(i => [i.instanceId, i.state, i.host, i.port, i.extra['shell-scheduler/pid']].join(' ')).sort()
   t.strictSame(facts(view.instances('s')), facts(waiter.instances), 'healthy in the very first listing')
-  timers.advance(60_000)
+  clock.advance(60_000)
   await scheduler.scale('s', 3, TERM3)
   const three = await view.untilHealthy('s', 3)
   t.equal(new Set(three.map(instance => instance.port)).size, 3, 'adopted ports are not given again')
@@ -219,7 +219,7 @@ t.test("a stalled scheduler's old timers stop nothing after another scheduler ha
   const second = await first.reopen({ fence: { term: FENCE.term + 1 } })
   await second.view.until('it is adopted', () => second.view.inState('s', 'starting').length === 1)
   const before = readFileSync(file(first.dataDir, instance!), 'utf8')
-  first.timers.advance(61_000)
+  first.clock.advance(61_000)
   await eventually(
     () => first.logs.some(line => line.includes('took over the data directory')) || undefined,
     'the timer to run',

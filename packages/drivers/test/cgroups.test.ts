@@ -148,9 +148,9 @@ else {
     ['one of its processes', `${process.execPath} -e '${GREEDY}' & ${healthyCommand()}`],
   ] as const) {
     t.test(`an instance fails with a reason when the OOM killer kills ${story}`, async t => {
-      const { scheduler, view, timers } = await openScheduler(t, options)
+      const { scheduler, view, clock } = await openScheduler(t, options)
       await scheduler.create(createExampleDefinition('s', cmd, { mem: 100, 'grace-period-secs': 0 }), 1, FENCE)
-      const jump = setInterval(() => timers.advance(1000), 50)
+      const jump = setInterval(() => clock.advance(1000), 50)
       t.teardown(() => clearInterval(jump))
       const [ended] = await view.until(
         'failed',
@@ -165,12 +165,12 @@ else {
   }
 
   t.test('an instance that stays out of its cgroup is measured instead', async t => {
-    const { scheduler, view, timers } = await openScheduler(t, options)
+    const { scheduler, view, clock } = await openScheduler(t, options)
     // With this variable, Bash skips the prelude that moves it into the cgroup.
     const changes = { mem: 100, 'grace-period-secs': 0, env: { POSIXLY_CORRECT: '1' } }
     await scheduler.create(createExampleDefinition('s', healthyCommand('0.0.0.0', GREEDY), changes), 1, FENCE)
     await view.untilHealthy('s', 1)
-    const jump = setInterval(() => timers.advance(1000), 50)
+    const jump = setInterval(() => clock.advance(1000), 50)
     t.teardown(() => clearInterval(jump))
     const [ended] = await view.until(
       'failed',

@@ -26,13 +26,13 @@ for (const [story, cmd, want] of [
 }
 
 t.test('a slow start reports the wrong ports that the instance listens on, until it is healthy', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const program =
     'const http=require("node:http"),answer=(q,r)=>r.end("ok");console.log("wrong port");http.createServer(answer).listen(process.env.PORT1);' +
     'const other=http.createServer(answer).listen(0,()=>require("node:fs").writeFileSync("port",String(other.address().port)));' +
     'process.on("SIGUSR2",()=>http.createServer(answer).listen(process.env.PORT0))'
   await scheduler.create(createExampleDefinition('s', nodeCommand(program), { ports: 2 }), 1, FENCE)
-  const jump = setInterval(() => timers.advance(1000), 50)
+  const jump = setInterval(() => clock.advance(1000), 50)
   t.teardown(() => clearInterval(jump))
   const [slow] = await view.until('found', () => {
     const instances = view.inState('s', 'starting')

@@ -29,12 +29,12 @@ t.test(
         page: undefined,
         password: '',
         startedAtMs: 0,
-        timers: {
+        clock: {
           nowMs: () => nowMs,
           wallMs: () => nowMs,
-          setTimer: (delayMs, run) => {
+          schedule: (delayMs, run) => {
             scheduled.push({ delayMs, run })
-            return { cancel: () => void scheduled.splice(0) }
+            return () => void scheduled.splice(0)
           },
         },
         startingCount: () => 1,

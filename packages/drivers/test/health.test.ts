@@ -42,18 +42,18 @@ const OBEDIENT = nodeCommand(
 t.test(
   'one failed check takes an instance out, the next passed one puts it back; five in a row replace it',
   async t => {
-    const { scheduler, view, timers } = await openScheduler(t)
+    const { scheduler, view, clock } = await openScheduler(t)
     await scheduler.create(createExampleDefinition('s', OBEDIENT, { 'max-instances': 1 }), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)
     assert.ok(instance?.logDirectory)
     const status = join(instance.logDirectory, 'status')
     writeFileSync(status, '503')
-    timers.advance(10_000)
+    clock.advance(10_000)
     await view.until('out of service', () => view.inState('s', 'unhealthy').length === 1)
     rmSync(status)
     await view.untilHealthy('s', 1)
     writeFileSync(status, '503')
-    timers.fastForward(t, 2_000)
+    clock.fastForward(t, 2_000)
     const ended = await view.untilEnded('s', instance.instanceId)
     t.match(ended, { state: 'failed', message: 'Failed 5 health checks in a row', flags: ['has-connected'] })
     t.match(ended.findings?.check, { path: '/status', port: instance.port, status: 503 })
@@ -63,14 +63,14 @@ t.test(
 )
 
 t.test('a hung instance is replaced without exceeding the instance limit', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const once = { 'health-check-max-consecutive-failures': 1 } // each takes its real time
   const stubborn = { ...once, 'max-instances': 1, 'termination-grace-period-secs': 30 }
   await scheduler.create(createExampleDefinition('s', OBEDIENT, stubborn), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   const pid = Number(instance?.extra['shell-scheduler/pid'])
   process.kill(pid, 'SIGSTOP')
-  const stop = timers.fastForward(t, 2_000)
+  const stop = clock.fastForward(t, 2_000)
   await view.untilEnded('s', String(instance?.instanceId))
   stop()
   await view.untilHealthy('s', 1)
@@ -85,20 +85,20 @@ t.test('a hung instance is replaced without exceeding the instance limit', async
 })
 
 t.test('if the limit allows, a replacement starts while the failed instance is stopping', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const once = { 'health-check-max-consecutive-failures': 1 }
   const stubborn = { ...once, 'max-instances': 2, 'termination-grace-period-secs': 300 }
   await scheduler.create(createExampleDefinition('s', OBEDIENT, stubborn), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   process.kill(Number(instance?.extra['shell-scheduler/pid']), 'SIGSTOP')
-  const stop = timers.fastForward(t, 2_000)
+  const stop = clock.fastForward(t, 2_000)
   await view.until('another one', () => view.instances('s').length === 2)
   stop()
   t.match(
     view.instances('s').find(it => it.instanceId === instance?.instanceId),
     { state: 'unhealthy', endedAtMs: null },
   )
-  timers.advance(300_000)
+  clock.advance(300_000)
 })
 
 t.test('health checks send localhost or the configured name as Host', async t => {
@@ -135,7 +135,7 @@ t.test('clients are sent to where the service listens, wherever its health page 
 })
 
 t.test('a health page on its own port makes an instance healthy, also if nothing listens on $PORT0', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   // Listens on $PORT0 while the file `open` exists.
   const cmd = nodeCommand(
     'const fs=require("node:fs"),serve=()=>require("node:http").createServer((q,r)=>r.end()),app=serve();' +
@@ -152,7 +152,7 @@ t.test('a health page on its own port makes an instance healthy, also if nothing
   const waiting = await view.until('its page answers, and Waiter waits for $PORT0', () =>
     view.inState('s', 'starting').find(({ port, findings }) => findings?.check?.port === port),
   )
-  timers.advance(5_000)
+  clock.advance(5_000)
   const [worker] = await view.untilHealthy('s', 1)
   assert.ok(worker?.logDirectory)
   t.equal(worker.instanceId, waiting.instanceId, 'the end of its grace period does not stop it')
@@ -166,7 +166,7 @@ t.test('a health page on its own port makes an instance healthy, also if nothing
   )
   t.equal(listening.host, '127.0.0.1', 'clients are sent to where it opened')
   rmSync(open)
-  timers.fastForward(t, 2_000)
+  clock.fastForward(t, 2_000)
   t.match(
     await view.untilEnded('s', worker.instanceId),
     { state: 'failed' },
@@ -175,7 +175,7 @@ t.test('a health page on its own port makes an instance healthy, also if nothing
 })
 
 t.test('a busy instance stays in service when a health check times out', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   // Does one thing at a time: for eight seconds nothing, once the file is there.
   const cmd = nodeCommand(
     'const fs=require("node:fs");require("node:http").createServer((q,r)=>r.end()).listen(process.env.PORT0);' +
@@ -186,7 +186,7 @@ t.test('a busy instance stays in service when a health check times out', async t
   const [instance] = await view.untilHealthy('s', 1)
   assert.ok(instance?.logDirectory)
   writeFileSync(join(instance.logDirectory, 'work'), '')
-  timers.advance(10_000)
+  clock.advance(10_000)
   await view.until('it is known to be late', () => view.instances('s')[0]?.findings?.check?.problem === 'timeout')
   scheduler.noteBusy(instance, 60_000)
   await view.until('it has answered', () => view.instances('s')[0]?.findings?.check?.status === 200)

@@ -7,7 +7,7 @@ import { silentLogger } from '@waiter/base'
 import { eventually } from '@waiter/testkit'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { systemTimers } from '../../schedulers/src/timers.ts'
+import { schedulerClock } from '../../schedulers/src/clock.ts'
 import { Members } from '../src/process/members.ts'
 import { readStat } from '../src/process/process-table.ts'
 import { stopTree } from '../src/process/stop-tree.ts'
@@ -60,7 +60,7 @@ t.test('a daemon that clears its environment stays a member once it has been see
   await until('left')
   const daemonPid = Number(readFileSync(join(sandbox, 'daemon.pid'), 'utf8'))
   t.equal(readStat(daemonPid)?.session, daemonPid, 'it is in a session of its own')
-  const deps = { findMembers: members.of, timers: systemTimers, log: silentLogger, exited, isClosed: () => false }
+  const deps = { findMembers: members.of, clock: schedulerClock, log: silentLogger, exited, isClosed: () => false }
   t.equal(await stopTree(tree, 100, deps), true)
   await exited
   t.notOk(isRunning(daemonPid))
@@ -102,8 +102,8 @@ for (const [story, cmd, changes, end] of [
     'given up',
     nodeCommand(`${SAVES};setInterval(()=>{},9999);require("node:fs").writeFileSync("ready","")`),
     { 'grace-period-secs': 60 },
-    async ({ timers, view }) => {
-      timers.advance(60_000)
+    async ({ clock, view }) => {
+      clock.advance(60_000)
       await view.until('failed', () => view.inState('s', 'failed').length === 1)
     },
   ],
@@ -153,7 +153,7 @@ t.test('when the main process exits, the rest of its group is reaped and a repla
 })
 
 t.test('many instances are killed in parallel', async t => {
-  const { scheduler, view, dataDir, timers } = await openScheduler(t)
+  const { scheduler, view, dataDir, clock } = await openScheduler(t)
   const COUNT = 12
   const GRACE_MS = 3_600_000
   const cmd = "trap ': > terminated' TERM; : > ready; while :; do sleep 100 & wait; done"
@@ -169,7 +169,7 @@ t.test('many instances are killed in parallel', async t => {
   const stopped = scheduler.stopAll(GRACE_MS)
   await untilAll('terminated')
   t.equal(view.inState('s', 'killed').length, 0, 'all have their SIGTERM before the first has ended')
-  timers.advance(GRACE_MS)
+  clock.advance(GRACE_MS)
   await stopped
   t.strictSame(await processesBelow(dataDir), [])
 })

@@ -107,14 +107,14 @@ t.test('a failed instance shows the end of what it wrote to stderr, bounded', as
 })
 
 t.test('a service that always fails stays down while it is unused', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const failures = (id: string): number => view.inState(id, 'failed').length
   await scheduler.create(createExampleDefinition('unused', 'exit 7'), 1, FENCE)
   await scheduler.create(createExampleDefinition('always', 'exit 7', { 'idle-timeout-mins': 0 }), 1, FENCE)
   for (let count = 1; count <= 8; count++) {
     await view.until(`failure ${count} of the one that always runs`, () => failures('always') >= count)
     if (count <= 5) await view.until(`failure ${count} of the other`, () => failures('unused') >= count)
-    timers.advance(60_000)
+    clock.advance(60_000)
   }
   t.equal(failures('unused'), 5, 'it was not started again')
   scheduler.noteUse('unused')
@@ -122,7 +122,7 @@ t.test('a service that always fails stays down while it is unused', async t => {
 })
 
 t.test('restarts back off, and only ten failures are kept', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const started: number[] = []
   await scheduler.create(
     createExampleDefinition('s', 'exit 7', { 'restart-backoff-factor': 3, 'idle-timeout-mins': 0 }),
@@ -141,7 +141,7 @@ t.test('restarts back off, and only ten failures are kept', async t => {
   }
   for (let failures = 1; failures <= 13; failures++) {
     await view.until(`failure ${failures}`, isNewFailure)
-    if (failures >= 2) timers.advance(60_000)
+    if (failures >= 2) clock.advance(60_000)
   }
   for (const [index, at] of started.slice(2).entries()) {
     const waited = at - (started[index + 1] ?? 0)
@@ -153,11 +153,11 @@ t.test('restarts back off, and only ten failures are kept', async t => {
 })
 
 t.test('an instance that never listens is killed a few checks after the grace period', async t => {
-  const { scheduler, view, timers, dataDir } = await openScheduler(t)
+  const { scheduler, view, clock, dataDir } = await openScheduler(t)
   await scheduler.create(createExampleDefinition('s', SILENT, { 'grace-period-secs': 30 }), 1, FENCE)
   const [instance] = await view.until('runs', () => view.inState('s', 'starting').length === 1 && view.instances('s'))
-  timers.advance(29_000)
-  timers.fastForward(t)
+  clock.advance(29_000)
+  clock.fastForward(t)
   const ended = await view.untilEnded('s', String(instance?.instanceId))
   t.match(ended, { state: 'failed', message: 'Exceeded grace period of 30 seconds', exitCode: null })
   t.strictSame(ended.flags, ['never-passed-health-checks'])
@@ -166,10 +166,10 @@ t.test('an instance that never listens is killed a few checks after the grace pe
 })
 
 t.test('a grace period of 0 never kills', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   await scheduler.create(createExampleDefinition('s', SILENT, { 'grace-period-secs': 0 }), 1, FENCE)
   await view.until('runs', () => view.inState('s', 'starting').length === 1)
-  timers.advance(3_600_000)
+  clock.advance(3_600_000)
   await scheduler.create(createExampleDefinition('t', healthyCommand()), 1, FENCE)
   await view.untilHealthy('t', 1)
   t.equal(view.inState('s', 'starting').length, 1)
@@ -186,7 +186,7 @@ t.test('an instance that listens late is detected quickly despite a long health 
 })
 
 t.test('an instance whose health checks time out is killed after the grace period', async t => {
-  const { scheduler, view, timers } = await openScheduler(t)
+  const { scheduler, view, clock } = await openScheduler(t)
   const cmd = nodeCommand('require("node:net").createServer(()=>{}).listen(process.env.PORT0)')
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
   const hanging = await view.until('timed out', () =>
@@ -194,8 +194,8 @@ t.test('an instance whose health checks time out is killed after the grace perio
   )
   t.ok(hanging.flags.includes('has-connected'))
   t.notOk(hanging.flags.includes('has-responded'))
-  timers.advance(30_000)
-  timers.fastForward(t)
+  clock.advance(30_000)
+  clock.fastForward(t)
   const ended = await view.untilEnded('s', hanging.instanceId)
   t.ok(ended.flags.includes('never-passed-health-checks'))
 })
@@ -239,14 +239,14 @@ t.test('health checks go to the port and path that the service names', async t =
 })
 
 t.test('an instance is killed when its process tree exceeds the memory limit', async t => {
-  const { scheduler, view, timers, dataDir } = await openScheduler(t)
+  const { scheduler, view, clock, dataDir } = await openScheduler(t)
   const go = join(dataDir, 'go')
   const child = `${process.execPath} -e 'globalThis.x=Buffer.alloc(60*1048576,1);setInterval(()=>{},9999)'`
   const cmd = `(until test -e ${go}; do sleep 0.05; done; ${child} & ${child}) & ${healthyCommand()}`
   await scheduler.create(createExampleDefinition('s', cmd, { ...PATIENT, mem: 100 }), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   writeFileSync(go, '')
-  const jump = setInterval(() => timers.advance(1000), 50)
+  const jump = setInterval(() => clock.advance(1000), 50)
   t.teardown(() => clearInterval(jump))
   const ended = await view.untilEnded('s', String(instance?.instanceId))
   clearInterval(jump)
@@ -270,9 +270,9 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
   await new Promise<void>(resolve => squatter.listen(0, '127.0.0.7', resolve))
   t.teardown(() => squatter.close())
   const taken = (squatter.address() as { port: number }).port
-  const { scheduler, view, timers, logs } = await openScheduler(t, { portRange: { first: taken, last: taken } })
+  const { scheduler, view, clock, logs } = await openScheduler(t, { portRange: { first: taken, last: taken } })
   await scheduler.create(createExampleDefinition('s', healthyCommand(), { 'grace-period-secs': 0 }), 1, FENCE)
-  const poll = setInterval(() => timers.advance(500), 20)
+  const poll = setInterval(() => clock.advance(500), 20)
   t.teardown(() => clearInterval(poll))
   await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')
   t.match(scheduler.startProblem('s'), `Only 0 of 1 ports are free in ${taken}-${taken}`)
@@ -308,12 +308,12 @@ t.test('a failure to start a process is reported and retried', async t => {
 })
 
 t.test('huge output is rotated in place and the instance goes on writing', async t => {
-  const { scheduler, view, timers } = await openScheduler(t, { outputBytesMax: 100_000 })
+  const { scheduler, view, clock } = await openScheduler(t, { outputBytesMax: 100_000 })
   const cmd = `(while true; do head -c 30000 /dev/zero | tr '\\0' x >&2; sleep 0.01; done) & ${healthyCommand()}`
   await scheduler.create(createExampleDefinition('s', cmd, PATIENT), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   const directory = String(instance?.logDirectory)
-  const jump = setInterval(() => timers.advance(1000), 10)
+  const jump = setInterval(() => clock.advance(1000), 10)
   t.teardown(() => clearInterval(jump))
   const names = async (): Promise<string[]> => (await scheduler.logs(instance!, '')).map(entry => entry.name)
   await eventually(async () => (await names()).includes('stderr.2') || undefined, 'two rotations')

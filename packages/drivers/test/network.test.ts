@@ -25,7 +25,7 @@ t.test('the HOST of the service itself wins', async test => {
 })
 
 t.test('with several hosts, an instance uses an address that other hosts can reach', async test => {
-  const { scheduler, view, timers } = await openScheduler(test, { network })
+  const { scheduler, view, clock } = await openScheduler(test, { network })
   await scheduler.create(createExampleDefinition('s', ON_HOST), 1, FENCE)
   await scheduler.create(createExampleDefinition('all', listenOn('"0.0.0.0"')), 1, FENCE)
   const alone = createExampleDefinition('alone', listenOn('"127.0.0.1",()=>console.log("listens")'))
@@ -33,8 +33,8 @@ t.test('with several hosts, an instance uses an address that other hosts can rea
   const [onHost] = await view.untilHealthy('s', 1)
   const [onAll] = await view.untilHealthy('all', 1)
   test.strictSame([onHost?.host, onAll?.host], [network.advertise, network.advertise])
-  timers.advance(alone.effective['grace-period-secs'] * 1000)
-  timers.fastForward(test)
+  clock.advance(alone.effective['grace-period-secs'] * 1000)
+  clock.fastForward(test)
   const [failed] = await view.until('it is given up', () => {
     const ended = view.inState('alone', 'failed')
     return ended.length > 0 && ended

@@ -46,12 +46,12 @@ function makeDirectory(t: Test): string {
 function setUp(t: Test) {
   const sandbox = makeDirectory(t)
   const directory = makeDirectory(t)
-  const timers = { nowMs: () => 0, wallMs: () => NOW_MS, setTimer: () => ({ cancel: () => undefined }) }
+  const clock = { nowMs: () => 0, wallMs: () => NOW_MS, schedule: () => () => undefined }
   const open = (isOwner = true): OutputCollector => {
     const collector = new OutputCollector({
       ...RETENTION,
       directory,
-      timers,
+      clock,
       log: silentLogger,
       isOwner: () => isOwner,
     })

@@ -35,4 +35,4 @@ export type {
   StartError,
 } from './scheduler.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
-export { systemTimers, type Timer, type Timers } from './timers.ts'
+export { schedulerClock } from './clock.ts'

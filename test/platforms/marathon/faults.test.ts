@@ -1,10 +1,10 @@
 import { checkMarathonSettings } from '@waiter/drivers/marathon'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { eventually } from '@waiter/testkit'
+import { WarpClock } from '@waiter/testkit/clock'
 import { FakeMarathon } from '@waiter/testkit/marathon'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
-import { WarpTimers } from '../../../packages/drivers/test/support/warp-timers.ts'
 import { CONTRACT_COMMANDS } from '../backend.ts'
 import { openScheduler } from './open-scheduler.ts'
 
@@ -18,13 +18,13 @@ const repeat = (call: () => Promise<unknown>) => eventually(() => call().then(()
 async function start(t: Test, seed = 1) {
   const marathon = await FakeMarathon.start({ seed, credentials: { principal: 'waiter', secret: 'right' } })
   t.teardown(() => marathon[Symbol.asyncDispose]())
-  const timers = new WarpTimers()
+  const clock = new WarpClock()
   const elect = (context = {}, settings = {}) => {
-    const leader = openScheduler({ ...marathon.settings, ...settings }, { timers, ...context })
+    const leader = openScheduler({ ...marathon.settings, ...settings }, { clock, ...context })
     t.teardown(leader.stop)
     return { ...leader, view: new SchedulerView(leader.scheduler) }
   }
-  return { marathon, timers, elect, ...elect() }
+  return { marathon, clock, elect, ...elect() }
 }
 
 t.jobs = 4
@@ -79,12 +79,12 @@ t.test('tasks survive failovers of Marathon and of Waiter, and the loss of their
 })
 
 t.test('the periodic listing finds a failure whose events were lost', async t => {
-  const { marathon, scheduler, view, timers } = await start(t)
+  const { marathon, scheduler, view, clock } = await start(t)
   await scheduler.create(define({ 'grace-period-secs': 0, 'health-check-interval-secs': 100_000 }), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   marathon.rates.lostEvent = 1
   marathon.agent.exceedMemory(taskOf(instance!))
-  timers.fastForward(t, 5_000)
+  clock.fastForward(t, 5_000)
   t.ok((await view.untilEnded('s', instance!.instanceId)).flags.includes('memory-limit-exceeded'))
 })
 
@@ -122,14 +122,14 @@ t.test('apps that Waiter does not own are left alone', async t => {
 })
 
 t.test('a deployment that cannot stop an earlier app is cancelled after five minutes', async t => {
-  const { marathon, scheduler, view, timers } = await start(t)
+  const { marathon, scheduler, view, clock } = await start(t)
   await scheduler.create(define(), 1, FENCE)
   const [old] = await view.untilHealthy('s', 1)
   marathon.reportTask(taskOf(old!), { state: 'TASK_UNREACHABLE' })
   marathon.api.call('DELETE', '/v2/apps/s?force=true')
   await t.rejects(scheduler.create(define(), 1, FENCE), { code: 'WTR_MARATHON_BUSY' })
   t.ok(marathon.api.apps[0]?.deployment)
-  timers.advance(6 * 60_000)
+  clock.advance(6 * 60_000)
   await repeat(() => scheduler.create(define(), 1, FENCE))
   t.equal(marathon.api.visibleApps.length, 1)
 })

@@ -1,7 +1,7 @@
 // `npm run test:marathon`; docs/marathon.md describes it.
 import { randomBytes } from 'node:crypto'
 import { userInfo } from 'node:os'
-import { systemTimers } from '@waiter/schedulers'
+import { schedulerClock } from '@waiter/schedulers'
 import { eventually } from '@waiter/testkit'
 import { schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
@@ -31,7 +31,7 @@ const settings = {
 const api = new MarathonApi({
   ...settings,
   http: new HttpClient(settings),
-  timers: systemTimers,
+  clock: schedulerClock,
   signal: new AbortController().signal,
 })
 await api.readFrameworkId().catch(error => {

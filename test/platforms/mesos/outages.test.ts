@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startWaiter } from '@waiter/testkit'
+import { WarpClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { WarpTimers } from '../../../packages/drivers/test/support/warp-timers.ts'
 import { describeService, postToken, serviceIdOf } from '../../support/services.ts'
 import { backendCommand } from '../backend.ts'
 import { ScenarioClient, TOKEN } from '../scenario-client.ts'
@@ -11,8 +11,8 @@ import { openMesosDouble } from './double.ts'
 const AGENT_AWAY_MS = 120_000
 
 t.test('no request fails while masters and agents come and go', { timeout: 4 * AGENT_AWAY_MS }, async t => {
-  const timers = new WarpTimers()
-  await using platform = await openMesosDouble({ timers })
+  const clock = new WarpClock()
+  await using platform = await openMesosDouble({ clock })
   await using waiter = await startWaiter({ config: platform.config })
   const { mesos } = platform
   const client = new ScenarioClient(waiter, new AbortController().signal)
@@ -48,7 +48,7 @@ t.test('no request fails while masters and agents come and go', { timeout: 4 * A
     const stranded = agent.running().length
     mesos.loseAgent(agent)
     if (process.env.REAL_TIME) await delay(AGENT_AWAY_MS)
-    else timers.advance(AGENT_AWAY_MS)
+    else clock.advance(AGENT_AWAY_MS)
     await t.resolves(untilSettled(2 + stranded), 'the tasks of a lost agent are replaced')
     mesos.returnAgent(agent)
     const [survivor = ''] = await untilSettled(2)

@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import { type Clock, type ServiceId, sleep } from '@waiter/base'
 import {
   type Fence,
   type InstanceRef,
@@ -10,9 +10,8 @@ import {
   type Scheduler,
   schedulerError,
   type SchedulerEvent,
-  type Timers,
 } from '@waiter/schedulers'
-import { computeStopGraceMs, pause, type PlatformOutage } from '@waiter/schedulers/driver'
+import { computeStopGraceMs, type PlatformOutage } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from './api/api-client.ts'
 import { ApiError } from './api/api-error.ts'
@@ -32,7 +31,7 @@ const LISTING_MS_MAX = 30_000
 export interface KubernetesParts extends RemovalsOptions {
   readonly api: ApiClient
   readonly watch: ClusterWatch
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -103,7 +102,7 @@ export class KubernetesScheduler implements Scheduler {
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     // Delay this write so that it does not slow down a cold start: the leader updates a service right after its first
     // health check, while the first client request is still waiting.
-    await pause(this.#parts.timers, BACKGROUND_DELAY_MS, this.#parts.signal)
+    await sleep(this.#parts.clock, BACKGROUND_DELAY_MS, this.#parts.signal)
     await this.#order(definition.id, fence, async service => {
       if (service?.definition === undefined) return
       await this.#parts.sets.redefine(service, definition, fence)

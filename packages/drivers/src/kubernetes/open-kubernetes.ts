@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
-import type { Logger, ServiceId, Term } from '@waiter/base'
-import { systemTimers, type Timers } from '@waiter/schedulers'
+import type { Clock, Logger, ServiceId, Term } from '@waiter/base'
+import { schedulerClock } from '@waiter/schedulers'
 import { Inventory, KeyedLock } from '@waiter/schedulers/driver'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
@@ -35,7 +35,7 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly log: Logger
   /** The password that authenticated health checks send. */
   passwordFor(id: ServiceId): string
-  readonly timers?: Timers
+  readonly clock?: Clock
   readonly times?: Partial<Times>
 }
 
@@ -46,16 +46,16 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
  */
 export async function openKubernetesScheduler(options: KubernetesOptions): Promise<KubernetesScheduler> {
   const { signal, log, clusterName, group, passwordFor, servicesConfig = createServicesConfig() } = options
-  const { timers = systemTimers, platform = 'kubernetes', access = [], capacityWaitMs = 0 } = options
+  const { clock = schedulerClock, platform = 'kubernetes', access = [], capacityWaitMs = 0 } = options
   const connection = await openConnection(options)
   const policy = { namespace: options.namespace ?? connection.namespace, access, servicesConfig }
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)
-  const api = new ApiClient({ connection, timers, signal })
-  const common = { api, policy, clusterName, group, timers, times: { ...TIMES, ...options.times }, signal, log }
+  const api = new ApiClient({ connection, clock, signal })
+  const common = { api, policy, clusterName, group, clock, times: { ...TIMES, ...options.times }, signal, log }
   const termFence = new TermFence({ ...common, namespace: policy.namespace })
   const confirmTerm = (): Promise<void> => termFence.confirm(options)
-  const inventory = new Inventory({ timers, signal, passwordFor })
+  const inventory = new Inventory({ clock, signal, passwordFor })
   const wakeUpkeep = (): void => upkeep.wake()
   const cache = new ClusterCache({
     ...common,

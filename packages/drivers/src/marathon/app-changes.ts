@@ -1,6 +1,6 @@
-import type { ServiceId } from '@waiter/base'
-import { type KillRequest, schedulerError, type Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, computeStopGraceMs, type Inventory, pause } from '@waiter/schedulers/driver'
+import { type Clock, type ServiceId, sleep } from '@waiter/base'
+import { type KillRequest, schedulerError } from '@waiter/schedulers'
+import { computeRetryDelayMs, computeStopGraceMs, type Inventory } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { appIdOf, type AppSettings, createAppSpec } from './app-spec.ts'
 import type { AppTable } from './app-table.ts'
@@ -16,7 +16,7 @@ export interface AppChangesOptions extends AppSettings {
   readonly api: MarathonApi
   readonly apps: AppTable
   readonly inventory: Inventory
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -37,7 +37,7 @@ export class AppChanges {
   }
 
   async create(definition: ServiceDefinition, count: number): Promise<void> {
-    const { api, apps, timers } = this.#options
+    const { api, apps, clock } = this.#options
     const appId = appIdOf(definition.id)
     await api.createApp(createAppSpec(definition, count, this.#options))
     if ((await apps.refresh(appId)) !== undefined) return
@@ -47,7 +47,7 @@ export class AppChanges {
         `The app ${appId} does not belong to this cluster. Give each cluster its own cluster-config.service-prefix.`,
       )
     for (const { id, version } of await api.listDeployments(appId))
-      if (timers.wallMs() - Date.parse(version) > STUCK_AFTER_MS) await api.cancelDeployment(id)
+      if (clock.wallMs() - Date.parse(version) > STUCK_AFTER_MS) await api.cancelDeployment(id)
     throw schedulerError('WTR_MARATHON_BUSY', `Marathon is still stopping an earlier app ${appId}.`)
   }
 
@@ -101,15 +101,15 @@ export class AppChanges {
 
   /** Deletes an app. Marathon removes it immediately, but its tasks run until the deployment ends. */
   async delete(id: ServiceId): Promise<void> {
-    const { api, apps, timers, signal } = this.#options
+    const { api, apps, clock, signal } = this.#options
     const app = await apps.refresh(appIdOf(id))
     if (app === undefined) return
     app.isDeleting = true
     await api.deleteApp(app.id)
     await apps.refresh(app.id)
-    const deadlineMs = timers.nowMs() + stopMsMaxOf(app)
-    for (let polls = 0; timers.nowMs() < deadlineMs && (await api.listDeployments(app.id)).length > 0; polls++)
-      await pause(timers, computeRetryDelayMs(polls), signal)
+    const deadlineMs = clock.nowMs() + stopMsMaxOf(app)
+    for (let polls = 0; clock.nowMs() < deadlineMs && (await api.listDeployments(app.id)).length > 0; polls++)
+      await sleep(clock, computeRetryDelayMs(polls), signal)
   }
 
   async #setCount(app: MarathonApp, count: number): Promise<void> {

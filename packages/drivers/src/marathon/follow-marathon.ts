@@ -1,5 +1,5 @@
-import type { Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause, type Reachability } from '@waiter/schedulers/driver'
+import { type Clock, sleep } from '@waiter/base'
+import { computeRetryDelayMs, type Reachability } from '@waiter/schedulers/driver'
 import { appIdOf } from './app-spec.ts'
 import type { AppTable } from './app-table.ts'
 import type { MarathonApi } from './marathon-api.ts'
@@ -19,7 +19,7 @@ export interface FollowOptions {
   /** Events of apps without this prefix are ignored. */
   readonly servicePrefix: string
   readonly reachability: Reachability
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -28,7 +28,7 @@ export interface FollowOptions {
  * again from the API.
  */
 export async function followMarathon(options: FollowOptions): Promise<void> {
-  const { reachability, timers, signal } = options
+  const { reachability, clock, signal } = options
   let failures = 0
   while (!signal.aborted) {
     const session = new AbortController()
@@ -42,20 +42,20 @@ export async function followMarathon(options: FollowOptions): Promise<void> {
       failures += 1
     }
     session.abort()
-    if (failures > 0) await pause(timers, computeRetryDelayMs(failures), signal)
+    if (failures > 0) await sleep(clock, computeRetryDelayMs(failures), signal)
   }
 }
 
 /** Opens the event stream before listing the apps, so that no change is missed in between. */
 async function runSession(options: FollowOptions, session: AbortController, onListed: () => void): Promise<void> {
-  const { api, apps, timers } = options
+  const { api, apps, clock } = options
   const signal = AbortSignal.any([options.signal, session.signal])
   void readEvents(await api.openEvents(signal), options, error => session.abort(error))
   await apps.refreshAll()
   signal.throwIfAborted()
   onListed()
-  for (const endMs = timers.nowMs() + SESSION_MS; timers.nowMs() < endMs; ) {
-    await pause(timers, QUEUE_EVERY_MS, signal)
+  for (const endMs = clock.nowMs() + SESSION_MS; clock.nowMs() < endMs; ) {
+    await sleep(clock, QUEUE_EVERY_MS, signal)
     signal.throwIfAborted()
     await apps.explainShortages()
   }

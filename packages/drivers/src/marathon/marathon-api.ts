@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
-import { WaiterError } from '@waiter/base'
-import { schedulerError, type Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause, readLines } from '@waiter/schedulers/driver'
+import { type Clock, sleep, WaiterError } from '@waiter/base'
+import { schedulerError } from '@waiter/schedulers'
+import { computeRetryDelayMs, readLines } from '@waiter/schedulers/driver'
 import { describeAnswer, type HttpAnswer, type HttpClient, readAnswer } from '../mesos/api/http-client.ts'
 import { CLUSTER_LABEL } from './app-spec.ts'
 import type { App, Deployment, MarathonEvent, QueueEntry } from './messages.ts'
@@ -15,7 +15,7 @@ export interface MarathonApiOptions {
   /** The URLs of the Marathon servers. Each one forwards calls to Marathon's leader. */
   readonly urls: readonly string[]
   readonly http: HttpClient
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -116,7 +116,7 @@ export class MarathonApi {
   }
 
   async #call<T>(method: string, path: string, call: Call = {}): Promise<T | undefined> {
-    const { http, timers, signal } = this.#options
+    const { http, clock, signal } = this.#options
     const { body, tolerate, attempts = ATTEMPTS_MAX } = call
     for (let failures = 1; ; failures++) {
       try {
@@ -126,7 +126,7 @@ export class MarathonApi {
         })
       } catch (error) {
         if (failures >= attempts || signal.aborted || !(error as WaiterError).retryable) throw error
-        await pause(timers, computeRetryDelayMs(failures), signal)
+        await sleep(clock, computeRetryDelayMs(failures), signal)
       }
     }
   }

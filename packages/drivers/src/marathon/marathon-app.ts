@@ -1,5 +1,4 @@
-import type { InstanceId, Millis, ServiceId } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
+import type { Clock, InstanceId, Millis, ServiceId } from '@waiter/base'
 import type { InstanceFacts, Inventory, RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { describeEnd } from '../mesos/tasks/describe-end.ts'
@@ -16,7 +15,7 @@ const PENDING_ENDS_MAX = 1_000
 
 export interface AppContext {
   readonly inventory: Inventory
-  readonly timers: Timers
+  readonly clock: Clock
   /** Returns when the instance first passed a health check under an earlier leader. */
   healthySince(id: InstanceId): Millis | null
   /** Returns the last lines of the instance's stderr. Never rejects. */
@@ -154,7 +153,7 @@ export class MarathonApp {
   }
 
   #factsOf({ id, host, ports = [], startedAt }: Task): InstanceFacts {
-    const { timers, healthySince } = this.#context
+    const { clock, healthySince } = this.#context
     const [port = 0, ...extraPorts] = ports
     const instanceId = instanceIdOf(this.serviceId, id)
     return {
@@ -163,7 +162,7 @@ export class MarathonApp {
       host,
       port,
       extraPorts,
-      startedAtMs: Date.parse(startedAt ?? '') || timers.wallMs(),
+      startedAtMs: Date.parse(startedAt ?? '') || clock.wallMs(),
       healthyAtMs: healthySince(instanceId),
       extra: { [TASK_ID_FIELD]: id },
     }

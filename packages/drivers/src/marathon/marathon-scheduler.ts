@@ -1,4 +1,4 @@
-import type { Logger, ServiceId, Term } from '@waiter/base'
+import type { Clock, Logger, ServiceId, Term } from '@waiter/base'
 import {
   type Fence,
   type InstanceRecord,
@@ -11,8 +11,7 @@ import {
   type Scheduler,
   schedulerError,
   type SchedulerEvent,
-  systemTimers,
-  type Timers,
+  schedulerClock,
 } from '@waiter/schedulers'
 import {
   Inventory,
@@ -41,7 +40,7 @@ export interface MarathonContext
   readonly servicePrefix: string
   readonly term: Term
   readonly log: Logger
-  readonly timers?: Timers
+  readonly clock?: Clock
 }
 
 export interface MarathonSchedulerOptions extends MarathonContext {
@@ -65,7 +64,7 @@ export class MarathonScheduler implements Scheduler {
   readonly #lock = new KeyedLock()
 
   constructor(given: MarathonSchedulerOptions) {
-    const options = { timers: systemTimers, ...given }
+    const options = { clock: schedulerClock, ...given }
     const [http, agents] = [new HttpClient(options.access), new HttpClient(options.agentAccess)]
     for (const client of [http, agents]) options.signal.addEventListener('abort', () => client.close(), { once: true })
     this.#options = options

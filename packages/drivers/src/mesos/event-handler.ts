@@ -23,7 +23,7 @@ export class EventHandler {
   constructor(subscription: Subscription, options: EventHandlerOptions) {
     this.#subscription = subscription
     this.#options = options
-    this.#acknowledger = new Acknowledger(subscription, options.timers)
+    this.#acknowledger = new Acknowledger(subscription, options.clock)
     this.#reconciler = new Reconciler(subscription, options)
     this.#offers = new OfferLoop(subscription, this.#reconciler, options)
     this.#reconciler.start()

@@ -1,6 +1,5 @@
-import { type Logger, WaiterError } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause, type Reachability } from '@waiter/schedulers/driver'
+import { type Clock, type Logger, sleep, WaiterError } from '@waiter/base'
+import { computeRetryDelayMs, type Reachability } from '@waiter/schedulers/driver'
 import type { HttpClient } from './api/http-client.ts'
 import type { MesosEvent } from './api/messages.ts'
 import { createSubscribeCall, type FrameworkSettings } from './api/subscribe-call.ts'
@@ -20,7 +19,7 @@ export interface MasterLinkOptions {
   readonly http: HttpClient
   readonly store: FrameworkStore
   readonly reachability: Reachability
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
   /** Returns the event handler for a new subscription. */
@@ -33,13 +32,13 @@ export interface MasterLinkOptions {
  * @throws WaiterError `WTR_FENCED` when another leader has taken over
  */
 export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
-  const { masters, store, reachability, timers, signal, log } = options
+  const { masters, store, reachability, clock, signal, log } = options
   for (let turn = 0, failures = 0; !signal.aborted; ) {
     // Mesos hands the framework to whoever subscribes last, so first confirm that this node still leads: rewriting the
     // framework id throws on a deposed leader, because only the leader can write to the store.
     await store.saveFrameworkId(store.frameworkId)
     const subscription = new Subscription(masters[turn % masters.length] ?? '', options)
-    const beganMs = timers.nowMs()
+    const beganMs = clock.nowMs()
     try {
       await follow(subscription, options)
     } catch (error) {
@@ -52,9 +51,9 @@ export async function staySubscribed(options: MasterLinkOptions): Promise<void> 
         await store.saveFrameworkId(undefined)
       }
       turn += 1
-      failures = timers.nowMs() - beganMs >= STABLE_MS ? 0 : failures + 1
+      failures = clock.nowMs() - beganMs >= STABLE_MS ? 0 : failures + 1
       // Spread the back-off delay over one round of attempts on all masters.
-      await pause(timers, computeRetryDelayMs(Math.floor(failures / masters.length)) / masters.length, signal)
+      await sleep(clock, computeRetryDelayMs(Math.floor(failures / masters.length)) / masters.length, signal)
     }
   }
 }

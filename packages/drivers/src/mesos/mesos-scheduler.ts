@@ -1,4 +1,4 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import type { Clock, Logger, ServiceId } from '@waiter/base'
 import {
   type Fence,
   type InstanceRef,
@@ -10,8 +10,7 @@ import {
   type Scheduler,
   schedulerError,
   type SchedulerEvent,
-  systemTimers,
-  type Timers,
+  schedulerClock,
 } from '@waiter/schedulers'
 import { Inventory, KeyedLock, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -27,7 +26,7 @@ import { assertLaunchable, type TaskSettings } from './tasks/task-info.ts'
 import { sandboxOf } from './tasks/task-records.ts'
 import { TaskTracker } from './tasks/task-tracker.ts'
 
-export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'timers'> {
+export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'clock'> {
   /** The URLs of the masters. */
   readonly masters: readonly string[]
   readonly masterAccess?: HttpClientOptions
@@ -35,7 +34,7 @@ export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'time
   readonly framework: FrameworkSettings
   readonly taskSettings: TaskSettings
   readonly log: Logger
-  readonly timers?: Timers
+  readonly clock?: Clock
   /** The password that authenticated health checks send. */
   passwordFor(id: ServiceId): string
 }
@@ -58,8 +57,8 @@ export class MesosScheduler implements Scheduler {
   #handler: EventHandler | undefined
 
   constructor(given: MesosSchedulerOptions) {
-    const options = { timers: systemTimers, ...given }
-    const { timers, signal, log } = options
+    const options = { clock: schedulerClock, ...given }
+    const { clock, signal, log } = options
     const masterClient = new HttpClient(options.masterAccess)
     const agentClient = new HttpClient(options.agentAccess)
     this.#taskSettings = options.taskSettings
@@ -67,10 +66,10 @@ export class MesosScheduler implements Scheduler {
     this.#inventory = new Inventory(options)
     this.#reachability = new Reachability(options)
     this.#files = new SandboxFiles(agentClient)
-    this.#services = new ServiceTable(this.#inventory, timers, () => this.#handler?.noteDemand())
+    this.#services = new ServiceTable(this.#inventory, clock, () => this.#handler?.noteDemand())
     const parts = { ...options, store: this.#store, inventory: this.#inventory, services: this.#services }
     this.#tracker = new TaskTracker({ ...parts, files: this.#files, sendKill: name => this.#handler?.kill(name) })
-    const maintenance = new Maintenance(timers, (agentId, isDraining) => this.#tracker.setDraining(agentId, isDraining))
+    const maintenance = new Maintenance(clock, (agentId, isDraining) => this.#tracker.setDraining(agentId, isDraining))
     const subscribe = (): Promise<void> =>
       staySubscribed({
         ...parts,

@@ -31,7 +31,7 @@ export async function adoptServices(context: InstanceContext): Promise<Adoption>
   for (const id of context.files.listServiceIds()) {
     const stored = context.files.readService(id)
     const isKnown = stored !== null && stored.definition.id === id
-    const service = isKnown ? createServiceState(stored.definition, stored.requested, context.timers.nowMs()) : null
+    const service = isKnown ? createServiceState(stored.definition, stored.requested, context.clock.nowMs()) : null
     if (service !== null) services.set(id, service)
     for (const instance of context.files.readInstances(id)) {
       const taken = service === null ? null : adoptInstance(context, service, instance)
@@ -79,7 +79,7 @@ function adoptInstance(context: InstanceContext, service: ServiceState, stored: 
 
 function recordEnded(context: InstanceContext, service: ServiceState, record: InstanceRecord): void {
   if (record.healthyAtMs !== null) {
-    const endedAtMs = momentOf(record.endedAtMs ?? 0, context.timers)
+    const endedAtMs = momentOf(record.endedAtMs ?? 0, context.clock)
     context.ports.release([record.port, ...record.extraPorts], endedAtMs)
   }
   for (const dropped of applyEnded(service, record)) {
@@ -95,7 +95,7 @@ function describeLost(context: InstanceContext, stored: StoredInstance): Instanc
   return {
     ...stored.record,
     state: isIntent ? 'killed' : 'failed',
-    endedAtMs: context.timers.wallMs(),
+    endedAtMs: context.clock.wallMs(),
     message: isIntent
       ? 'Waiter stopped while starting it'
       : stored.bootId === context.bootId

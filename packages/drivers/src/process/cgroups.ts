@@ -77,7 +77,7 @@ export function removeWhenEmpty(cgroup: Cgroup, log: Logger): Promise<void> | un
 
 async function retryRemoval(cgroup: Cgroup, log: Logger): Promise<void> {
   for (let tries = 1; tries < REMOVAL_TRIES_MAX; tries++) {
-    // Use a real timer instead of the scheduler's timers, because this waits for the kernel.
+    // Use a real timer instead of the scheduler's clock, because this waits for the kernel.
     await pause(REMOVAL_RETRY_MS)
     if (cgroup.remove()) return
   }

@@ -73,7 +73,7 @@ function findCgroups(
 }
 
 async function endTrees(context: InstanceContext, trees: readonly ProcessTree[]): Promise<void> {
-  const { members, timers, log } = context
+  const { members, clock, log } = context
   log.warn(
     { places: trees.map(({ sandbox }) => sandbox) },
     'killing orphaned processes that belong to no running instance',
@@ -81,7 +81,7 @@ async function endTrees(context: InstanceContext, trees: readonly ProcessTree[])
   const giveUpAtMs = performance.now() + ORPHANS_MS_MAX
   const deps = {
     findMembers: members.of,
-    timers,
+    clock,
     log,
     exited: new Promise(() => undefined),
     isClosed: () => performance.now() > giveUpAtMs,

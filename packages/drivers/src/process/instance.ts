@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type Logger, type Millis, momentOf } from '@waiter/base'
-import type { InstanceFlag, InstanceRecord, Timer, Timers } from '@waiter/schedulers'
+import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
+import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
 import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { Cgroup } from './cgroup.ts'
@@ -20,7 +20,7 @@ import type { Turns } from './turns.ts'
 
 /** The context that all instances of a scheduler share. */
 export interface InstanceContext {
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
   readonly members: Members
   readonly shell: InstanceShell
@@ -94,7 +94,7 @@ export class Instance {
   #healthySinceMs: Millis | undefined
   #exit: Exit | null = null
   #ending: Ending | null = null
-  #inspectionTimer: Timer | undefined
+  #cancelInspection: CancelTimer | undefined
 
   constructor(context: InstanceContext, setup: InstanceSetup) {
     this.#context = context
@@ -104,7 +104,7 @@ export class Instance {
     this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
     this.memory = new MemoryUse(cgroup)
     const { healthyAtMs } = this.record
-    if (healthyAtMs !== null) this.#healthySinceMs = momentOf(healthyAtMs, context.timers)
+    if (healthyAtMs !== null) this.#healthySinceMs = momentOf(healthyAtMs, context.clock)
     this.#health = this.#createMonitor()
   }
 
@@ -120,7 +120,7 @@ export class Instance {
 
   /** How long the instance has been in service. */
   get healthyMs(): number {
-    return this.#healthySinceMs === undefined ? 0 : this.#context.timers.nowMs() - this.#healthySinceMs
+    return this.#healthySinceMs === undefined ? 0 : this.#context.clock.nowMs() - this.#healthySinceMs
   }
 
   /** Resolves when all processes of the instance have exited. */
@@ -220,8 +220,8 @@ export class Instance {
         port: record.port,
         page: pagePort === record.port ? undefined : { hosts: pageHosts, port: pagePort },
         password: this.#context.password(id),
-        startedAtMs: momentOf(record.startedAtMs, this.#context.timers),
-        timers: this.#context.timers,
+        startedAtMs: momentOf(record.startedAtMs, this.#context.clock),
+        clock: this.#context.clock,
         chance: () => this.#context.chance(),
         startingCount: () => this.#context.startingCount(),
         runningCount: () => this.#context.runningCount(),
@@ -258,7 +258,7 @@ export class Instance {
 
   /** Periodically diagnoses why the instance is not healthy yet. */
   #scheduleInspection(inspections: number): void {
-    this.#inspectionTimer = this.#context.timers.setTimer(chooseInspectionDelayMs(inspections), () => {
+    this.#cancelInspection = this.#context.clock.schedule(chooseInspectionDelayMs(inspections), () => {
       this.#inspect()
         .catch(cause => this.#context.log.warn({ cause: String(cause) }, 'cannot diagnose a slow instance start'))
         .finally(() => {
@@ -287,8 +287,8 @@ export class Instance {
     if (this.#ending !== null) return
     const isFirstPass = report.state === 'healthy' && this.record.healthyAtMs === null
     if (isFirstPass) {
-      this.#inspectionTimer?.cancel()
-      this.#healthySinceMs = this.#context.timers.nowMs()
+      this.#cancelInspection?.()
+      this.#healthySinceMs = this.#context.clock.nowMs()
     }
     const next: InstanceRecord = {
       ...this.record,
@@ -297,7 +297,7 @@ export class Instance {
       healthCheckStatus: report.status,
       flags: report.flags,
       findings: isFirstPass ? { check: report.check } : { ...this.record.findings, check: report.check },
-      healthyAtMs: isFirstPass ? this.#context.timers.wallMs() : this.record.healthyAtMs,
+      healthyAtMs: isFirstPass ? this.#context.clock.wallMs() : this.record.healthyAtMs,
     }
     if (!isSameHealth(this.record, next)) {
       const isWorthWriting = next.state !== this.record.state
@@ -347,16 +347,16 @@ export class Instance {
 
   #stopWatching(): void {
     this.#health.stop()
-    this.#inspectionTimer?.cancel()
+    this.#cancelInspection?.()
   }
 
   /** Stops the remaining processes of the instance, then releases its ports. */
   #reap(graceMs: number): void {
-    const { members, timers, log } = this.#context
+    const { members, clock, log } = this.#context
     const exited = this.#exited.promise
     stopTree(this.tree, graceMs, {
       findMembers: members.of,
-      timers,
+      clock,
       log,
       exited,
       isClosed: () => this.#context.isClosed(),
@@ -407,7 +407,7 @@ export class Instance {
     this.record = {
       ...this.record,
       state: ending.state,
-      endedAtMs: this.#context.timers.wallMs(),
+      endedAtMs: this.#context.clock.wallMs(),
       exitCode: this.#exit?.code ?? null,
       message: ending.message,
       flags: ending.flag === null ? this.record.flags : [...new Set([...this.record.flags, ending.flag])],

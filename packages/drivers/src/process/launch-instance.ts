@@ -70,8 +70,8 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
 
 function allocate(launch: Launch, ports: readonly number[]): InstanceAllocation {
   const { context, options, definition } = launch
-  const { prng, timers } = options
-  const unique = `${Math.floor(timers.nowMs()).toString(36)}-${prng.below(ID_CHANCE).toString(36).padStart(6, '0')}`
+  const { prng, clock } = options
+  const unique = `${Math.floor(clock.nowMs()).toString(36)}-${prng.below(ID_CHANCE).toString(36).padStart(6, '0')}`
   const instanceId = `${definition.id}.${unique}`
   const directory = context.files.sandboxes.find(definition.id, instanceId)
   if (existsSync(directory)) return allocate(launch, ports) // an instance of another service, by chance
@@ -97,7 +97,7 @@ async function spawnInstance(
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
   const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
-  const spawnedAtMs = launch.options.timers.wallMs()
+  const spawnedAtMs = launch.options.clock.wallMs()
   const child = await startShell(launch, allocation, identity, cgroup)
   if (child === null) return null
   const { pid, startTicks } = child
@@ -179,7 +179,7 @@ function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceR
     host: allocation.host,
     port,
     extraPorts,
-    startedAtMs: launch.options.timers.wallMs(),
+    startedAtMs: launch.options.clock.wallMs(),
     healthyAtMs: null,
     endedAtMs: null,
     flags: [],

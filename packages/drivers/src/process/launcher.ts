@@ -42,13 +42,13 @@ export class Launcher {
     if (this.#hooks.isClosed() || service.deletion !== undefined) return
     const missing = countMissing(service, this.#options.network === undefined)
     if (missing === 0) return
-    const waitMs = service.startsFromMs - this.#options.timers.nowMs()
+    const waitMs = service.startsFromMs - this.#options.clock.nowMs()
     if (waitMs > 0) {
-      service.retryTimer?.cancel()
-      service.retryTimer = this.#options.timers.setTimer(waitMs, () => this.reconcile(service))
+      service.cancelRetry?.()
+      service.cancelRetry = this.#options.clock.schedule(waitMs, () => this.reconcile(service))
       return
     }
-    if (staysDown(service, this.#options.timers.nowMs())) return
+    if (staysDown(service, this.#options.clock.nowMs())) return
     const free = this.#options.startsMax - this.#launches.size
     if (free < missing) this.#waitingForLaunch.add(service)
     for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service)
@@ -121,7 +121,7 @@ export class Launcher {
         `${error.message} Trying again every ${LAUNCH_RETRY_MS} ms.`,
       )
     }
-    service.startsFromMs = Math.max(service.startsFromMs, this.#options.timers.nowMs() + LAUNCH_RETRY_MS)
+    service.startsFromMs = Math.max(service.startsFromMs, this.#options.clock.nowMs() + LAUNCH_RETRY_MS)
     this.reconcile(service)
   }
 }

@@ -1,5 +1,4 @@
-import type { ServiceId } from '@waiter/base'
-import type { Timer } from '@waiter/schedulers'
+import type { CancelTimer, ServiceId } from '@waiter/base'
 import type { OutputCollector } from './output/output-collector.ts'
 import { removeForgottenDirectories } from './adopt.ts'
 import type { Instance, InstanceContext } from './instance.ts'
@@ -27,8 +26,6 @@ const GONE_SHARE_MAX = 0.0025
 const ROUND_INTERVAL_MS_MAX = 30_000
 const MICROSECONDS_PER_MS = 1_000
 const BYTES_PER_MIB = 1024 * 1024
-/** The longest delay of a Node timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1
 
 export interface PeriodicCheckOptions {
   readonly context: InstanceContext
@@ -43,7 +40,7 @@ export interface PeriodicCheckOptions {
  * Starts the periodic checks of memory use (one scan of `/proc` for all instances), output file sizes and old
  * directories. A more frequent check detects the exit of adopted processes.
  */
-export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
+export function startPeriodicChecks(checks: PeriodicCheckOptions): CancelTimer {
   const { memoryCheckIntervalMs, adoptedPollIntervalMs } = checks.options
   const outputs = new OutputWatch()
   const asOwner = (round: () => Promise<void>) => async (): Promise<void> => {
@@ -76,10 +73,8 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): Timer {
       GONE_SHARE_MAX,
     ),
   ]
-  return {
-    cancel: () => {
-      for (const round of rounds) round.cancel()
-    },
+  return () => {
+    for (const cancel of rounds) cancel()
   }
 }
 
@@ -89,13 +84,13 @@ function repeat(
   intervalMs: number,
   round: () => Promise<void>,
   shareMax: number = ROUND_SHARE_MAX,
-): Timer {
-  const { timers, log } = checks.context
+): CancelTimer {
+  const { clock, log } = checks.context
   let isCancelled = false
-  let timer: Timer | undefined
+  let cancelTimer: CancelTimer | undefined
   const schedule = (delayMs: number): void => {
     if (isCancelled) return
-    timer = timers.setTimer(Math.min(delayMs, TIMER_MS_MAX), () => {
+    cancelTimer = clock.schedule(delayMs, () => {
       // Measure CPU time, because a busy machine makes a round slower but not more expensive.
       const before = process.cpuUsage()
       round()
@@ -106,11 +101,9 @@ function repeat(
     })
   }
   schedule(intervalMs)
-  return {
-    cancel: () => {
-      isCancelled = true
-      timer?.cancel()
-    },
+  return () => {
+    isCancelled = true
+    cancelTimer?.()
   }
 }
 
@@ -168,7 +161,7 @@ async function checkMemory(
   entries: readonly ProcessEntry[],
 ): Promise<void> {
   const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
-  const usedBytes = await instance.memory.findOveruse(entries, limitBytes, checks.context.timers.nowMs())
+  const usedBytes = await instance.memory.findOveruse(entries, limitBytes, checks.context.clock.nowMs())
   if (usedBytes !== null) instance.endForMemory(usedBytes)
 }
 

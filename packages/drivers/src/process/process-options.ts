@@ -1,6 +1,14 @@
 import { randomInt } from 'node:crypto'
-import { createPrng, type InstanceId, type Logger, type Prng, type ServiceId, silentLogger } from '@waiter/base'
-import { type Fence, systemTimers, type Timers } from '@waiter/schedulers'
+import {
+  type Clock,
+  createPrng,
+  type InstanceId,
+  type Logger,
+  type Prng,
+  type ServiceId,
+  silentLogger,
+} from '@waiter/base'
+import { type Fence, schedulerClock } from '@waiter/schedulers'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
 import type { OutputSettings } from './output/output-collector.ts'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
@@ -40,7 +48,7 @@ export interface ProcessSchedulerOptions {
   readonly fence?: Fence
   /** How other hosts reach instances. By default they cannot, and instances listen on the loopback interface. */
   readonly network?: InstanceNetwork
-  readonly timers?: Timers
+  readonly clock?: Clock
   /** The source of randomness for ports, addresses and ids. Default: seeded from the operating system. */
   readonly prng?: Prng
   readonly log?: Logger
@@ -98,7 +106,7 @@ export type ResolvedProcessOptions = Required<Omit<ProcessSchedulerOptions, 'fen
 export function resolveProcessOptions(options: ProcessSchedulerOptions): ResolvedProcessOptions {
   return {
     name: 'process',
-    timers: systemTimers,
+    clock: schedulerClock,
     prng: createPrng(randomInt(2 ** 32)),
     log: silentLogger,
     environmentFor: computePlainEnvironment,

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import type { InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
+import type { CancelTimer, InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
 import {
   EventHub,
   type Fence,
@@ -16,7 +16,6 @@ import {
   schedulerError,
   type SchedulerEvent,
   type ServiceRecord,
-  type Timer,
 } from '@waiter/schedulers'
 import { computeStopGraceMs, isResting, noteServiceUse } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -81,7 +80,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #launcher: Launcher
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
-  #periodicChecks: Timer = { cancel: () => undefined }
+  #cancelPeriodicChecks: CancelTimer = () => undefined
   #output: OutputCollector | undefined
   #isClosed = false
 
@@ -92,7 +91,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub = new EventHub(() => this.#list())
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
-    this.#spawner = new Spawner(options.log, () => options.timers.nowMs())
+    this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
     this.#launcher = new Launcher(this.#context, options, {
       isClosed: () => this.#isClosed,
@@ -109,7 +108,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
-    this.#periodicChecks = startPeriodicChecks({
+    this.#cancelPeriodicChecks = startPeriodicChecks({
       context: this.#context,
       options: this.#options,
       output: this.#output,
@@ -120,11 +119,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   async #openOutput(adopted: readonly Instance[], lost: readonly InstanceRecord[]): Promise<void> {
-    const { output, timers, log } = this.#options
+    const { output, clock, log } = this.#options
     if (output === null) return
     const { OutputCollector } = await import('./output/output-collector.ts')
     const directory = join(this.#files.dataDir, 'output')
-    this.#output = new OutputCollector({ ...output, directory, timers, log, isOwner: () => this.#checkOwner() })
+    this.#output = new OutputCollector({ ...output, directory, clock, log, isOwner: () => this.#checkOwner() })
     for (const { serviceId, instanceId } of [...adopted.map(({ record }) => record), ...lost])
       this.#output.follow(
         this.#find(serviceId).definition,
@@ -153,7 +152,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       this.#begin(fence)
     }
     if (this.#services.has(definition.id)) return
-    const service = createServiceState(definition, count, this.#options.timers.nowMs())
+    const service = createServiceState(definition, count, this.#options.clock.nowMs())
     this.#writeService(service, count)
     this.#services.set(definition.id, service)
     this.#publishService(service)
@@ -165,7 +164,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const service = this.#find(id)
     if (to <= service.requested) return
     this.#writeService(service, to)
-    service.usedAtMs = this.#options.timers.nowMs()
+    service.usedAtMs = this.#options.clock.nowMs()
     this.#request(service, to)
     this.#launcher.reconcile(service)
   }
@@ -226,7 +225,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   noteUse(id: ServiceId): void {
     const service = this.#services.get(id)
     if (service === undefined) return
-    const nowMs = this.#options.timers.nowMs()
+    const nowMs = this.#options.clock.nowMs()
     const wasDown = staysDown(service, nowMs)
     noteServiceUse(service, nowMs)
     if (!wasDown) return
@@ -271,10 +270,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async stop(): Promise<void> {
     if (!this.#isClosed) {
       this.#isClosed = true
-      this.#periodicChecks.cancel()
+      this.#cancelPeriodicChecks()
       this.#output?.stop()
       for (const service of this.#services.values()) {
-        service.retryTimer?.cancel()
+        service.cancelRetry?.()
         for (const instance of service.running.values()) instance.detach()
       }
       this.#hub.close()
@@ -308,15 +307,15 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   #createContext(): InstanceContext {
-    const { timers, log, prng, portRange, portQuarantineMs, passwordFor, shell, openFiles, cgroupPlace } = this.#options
+    const { clock, log, prng, portRange, portQuarantineMs, passwordFor, shell, openFiles, cgroupPlace } = this.#options
     return {
-      timers,
+      clock,
       log,
       members: new Members(this.#files.sandboxes.of),
       shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, spawner: this.#spawner, log }),
       cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log),
       launchTurns: new Turns(LAUNCHES_PER_TURN),
-      ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => timers.nowMs() }),
+      ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => clock.nowMs() }),
       files: this.#files,
       bootId: readBootId(),
       advertise: this.#options.network?.advertise,
@@ -326,7 +325,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       chance: () => prng.next(),
       isResting: ({ record }) => {
         const service = this.#services.get(record.serviceId)
-        return service !== undefined && isResting(service, timers.nowMs())
+        return service !== undefined && isResting(service, clock.nowMs())
       },
       isClosed: () => !this.#checkOwner(),
       onChange: instance => this.#onChange(instance),
@@ -434,7 +433,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       failure = this.#describeDiskFailure('remove', id, cause)
     }
     service.requested = 0
-    service.retryTimer?.cancel()
+    service.cancelRetry?.()
     this.#publishService(service)
     const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
     const kills = killAll()
@@ -472,7 +471,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   #onFailure(instance: Instance): void {
     const service = this.#services.get(instance.record.serviceId)
     if (service === undefined || this.#isClosed) return
-    applyFailure(service, instance, this.#options.timers.nowMs())
+    applyFailure(service, instance, this.#options.clock.nowMs())
     this.#launcher.reconcile(service)
   }
 

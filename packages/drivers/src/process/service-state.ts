@@ -1,5 +1,5 @@
-import type { InstanceId, Millis, WaiterError } from '@waiter/base'
-import type { InstanceRecord, NoRoom, ServiceRecord, Timer } from '@waiter/schedulers'
+import type { CancelTimer, InstanceId, Millis, WaiterError } from '@waiter/base'
+import type { InstanceRecord, NoRoom, ServiceRecord } from '@waiter/schedulers'
 import { computeBackoffMs, keepNewestEnded, REST_AFTER_MS, SUCCESS_HEALTHY_MS } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Instance } from './instance.ts'
@@ -17,7 +17,7 @@ export interface ServiceState {
   streak: number
   /** The earliest time at which a replacement may start. */
   startsFromMs: Millis
-  retryTimer: Timer | undefined
+  cancelRetry: CancelTimer | undefined
   /** Why the last start failed, or null if it succeeded. */
   problem: WaiterError | null
   /** When the service was last used. Initially, when this scheduler learned of it. */
@@ -36,7 +36,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
     ended: [],
     streak: 0,
     startsFromMs: 0,
-    retryTimer: undefined,
+    cancelRetry: undefined,
     problem: null,
     usedAtMs: nowMs,
     deletion: undefined,

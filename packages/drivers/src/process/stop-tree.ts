@@ -1,5 +1,4 @@
-import type { Logger } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
+import type { Clock, Logger } from '@waiter/base'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import { isAlive, type ProcessEntry } from './process-table.ts'
 import { processKey, type ProcessTree } from './process-tree.ts'
@@ -17,7 +16,7 @@ const UNKILLABLE_WARNING_MS = 10_000
 export interface StopTreeDependencies {
   /** Returns the live processes of the tree. */
   readonly findMembers: (tree: ProcessTree) => Promise<readonly ProcessEntry[]>
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
   /**
    * Resolves when the main process has exited, which triggers the next check for remaining processes early. Stopping
@@ -35,8 +34,8 @@ export interface StopTreeDependencies {
  * with true when all have exited, or with false if the scheduler was closed first.
  */
 export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTreeDependencies): Promise<boolean> {
-  const { timers } = deps
-  const killAtMs = timers.nowMs() + graceMs
+  const { clock } = deps
+  const killAtMs = clock.nowMs() + graceMs
   const terminated = new Set<string>()
   let warnAtMs = killAtMs + UNKILLABLE_WARNING_MS
   let pollMs = POLL_FIRST_MS
@@ -50,7 +49,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
     const members = await deps.findMembers(tree)
     if (members.length === 0) return true
     if (deps.isClosed()) return false
-    const nowMs = timers.nowMs()
+    const nowMs = clock.nowMs()
     if (nowMs >= killAtMs) {
       if (!isForced) deps.onForce?.()
       isForced = true
@@ -68,7 +67,7 @@ export async function stopTree(tree: ProcessTree, graceMs: number, deps: StopTre
       warnAtMs = nowMs + UNKILLABLE_WARNING_MS
     }
     const delayMs = nowMs < killAtMs ? Math.min(pollMs, killAtMs - nowMs) : pollMs
-    await waitAtMost(timers, delayMs, exited)
+    await waitAtMost(clock, delayMs, exited)
     if (tree.pid === null || !isAlive(tree.pid, tree.startTicks ?? 0)) exited = new Promise(() => undefined)
     pollMs = Math.min(pollMs * POLL_GROWTH, POLL_MAX_MS)
   }

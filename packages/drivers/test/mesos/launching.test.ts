@@ -84,10 +84,10 @@ t.test('a service that fits on no agent reports it, blocks no other, and starts 
 
 t.test('more tasks than one round takes are launched, and each update is acknowledged once', async t => {
   // Time stands still, so that no agent repeats an update on a slow machine.
-  const timers = { nowMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) }
-  const { mesos, lead, callsOf } = await startRig(t, { agents: [{}, {}], images: { idle: {} }, timers })
+  const clock = { nowMs: () => 0, wallMs: () => 0, schedule: () => () => undefined }
+  const { mesos, lead, callsOf } = await startRig(t, { agents: [{}, {}], images: { idle: {} }, clock })
   mesos.faults.rates = { duplicateUpdate: 1 }
-  await lead({ timers }).scheduler.create(define({ image: 'idle', cmd: '' }), 260, FENCE)
+  await lead({ clock }).scheduler.create(define({ image: 'idle', cmd: '' }), 260, FENCE)
   await until('all updates', () => mesos.running().filter(({ updates }) => updates.pending.length === 0).length === 260)
   t.equal(mesos.launched().length, 260)
   t.equal(callsOf('ACKNOWLEDGE').length, 2 * 260)

@@ -1,10 +1,10 @@
 import type { ServiceDescription } from '@waiter/services'
 import { createTestLogger, eventually, fastKitchenCommand } from '@waiter/testkit'
+import { WarpClock } from '@waiter/testkit/clock'
 import { FakeMesos, type FakeMesosOptions } from '@waiter/testkit/mesos'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import type { Test } from 'tap'
 import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
-import { WarpTimers } from '../support/warp-timers.ts'
 import { type Choices, FENCE, openScheduler, TestStore } from './open-scheduler.ts'
 
 export function define(changes: ServiceDescription = {}, id = 's') {
@@ -21,14 +21,14 @@ export async function until(claim: string, isTrue: () => unknown): Promise<void>
 
 /** A Mesos double and a store, which end with the test. `lead` opens the scheduler of a leader on them. */
 export async function startRig(t: Test, options: FakeMesosOptions = {}) {
-  const timers = new WarpTimers()
-  const mesos = await FakeMesos.start({ timers, ...options })
+  const clock = new WarpClock()
+  const mesos = await FakeMesos.start({ clock, ...options })
   const store = new TestStore()
   t.teardown(() => mesos[Symbol.asyncDispose]())
 
   const lead = (choices: Partial<Choices> = {}) => {
     const log = createTestLogger()
-    const { scheduler, stop } = openScheduler({ masters: mesos.urls, store, timers, log, ...choices })
+    const { scheduler, stop } = openScheduler({ masters: mesos.urls, store, clock, log, ...choices })
     const view = new SchedulerView(scheduler)
     t.teardown(stop)
     const logged = (text: string) => log.records.items.filter(({ message }) => message.includes(text))
@@ -50,6 +50,6 @@ export async function startRig(t: Test, options: FakeMesosOptions = {}) {
   const callsOf = (type: string) => mesos.calls.items.filter(call => call.type === type)
   /** Lets time pass quickly until the claim is true. */
   const skipUntil = (claim: string, isTrue: () => unknown, stepMs = 200) =>
-    until(claim, () => isTrue() || timers.advance(stepMs))
+    until(claim, () => isTrue() || clock.advance(stepMs))
   return { mesos, store, lead, runningIds, callsOf, skipUntil }
 }

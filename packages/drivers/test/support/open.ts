@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createPrng } from '@waiter/base'
+import { WarpClock } from '@waiter/testkit/clock'
 import { SchedulerView } from '@waiter/testkit/scheduler-contract'
 import { createProcessScheduler, type ProcessScheduler } from '../../src/process/process-scheduler.ts'
 import type { ProcessSchedulerOptions } from '../../src/process/process-options.ts'
 import { ProcessTable, readStat } from '../../src/process/process-table.ts'
 import { portRange } from './ports.ts'
-import { WarpTimers } from './warp-timers.ts'
 
 export const FENCE = { term: 1 }
 
@@ -15,7 +15,7 @@ export const FENCE = { term: 1 }
 export interface Opened {
   readonly scheduler: ProcessScheduler
   readonly view: SchedulerView
-  readonly timers: WarpTimers
+  readonly clock: WarpClock
   readonly dataDir: string
   readonly logs: string[]
   /** Another scheduler object on the same directory; the first one goes quiet. */
@@ -30,12 +30,12 @@ let seed = process.pid
 
 export async function openScheduler(t: Teardown, options: Partial<ProcessSchedulerOptions> = {}): Promise<Opened> {
   const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'waiter-process-test-'))
-  const timers = new WarpTimers()
+  const clock = new WarpClock()
   const logs: string[] = []
   const note = (fields: unknown, message: string): void => void logs.push(`${message} ${JSON.stringify(fields)}`)
   seed += 1
   const scheduler = await createProcessScheduler({
-    timers,
+    clock,
     portRange,
     prng: createPrng(seed),
     log: { debug: note, info: note, warn: note, error: note },
@@ -48,7 +48,7 @@ export async function openScheduler(t: Teardown, options: Partial<ProcessSchedul
     await scheduler.stopAll(0)
     if (options.dataDir === undefined) rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 })
   })
-  return { scheduler, view, timers, dataDir, logs, reopen: more => openScheduler(t, { ...options, ...more, dataDir }) }
+  return { scheduler, view, clock, dataDir, logs, reopen: more => openScheduler(t, { ...options, ...more, dataDir }) }
 }
 
 /** Pids of living processes whose environment names a directory below this. */

@@ -26,10 +26,10 @@ export class FakeScheduler extends MemoryScheduler {
 
   /** @param wallMs what its records tell */
   constructor(nowMs: () => number, wallMs: () => number = nowMs) {
-    const setTimer = (): never => {
+    const schedule = (): never => {
       throw new Error('everything happens at once here')
     }
-    super(new MemoryMachine({ timers: { nowMs, wallMs, setTimer } }))
+    super(new MemoryMachine({ clock: { nowMs, wallMs, schedule } }))
     this.#nowMs = nowMs
     this.machine.program = {
       startsAs: () => (this.isHealthyAtOnce && this.startFailure === undefined ? 'healthy' : 'starting'),

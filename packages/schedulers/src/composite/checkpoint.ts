@@ -1,9 +1,8 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import { type Clock, type Logger, type ServiceId, sleep } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import type { InstanceFacts } from '../platform/instance-records.ts'
 import type { LeaderStore, StoreEntry } from '../platform/leader-store.ts'
 import type { ServiceRecord } from '../scheduler.ts'
-import { pause, type Timers } from '../timers.ts'
 
 /**
  * Changes to instances are batched for this long before they are saved to the store, so that a burst of starts costs
@@ -29,7 +28,7 @@ export interface SavedService {
 export interface CheckpointOptions {
   readonly platform: string
   readonly store: LeaderStore
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
   /** Returns the current state of a service, or undefined if it no longer exists. */
   find(id: ServiceId): ServiceRecord | undefined
@@ -79,7 +78,7 @@ export class Checkpoint {
 
   /** Saves changes until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { timers, platform, log } = this.#options
+    const { clock, platform, log } = this.#options
     let isFailing = false
     while (!signal.aborted) {
       try {
@@ -90,12 +89,12 @@ export class Checkpoint {
           log.warn({ err: error, platform }, 'cannot save the instance list for the next leader; retrying')
         isFailing = true
       }
-      await pause(timers, SAVE_EVERY_MS, signal)
+      await sleep(clock, SAVE_EVERY_MS, signal)
     }
   }
 
   async #save(signal: AbortSignal): Promise<void> {
-    const { find, timers } = this.#options
+    const { find, clock } = this.#options
     for (const id of [...this.#changed]) {
       if (signal.aborted) return
       this.#changed.delete(id)
@@ -106,11 +105,11 @@ export class Checkpoint {
     }
     const hasServices = this.#stored.size > (this.#stored.has(CONFIRMED_KEY) ? 1 : 0)
     if (!hasServices) await this.#write(CONFIRMED_KEY, undefined)
-    else if (this.#ageMs() >= CONFIRM_EVERY_MS) await this.#write(CONFIRMED_KEY, String(Math.floor(timers.wallMs())))
+    else if (this.#ageMs() >= CONFIRM_EVERY_MS) await this.#write(CONFIRMED_KEY, String(Math.floor(clock.wallMs())))
   }
 
   #ageMs(): number {
-    return Math.abs(this.#options.timers.wallMs() - Number(this.#stored.get(CONFIRMED_KEY)?.value ?? 0))
+    return Math.abs(this.#options.clock.wallMs() - Number(this.#stored.get(CONFIRMED_KEY)?.value ?? 0))
   }
 
   async #write(key: string, value: string | undefined): Promise<void> {

@@ -1,4 +1,4 @@
-import { type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
+import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
@@ -16,7 +16,7 @@ import type {
   Scheduler,
   SchedulerEvent,
 } from '../scheduler.ts'
-import { systemTimers, type Timers } from '../timers.ts'
+import { schedulerClock } from '../clock.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
@@ -29,7 +29,7 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
   /** Aborts when this node stops leading. The instances keep running. */
   readonly signal: AbortSignal
   readonly log: Logger
-  readonly timers?: Timers
+  readonly clock?: Clock
   passwordFor(id: ServiceId): string
 }
 
@@ -196,7 +196,7 @@ export class CompositeScheduler implements Scheduler {
 
   #createLink(platform: Platform): PlatformLink {
     const link: PlatformLink = new PlatformLink({
-      timers: systemTimers,
+      clock: schedulerClock,
       ...this.#options,
       platform,
       onEvent: (event, isNew) => this.#view.onEvent(link, event, isNew),

@@ -1,4 +1,4 @@
-import type { InstanceId, Logger, Millis, ServiceId } from '@waiter/base'
+import { type Clock, type InstanceId, type Logger, type Millis, type ServiceId, sleep } from '@waiter/base'
 import { schedulerError } from '../errors.ts'
 import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
@@ -7,7 +7,6 @@ import { Reachability } from '../platform/reachability.ts'
 import { computeRetryDelayMs } from '../platform/retry-delay.ts'
 import type { PlatformOutage, Scheduler, SchedulerEvent } from '../scheduler.ts'
 import { SchedulerMirror } from '../scheduler-mirror.ts'
-import { pause, type Timers } from '../timers.ts'
 import { Checkpoint, type SavedService } from './checkpoint.ts'
 
 /** How long a new leader waits for a platform to list its services. Scaling is paused on all platforms meanwhile. */
@@ -42,7 +41,7 @@ export interface Platform {
 export interface PlatformLinkOptions {
   readonly platform: Platform
   readonly store: LeaderStore
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
   passwordFor(id: ServiceId): string
@@ -78,16 +77,16 @@ export class PlatformLink {
   #isReady = false
 
   constructor(options: PlatformLinkOptions) {
-    const { platform, store, timers, signal, log } = options
+    const { platform, store, clock, signal, log } = options
     this.platform = platform
     this.#options = options
-    this.#conditions = new Conditions(timers, signal)
-    this.#reachability = new Reachability({ platform: platform.name, timers, log })
+    this.#conditions = new Conditions(clock, signal)
+    this.#reachability = new Reachability({ platform: platform.name, clock, log })
     if (platform.isRemote)
       this.#checkpoint = new Checkpoint({
         platform: platform.name,
         store,
-        timers,
+        clock,
         log,
         find: id => this.mirror.find(id),
       })
@@ -140,7 +139,7 @@ export class PlatformLink {
   }
 
   async #follow(healthySince: HealthySince): Promise<void> {
-    const { timers, signal } = this.#options
+    const { clock, signal } = this.#options
     for (let failures = 0; !signal.aborted; failures++) {
       try {
         this.#driver ??= await this.platform.open(healthySince)
@@ -154,27 +153,27 @@ export class PlatformLink {
       } catch (error) {
         if (!signal.aborted) this.#reachability.failed(error instanceof Error ? error.message : String(error))
       }
-      await pause(timers, computeRetryDelayMs(failures), signal)
+      await sleep(clock, computeRetryDelayMs(failures), signal)
     }
   }
 
   async #keepCheckpoint(checkpoint: Checkpoint, saved: readonly SavedService[]): Promise<void> {
-    const { timers, signal } = this.#options
+    const { clock, signal } = this.#options
     const late = AbortSignal.any([signal, this.#listed.signal])
-    const outage = { sinceMs: timers.wallMs(), reason: 'It has not answered the new leader yet.' }
-    await pause(timers, FIRST_LISTING_MS_MAX, late)
+    const outage = { sinceMs: clock.wallMs(), reason: 'It has not answered the new leader yet.' }
+    await sleep(clock, FIRST_LISTING_MS_MAX, late)
     if (!late.aborted) void this.#fallBack(saved, outage, late)
     await checkpoint.run(signal)
   }
 
   /** Fills the mirror from the checkpoint, then checks the health of those instances until the signal aborts. */
   async #fallBack(saved: readonly SavedService[], outage: PlatformOutage, signal: AbortSignal): Promise<void> {
-    const { timers, passwordFor, log } = this.#options
+    const { clock, passwordFor, log } = this.#options
     log.warn(
       { platform: this.platform.name, services: saved.length },
       'the platform has not listed its services in time; using its checkpoint',
     )
-    const inventory = new Inventory({ timers, passwordFor, signal })
+    const inventory = new Inventory({ clock, passwordFor, signal })
     for (const { instances, ...service } of saved) {
       inventory.setService(service)
       // The driver replaces failed instances when the platform is back.
@@ -196,10 +195,10 @@ export class PlatformLink {
   }
 
   async #pollOutage(): Promise<void> {
-    const { timers, signal } = this.#options
+    const { clock, signal } = this.#options
     while (!signal.aborted) {
       this.#checkOutage()
-      await pause(timers, OUTAGE_CHECK_EVERY_MS, signal)
+      await sleep(clock, OUTAGE_CHECK_EVERY_MS, signal)
     }
   }
 

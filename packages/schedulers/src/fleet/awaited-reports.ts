@@ -1,28 +1,28 @@
-import type { Timer, Timers } from '../timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 
 /** How long a caller waits for a host to report the effect of a command. That normally takes milliseconds. */
 const HEARD_MS_MAX = 2_000
 
 /** Lets callers wait until a host has reported a change. */
 export class AwaitedReports {
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #waiting = new Set<() => void>()
   #isClosed = false
 
-  constructor(timers: Timers) {
-    this.#timers = timers
+  constructor(clock: Clock) {
+    this.#clock = clock
   }
 
   /** Resolves when the condition is true, or after {@link HEARD_MS_MAX}. */
   until(isTrue: () => boolean): Promise<void> {
     return new Promise(resolve => {
-      let timer: Timer | undefined
+      let cancelTimer: CancelTimer | undefined
       const look = (): void => {
         if (!this.#isClosed && !isTrue()) return
         end()
       }
       const end = (): void => {
-        timer?.cancel()
+        cancelTimer?.()
         this.#waiting.delete(look)
         resolve()
       }
@@ -30,7 +30,7 @@ export class AwaitedReports {
         resolve()
         return
       }
-      timer = this.#timers.setTimer(HEARD_MS_MAX, end)
+      cancelTimer = this.#clock.schedule(HEARD_MS_MAX, end)
       this.#waiting.add(look)
     })
   }

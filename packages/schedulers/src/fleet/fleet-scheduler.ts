@@ -1,4 +1,4 @@
-import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
@@ -13,7 +13,7 @@ import type {
   Scheduler,
   SchedulerEvent,
 } from '../scheduler.ts'
-import { systemTimers, type Timer, type Timers } from '../timers.ts'
+import { schedulerClock } from '../clock.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { FleetView } from './fleet-view.ts'
@@ -28,7 +28,7 @@ const FIRST_WORD_MS_MAX = 1_000
 export interface FleetSchedulerOptions {
   /** The scheduler's name. Default `fleet`. */
   readonly name?: string
-  readonly timers?: Timers
+  readonly clock?: Clock
   readonly limits?: ContactLimits
   /** How long a new leader's first scheduler calls wait for hosts that have not listed their instances yet. */
   readonly firstWordMsMax?: number
@@ -56,7 +56,7 @@ export interface HostReport {
  */
 export class FleetScheduler implements Scheduler {
   readonly name: string
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #limits: ContactLimits
   readonly #firstWordMsMax: number
   readonly #log: Logger
@@ -72,23 +72,23 @@ export class FleetScheduler implements Scheduler {
   readonly #ready = Promise.withResolvers<void>()
   #isReady = false
   #draining: ReadonlySet<string> = new Set()
-  #firstWordTimer: Timer | undefined
+  #cancelFirstWordTimer: CancelTimer | undefined
   #fence: Fence | undefined
   #isStopped = false
 
   constructor(options: FleetSchedulerOptions = {}) {
     this.name = options.name ?? 'fleet'
-    this.#timers = options.timers ?? systemTimers
+    this.#clock = options.clock ?? schedulerClock
     this.#limits = options.limits ?? DEFAULT_CONTACT_LIMITS
     this.#firstWordMsMax = options.firstWordMsMax ?? FIRST_WORD_MS_MAX
     this.#log = options.log ?? silentLogger
     this.#view = new FleetView(this.#followers)
-    this.#reports = new AwaitedReports(this.#timers)
+    this.#reports = new AwaitedReports(this.#clock)
     const shared = {
       followers: this.#followers,
       failedStarts: new FailedStarts(),
       reports: this.#reports,
-      timers: this.#timers,
+      clock: this.#clock,
       log: this.#log,
     }
     this.#placement = new Placement(shared)
@@ -110,7 +110,7 @@ export class FleetScheduler implements Scheduler {
     for (const [hostId, follower] of this.#followers) if (wanted.get(hostId) !== follower.host) this.#remove(follower)
     for (const host of hosts) if (!this.#followers.has(host.hostId)) this.#add(host)
     this.#judgeDraining()
-    this.#firstWordTimer ??= this.#timers.setTimer(this.#firstWordMsMax, () => this.#begin())
+    this.#cancelFirstWordTimer ??= this.#clock.schedule(this.#firstWordMsMax, () => this.#begin())
     this.#beginIfComplete()
   }
 
@@ -250,7 +250,7 @@ export class FleetScheduler implements Scheduler {
   /** Ends all watches. Instances keep running. */
   stop(): void {
     this.#isStopped = true
-    this.#firstWordTimer?.cancel()
+    this.#cancelFirstWordTimer?.()
     this.#mover.stop()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
@@ -263,7 +263,7 @@ export class FleetScheduler implements Scheduler {
   #add(host: FleetHost): void {
     const follower = new HostFollower({
       host,
-      timers: this.#timers,
+      clock: this.#clock,
       limits: this.#limits,
       log: this.#log,
       onEvent: (from, event) => this.#onEvent(from, event),
@@ -279,7 +279,7 @@ export class FleetScheduler implements Scheduler {
     follower.stop()
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
-    if (this.#isReady) this.#view.hostLeft(follower, this.#timers.wallMs())
+    if (this.#isReady) this.#view.hostLeft(follower, this.#clock.wallMs())
     this.#reports.wake()
   }
 
@@ -361,7 +361,7 @@ export class FleetScheduler implements Scheduler {
   }
 
   #begin(): void {
-    this.#firstWordTimer?.cancel()
+    this.#cancelFirstWordTimer?.()
     this.#isReady = true
     this.#ready.resolve()
   }

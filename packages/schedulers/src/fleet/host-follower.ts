@@ -1,7 +1,6 @@
-import type { Logger, Millis } from '@waiter/base'
+import { type CancelTimer, type Clock, type Logger, type Millis, sleep } from '@waiter/base'
 import type { Scheduler, SchedulerEvent } from '../scheduler.ts'
 import { SchedulerMirror } from '../scheduler-mirror.ts'
-import { pause, type Timer, type Timers } from '../timers.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
 
@@ -21,7 +20,7 @@ export interface FleetHost {
 
 export interface HostFollowerOptions {
   readonly host: FleetHost
-  readonly timers: Timers
+  readonly clock: Clock
   readonly limits: ContactLimits
   readonly log: Logger
   /** Called after an event from the host has been applied to the leader's copy of that host's state (`mirror`). */
@@ -46,13 +45,13 @@ export class HostFollower {
   readonly #abort = new AbortController()
   #silentSinceMs: Millis | undefined
   #contact: HostContact = 'up'
-  #timer: Timer | undefined
+  #cancelTimer: CancelTimer | undefined
   #retryMs = RETRY_MS_FIRST
 
   constructor(options: HostFollowerOptions) {
     this.#options = options
     this.host = options.host
-    this.#silentSinceMs = options.timers.nowMs()
+    this.#silentSinceMs = options.clock.nowMs()
   }
 
   /** Whether the host is reachable. If so, the leader's copy of its state (`mirror`) is up to date. */
@@ -71,12 +70,12 @@ export class HostFollower {
 
   stop(): void {
     this.#abort.abort()
-    this.#timer?.cancel()
+    this.#cancelTimer?.()
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#abort
-    const { host, log, timers } = this.#options
+    const { host, log, clock } = this.#options
     while (!signal.aborted) {
       try {
         for await (const event of host.scheduler.watch(signal)) this.#hear(event)
@@ -85,7 +84,7 @@ export class HostFollower {
       }
       if (signal.aborted) return
       this.#fallSilent()
-      await pause(timers, this.#retryMs, signal)
+      await sleep(clock, this.#retryMs, signal)
       this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
     }
   }
@@ -98,7 +97,7 @@ export class HostFollower {
       this.#silentSinceMs = undefined
       this.#retryMs = RETRY_MS_FIRST
       this.#contact = 'up'
-      this.#timer?.cancel()
+      this.#cancelTimer?.()
     }
     this.mirror.apply(event)
     onEvent(this, event)
@@ -106,18 +105,18 @@ export class HostFollower {
 
   #fallSilent(): void {
     if (!this.isReachable) return
-    this.#silentSinceMs = this.#options.timers.nowMs()
+    this.#silentSinceMs = this.#options.clock.nowMs()
     this.#options.onContact(this)
     this.#judge()
   }
 
   /** Updates the host's state from how long it has been silent, and schedules the next check. */
   #judge(): void {
-    const { timers, limits, host, log, onContact } = this.#options
-    const nowMs = timers.nowMs()
+    const { clock, limits, host, log, onContact } = this.#options
+    const nowMs = clock.nowMs()
     const { contact, nextMs } = judgeContact(this.#silentSinceMs, nowMs, limits)
-    this.#timer?.cancel()
-    if (nextMs !== Number.POSITIVE_INFINITY) this.#timer = timers.setTimer(nextMs - nowMs, () => this.#judge())
+    this.#cancelTimer?.()
+    if (nextMs !== Number.POSITIVE_INFINITY) this.#cancelTimer = clock.schedule(nextMs - nowMs, () => this.#judge())
     if (contact === this.#contact) return
     this.#contact = contact
     log.warn(

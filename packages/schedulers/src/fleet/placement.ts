@@ -1,8 +1,7 @@
-import { type Logger, type ServiceId, WaiterError } from '@waiter/base'
+import { type Clock, type Logger, type ServiceId, WaiterError } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import type { Fence } from '../scheduler.ts'
-import type { Timers } from '../timers.ts'
 import { chooseHosts, type HostLoad } from './choose-hosts.ts'
 import type { FailedStarts } from './failed-starts.ts'
 import type { AwaitedReports } from './awaited-reports.ts'
@@ -12,7 +11,7 @@ export interface PlacementOptions {
   readonly followers: ReadonlyMap<string, HostFollower>
   readonly failedStarts: FailedStarts
   readonly reports: AwaitedReports
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -31,12 +30,12 @@ export class Placement {
 
   /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
   findNext(after: HostFollower, id: ServiceId): HostFollower | undefined {
-    const { followers, failedStarts, timers } = this.#options
+    const { followers, failedStarts, clock } = this.#options
     const all = [...followers.values()]
     const at = all.indexOf(after)
     const candidates = new Set(this.#candidates())
     return [...all.slice(at + 1), ...all.slice(0, at)].find(
-      follower => candidates.has(follower) && !failedStarts.isAvoided(id, follower.host.hostId, timers.nowMs()),
+      follower => candidates.has(follower) && !failedStarts.isAvoided(id, follower.host.hostId, clock.nowMs()),
     )
   }
 
@@ -113,8 +112,8 @@ export class Placement {
   }
 
   #isAvoided(id: ServiceId, { host, mirror }: HostFollower): boolean {
-    const { failedStarts, timers } = this.#options
-    return failedStarts.isAvoided(id, host.hostId, timers.nowMs()) || mirror.find(id)?.startTrouble != null
+    const { failedStarts, clock } = this.#options
+    return failedStarts.isAvoided(id, host.hostId, clock.nowMs()) || mirror.find(id)?.startTrouble != null
   }
 
   /** Requests `share` more instances on this host. */

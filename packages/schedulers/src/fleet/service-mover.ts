@@ -1,6 +1,5 @@
-import type { ServiceId } from '@waiter/base'
+import type { CancelTimer, ServiceId } from '@waiter/base'
 import type { Fence, InstanceRecord, ServiceRecord } from '../scheduler.ts'
-import type { Timer } from '../timers.ts'
 import type { FleetView } from './fleet-view.ts'
 import type { HostFollower } from './host-follower.ts'
 import { countMissing, type Placement, type PlacementOptions } from './placement.ts'
@@ -27,7 +26,7 @@ export interface ServiceMoverOptions extends PlacementOptions {
 export class ServiceMover {
   readonly #options: ServiceMoverOptions
   /** The services whose missing instances are about to be passed on to other hosts. */
-  readonly #passing = new Map<ServiceId, Timer>()
+  readonly #passing = new Map<ServiceId, CancelTimer>()
   #isStopped = false
 
   constructor(options: ServiceMoverOptions) {
@@ -40,7 +39,7 @@ export class ServiceMover {
     const { serviceId } = record
     if (record.state === 'healthy') this.#options.failedStarts.clear(serviceId, hostId)
     if (record.state !== 'failed' || record.healthyAtMs !== null || this.#options.followers.size < 2) return
-    const failures = this.#options.failedStarts.note(serviceId, hostId, this.#options.timers.nowMs())
+    const failures = this.#options.failedStarts.note(serviceId, hostId, this.#options.clock.nowMs())
     if (failures >= FAILURES_BEFORE_MOVE) void this.#inTurn(serviceId, fence => this.#move(follower, serviceId, fence))
   }
 
@@ -54,13 +53,13 @@ export class ServiceMover {
     }
     this.#passing.set(
       id,
-      this.#options.timers.setTimer(PASS_ON_MS, () => void step()),
+      this.#options.clock.schedule(PASS_ON_MS, () => void step()),
     )
   }
 
   stop(): void {
     this.#isStopped = true
-    for (const timer of this.#passing.values()) timer.cancel()
+    for (const cancelTimer of this.#passing.values()) cancelTimer()
   }
 
   async #inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void> {
@@ -102,7 +101,7 @@ export class ServiceMover {
       const count = await this.#options.placement.lowerAt(from, id, countMissing(from, id), fence)
       if (count === 0) return
       await this.#options.placement.startAt(to, service.definition, count, fence).catch(async () => {
-        this.#options.failedStarts.note(id, to.host.hostId, this.#options.timers.nowMs())
+        this.#options.failedStarts.note(id, to.host.hostId, this.#options.clock.nowMs())
         await this.#options.placement.start(service.definition, count, fence)
       })
     })

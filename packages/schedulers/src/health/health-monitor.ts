@@ -1,7 +1,6 @@
-import type { Millis } from '@waiter/base'
+import type { CancelTimer, Clock, Millis } from '@waiter/base'
 import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost, judgeHealthStatus } from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
-import type { Timer, Timers } from '../timers.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
 import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
 
@@ -78,7 +77,7 @@ export interface HealthMonitorOptions {
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
   readonly password: string
   readonly startedAtMs: Millis
-  readonly timers: Timers
+  readonly clock: Clock
   /** Returns a random number in [0, 1). */
   readonly chance: () => number
   /** How many instances are starting now, this one included. */
@@ -126,7 +125,7 @@ export class HealthMonitor {
   #hasListened = false
   #portAwaitedUntilMs: Millis | undefined
   #unhealthySinceMs: Millis
-  #timer: Timer | undefined
+  #cancelTimer: CancelTimer | undefined
   #dueAtMs: Millis = 0
   /** When the last check ended. Negative infinity before the first check. */
   #checkedAtMs = Number.NEGATIVE_INFINITY
@@ -140,7 +139,7 @@ export class HealthMonitor {
     this.#hosts = options.hosts
     this.#pageHosts = options.page?.hosts ?? []
     this.#flags = new Set(known.flags)
-    this.#unhealthySinceMs = options.timers.nowMs()
+    this.#unhealthySinceMs = options.clock.nowMs()
   }
 
   /** Starts checking a new instance. */
@@ -155,7 +154,7 @@ export class HealthMonitor {
 
   stop(): void {
     this.#abort.abort()
-    this.#timer?.cancel()
+    this.#cancelTimer?.()
   }
 
   /**
@@ -163,33 +162,33 @@ export class HealthMonitor {
    * within its service.
    */
   wake(place: number): void {
-    const nowMs = this.#options.timers.nowMs()
+    const nowMs = this.#options.clock.nowMs()
     const dueAtMs = Math.max(this.#checkedAtMs + this.#intervalMs(), nowMs + place * CROWD_DISTANCE_MS)
     if (this.#dueAtMs <= dueAtMs) return
-    this.#timer?.cancel()
+    this.#cancelTimer?.()
     this.#schedule(dueAtMs - nowMs)
   }
 
   noteBusy(forMs: number): void {
-    this.#busyUntilMs = this.#options.timers.nowMs() + forMs
+    this.#busyUntilMs = this.#options.clock.nowMs() + forMs
   }
 
   #schedule(delayMs: number): void {
     if (this.#abort.signal.aborted) return
-    this.#dueAtMs = this.#options.timers.nowMs() + delayMs
-    this.#timer = this.#options.timers.setTimer(delayMs, () => void this.#check())
+    this.#dueAtMs = this.#options.clock.nowMs() + delayMs
+    this.#cancelTimer = this.#options.clock.schedule(delayMs, () => void this.#check())
   }
 
   async #check(): Promise<void> {
     this.#dueAtMs = 0 // a check is in progress
-    const { timers } = this.#options
-    const beganAtMs = timers.nowMs()
+    const { clock } = this.#options
+    const beganAtMs = clock.nowMs()
     const late = setTimeout(() => this.#reportLate(), LATE_MS)
     const checked = await this.#probe()
     clearTimeout(late)
     if (this.#abort.signal.aborted) return
     const { result } = checked
-    const endedAtMs = timers.nowMs()
+    const endedAtMs = clock.nowMs()
     this.#checkedAtMs = endedAtMs
     if (result.kind !== 'not-tried') {
       const wasHealthy = this.#judge.state === 'healthy'
@@ -281,13 +280,13 @@ export class HealthMonitor {
   }
 
   #chooseDelayMs({ result, isPortClosed }: Checked): number {
-    const { timers, startedAtMs } = this.#options
+    const { clock, startedAtMs } = this.#options
     const intervalMs = this.#intervalMs()
     // Keep probing often: the service port may still open, possibly on a different address than the assigned one.
-    const isWatched = isPortClosed && (timers.nowMs() - startedAtMs) * PROBE_DISTANCE_PART < intervalMs
+    const isWatched = isPortClosed && (clock.nowMs() - startedAtMs) * PROBE_DISTANCE_PART < intervalMs
     if (this.#judge.state === 'healthy' && !isWatched) return this.#chooseHealthyDelayMs(intervalMs)
     const isStarting = this.#judge.state === 'starting'
-    const waitedMs = timers.nowMs() - (isStarting ? startedAtMs : this.#unhealthySinceMs)
+    const waitedMs = clock.nowMs() - (isStarting ? startedAtMs : this.#unhealthySinceMs)
     const floorMs = isStarting ? this.#startingFloorMs(result, waitedMs) : RECOVERY_PROBE_MS_MIN
     return Math.min(Math.max(waitedMs * PROBE_DISTANCE_PART, floorMs), intervalMs)
   }

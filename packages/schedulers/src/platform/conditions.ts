@@ -1,14 +1,14 @@
-import type { Timers } from '../timers.ts'
+import type { Clock } from '@waiter/base'
 
 /** Lets callers wait until something becomes true. The owner of the state calls `wake` after each change. */
 export class Conditions {
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #signal: AbortSignal
   readonly #waiting = new Set<() => void>()
 
   /** @param signal ends all waits */
-  constructor(timers: Timers, signal: AbortSignal) {
-    this.#timers = timers
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#clock = clock
     this.#signal = signal
     signal.addEventListener('abort', () => this.wake(), { once: true })
   }
@@ -17,7 +17,7 @@ export class Conditions {
   until(isTrue: () => boolean, timeoutMs: number): Promise<boolean> {
     return new Promise(resolve => {
       const finish = (result: boolean): void => {
-        timer.cancel()
+        cancelTimer()
         this.#waiting.delete(check)
         resolve(result)
       }
@@ -25,7 +25,7 @@ export class Conditions {
         if (isTrue()) finish(true)
         else if (this.#signal.aborted) finish(false)
       }
-      const timer = this.#timers.setTimer(timeoutMs, () => finish(false))
+      const cancelTimer = this.#clock.schedule(timeoutMs, () => finish(false))
       this.#waiting.add(check)
       check()
     })

@@ -1,18 +1,17 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { InstanceId, Millis, ServiceId } from '@waiter/base'
+import type { Clock, InstanceId, Millis, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from '../ended-records.ts'
 import { schedulerError } from '../errors.ts'
 import { EventHub } from '../event-hub.ts'
 import { isResting, noteServiceUse } from '../health/resting.ts'
 import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
-import type { Timers } from '../timers.ts'
 import { Conditions } from './conditions.ts'
 import { createRecord, type Ending, endRecord, type InstanceFacts } from './instance-records.ts'
 import { type InstanceHooks, RemoteInstance } from './remote-instance.ts'
 
 export interface InventoryOptions {
-  readonly timers: Timers
+  readonly clock: Clock
   /** Ends watches, waits and health checks. The instances keep running. */
   readonly signal: AbortSignal
   /** The password that authenticated health checks send. */
@@ -46,7 +45,7 @@ export class Inventory {
 
   constructor(options: InventoryOptions) {
     this.#options = options
-    this.#conditions = new Conditions(options.timers, options.signal)
+    this.#conditions = new Conditions(options.clock, options.signal)
     if (options.signal.aborted) this.#close()
     else options.signal.addEventListener('abort', () => this.#close(), { once: true })
   }
@@ -91,7 +90,7 @@ export class Inventory {
     const known = this.#services.get(definition.id)
     const isSame = known?.requested === requested && isDeepStrictEqual(known.trouble, trouble)
     if (isSame && isDeepStrictEqual(known.definition, definition)) return
-    const service = known ?? { running: new Map(), ended: [], usedAtMs: this.#options.timers.nowMs() }
+    const service = known ?? { running: new Map(), ended: [], usedAtMs: this.#options.clock.nowMs() }
     this.#services.set(definition.id, Object.assign(service, { definition, requested, trouble }))
     this.#publish({ kind: 'service', definition, requested, ...trouble })
   }
@@ -114,19 +113,19 @@ export class Inventory {
 
   /** Starts health checks for an instance of a known service. Returns the existing object if it is already tracked. */
   addRunning(facts: InstanceFacts, hooks: InstanceHooks): RemoteInstance {
-    const { timers, signal, passwordFor } = this.#options
+    const { clock, signal, passwordFor } = this.#options
     const service = this.requireService(facts.serviceId)
     const known = service.running.get(facts.instanceId)
     if (known !== undefined) return known
     const instance = new RemoteInstance(facts, {
-      timers,
+      clock,
       hooks,
       password: passwordFor(facts.serviceId),
       place: this.#isListed ? undefined : this.#running.size,
       definition: () => service.definition,
       runningCount: () => this.#running.size,
       startingCount: () => this.#starting.size,
-      isResting: () => isResting(service, timers.nowMs()),
+      isResting: () => isResting(service, clock.nowMs()),
       onChange: record => this.#record(service, record),
     })
     if (signal.aborted) instance.detach()
@@ -140,7 +139,7 @@ export class Inventory {
   addEnded(facts: InstanceFacts, ending: Ending): void {
     const service = this.requireService(facts.serviceId)
     if (this.findRecord(facts) !== undefined) this.findRunning(facts)?.end(ending)
-    else this.#record(service, endRecord(createRecord(facts), ending, this.#options.timers.wallMs()))
+    else this.#record(service, endRecord(createRecord(facts), ending, this.#options.clock.wallMs()))
   }
 
   findRunning({ serviceId, instanceId }: InstanceRef): RemoteInstance | undefined {
@@ -155,7 +154,7 @@ export class Inventory {
 
   noteUse(id: ServiceId): void {
     const service = this.#services.get(id)
-    if (service !== undefined) noteServiceUse(service, this.#options.timers.nowMs())
+    if (service !== undefined) noteServiceUse(service, this.#options.clock.nowMs())
   }
 
   noteBusy(ref: InstanceRef, forMs: number): void {

@@ -1,6 +1,5 @@
-import type { Logger, Millis } from '@waiter/base'
+import type { Clock, Logger, Millis } from '@waiter/base'
 import type { PlatformOutage } from '../scheduler.ts'
-import type { Timers } from '../timers.ts'
 
 /**
  * Failures count as an outage only after this time. A retry usually fixes a dropped connection or a single 503 sooner.
@@ -11,7 +10,7 @@ const REASON_CHARS_MAX = 500
 export interface ReachabilityOptions {
   /** The platform's name, for the log. */
   readonly platform: string
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -27,23 +26,23 @@ export class Reachability {
   }
 
   get outage(): PlatformOutage | null {
-    return this.#options.timers.nowMs() - this.#failedAtMs >= TOLERATED_MS ? this.#failure : null
+    return this.#options.clock.nowMs() - this.#failedAtMs >= TOLERATED_MS ? this.#failure : null
   }
 
   /** Records a failed call. `reason` is shown to users, so it must not contain credentials. */
   failed(reason: string): void {
-    const { platform, timers, log } = this.#options
+    const { platform, clock, log } = this.#options
     if (this.#failure === null) {
-      this.#failedAtMs = timers.nowMs()
+      this.#failedAtMs = clock.nowMs()
       log.warn({ platform, reason }, 'cannot reach the platform; retrying')
     }
-    this.#failure = { sinceMs: this.#failure?.sinceMs ?? timers.wallMs(), reason: reason.slice(0, REASON_CHARS_MAX) }
+    this.#failure = { sinceMs: this.#failure?.sinceMs ?? clock.wallMs(), reason: reason.slice(0, REASON_CHARS_MAX) }
   }
 
   succeeded(): void {
     if (this.#failure === null) return
-    const { platform, timers, log } = this.#options
+    const { platform, clock, log } = this.#options
     this.#failure = null
-    log.info({ platform, outageMs: Math.round(timers.nowMs() - this.#failedAtMs) }, 'the platform is reachable again')
+    log.info({ platform, outageMs: Math.round(clock.nowMs() - this.#failedAtMs) }, 'the platform is reachable again')
   }
 }

@@ -24,7 +24,7 @@ export interface InstanceHooks {
 }
 
 export interface RemoteInstanceOptions
-  extends Pick<HealthMonitorOptions, 'timers' | 'password' | 'startingCount' | 'runningCount' | 'isResting'> {
+  extends Pick<HealthMonitorOptions, 'clock' | 'password' | 'startingCount' | 'runningCount' | 'isResting'> {
   readonly hooks: InstanceHooks
   /**
    * The instance's index among the running instances that a new leader adopts, which staggers their health checks.
@@ -42,12 +42,12 @@ export class RemoteInstance {
   #record: InstanceRecord
 
   constructor(facts: InstanceFacts, options: RemoteInstanceOptions) {
-    const { timers, place } = options
+    const { clock, place } = options
     this.#options = options
     this.#record = createRecord(facts)
     // Health checks slow down as an instance ages. Count a new instance's age from now, not from its reported start
     // time, which platforms may round to seconds.
-    this.#health = this.#createMonitor(place === undefined ? timers.nowMs() : momentOf(facts.startedAtMs, timers))
+    this.#health = this.#createMonitor(place === undefined ? clock.nowMs() : momentOf(facts.startedAtMs, clock))
     // Check immediately, because a platform reports an instance some time after it has started.
     this.#health.resume(place ?? 0)
   }
@@ -108,7 +108,7 @@ export class RemoteInstance {
   end(ending: Ending): void {
     if (this.hasEnded) return
     this.#health.stop()
-    this.#record = endRecord(this.#record, ending, this.#options.timers.wallMs())
+    this.#record = endRecord(this.#record, ending, this.#options.clock.wallMs())
     this.#options.onChange(this.#record)
   }
 
@@ -134,10 +134,10 @@ export class RemoteInstance {
 
   #onHealth({ state, host, status, flags, check, isGivenUp }: HealthReport): void {
     if (this.hasEnded) return
-    const { timers, hooks, definition, onChange } = this.#options
+    const { clock, hooks, definition, onChange } = this.#options
     const before = this.#record
     const isFirstPass = state === 'healthy' && before.healthyAtMs === null
-    const healthyAtMs = isFirstPass ? timers.wallMs() : before.healthyAtMs
+    const healthyAtMs = isFirstPass ? clock.wallMs() : before.healthyAtMs
     this.#record = { ...before, state, flags, healthCheckStatus: status, findings: { check }, healthyAtMs }
     if (isGivenUp) {
       // A connect timeout means that the host is dropping packets, so mark it as unreachable here. The platform may not

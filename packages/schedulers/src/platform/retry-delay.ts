@@ -1,8 +1,9 @@
-const RETRY_MS_MIN = 100
-/** The longest retry delay, and so the longest time to notice that a platform has recovered. */
-const RETRY_MS_MAX = 5_000
+import { computeRetryMs } from '@waiter/base'
 
-/** Returns the delay after `failures` consecutive failed API calls: exponential back-off with jitter. */
+/** The longest delay is also the longest time that Waiter needs to notice that a platform has recovered. */
+const RETRY = { firstMs: 100, maxMs: 5_000 }
+
+/** Returns the delay after `failures` consecutive failed calls to a platform's API. */
 export function computeRetryDelayMs(failures: number, chance: number = Math.random()): number {
-  return Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** failures) * (0.5 + chance / 2)
+  return computeRetryMs(RETRY, failures, () => chance)
 }

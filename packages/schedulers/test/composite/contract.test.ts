@@ -1,13 +1,13 @@
 import t from 'tap'
 import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '@waiter/testkit/scheduler-contract'
-import { systemTimers } from '../../src/timers.ts'
+import { schedulerClock } from '../../src/clock.ts'
 import { SCRIPTS } from '../../../drivers/test/support/scripts.ts'
 import { openComposite } from './open-composite.ts'
 
 function createMachine(): MemoryMachine {
   const machine = new MemoryMachine({ restartMs: 10 })
-  machine.program = createCheckedProgram(machine, systemTimers, ({ core }) => SCRIPTS[core.cmd as Behaviour])
+  machine.program = createCheckedProgram(machine, schedulerClock, ({ core }) => SCRIPTS[core.cmd as Behaviour])
   return machine
 }
 

@@ -1,13 +1,13 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { WarpClock } from '@waiter/testkit/clock'
 import t, { type Test } from 'tap'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import { choosePlatform } from '../../src/composite/choose-platform.ts'
 import type { PlatformOutage, PlatformStatus } from '../../src/scheduler.ts'
 import { MapStore } from '../support/map-store.ts'
-import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
 import { openComposite } from './open-composite.ts'
 
 const FENCE = { term: 1 }
@@ -31,11 +31,11 @@ class Driver extends MemoryScheduler {
 }
 
 function createWorld(t: Test) {
-  const world = { east: new Driver(), west: new Driver(), store: new MapStore(), timers: new WarpTimers() }
-  world.timers.fastForward(t, 100)
+  const world = { east: new Driver(), west: new Driver(), store: new MapStore(), clock: new WarpClock() }
+  world.clock.fastForward(t, 100)
   const elect = async () => {
-    const { store, timers } = world
-    const { scheduler, stop } = openComposite({ east: () => world.east, west: () => world.west }, { store, timers })
+    const { store, clock } = world
+    const { scheduler, stop } = openComposite({ east: () => world.east, west: () => world.west }, { store, clock })
     t.teardown(stop)
     const view = new SchedulerView(scheduler)
     await view.until('a listing', () => view.listings > 0)
@@ -126,8 +126,8 @@ t.test('a leader that is elected during an outage keeps the instances of its pre
 })
 
 t.test('an old checkpoint is not used', async t => {
-  const { west, timers, elect } = await loseLeaderAndPlatform(t)
-  timers.advance(6 * 60_000)
+  const { west, clock, elect } = await loseLeaderAndPlatform(t)
+  clock.advance(6 * 60_000)
   const { view } = await elect()
   t.equal(view.services.size, 0)
   west.isDown = false

@@ -1,8 +1,8 @@
+import { WarpClock } from '@waiter/testkit/clock'
 import t, { type Test } from 'tap'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import { MemoryHost } from '../support/memory-host.ts'
-import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
 
 const FENCE = { term: 3 }
 const SERVICE = createExampleDefinition('s', 'true')
@@ -10,8 +10,8 @@ const LIMITS = { lostAfterMs: 2_000, givenUpAfterMs: 10_000 }
 
 async function rig(test: Test) {
   const hosts = [new MemoryHost('a'), new MemoryHost('b'), new MemoryHost('c')] as const
-  const timers = new WarpTimers()
-  const fleet = new FleetScheduler({ timers, limits: LIMITS })
+  const clock = new WarpClock()
+  const fleet = new FleetScheduler({ clock, limits: LIMITS })
   fleet.setHosts(hosts)
   const view = new SchedulerView(fleet)
   test.teardown(async () => {

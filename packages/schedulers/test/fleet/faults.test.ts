@@ -1,9 +1,9 @@
+import { WarpClock } from '@waiter/testkit/clock'
 import t, { type Test } from 'tap'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import type { InstanceRecord } from '../../src/scheduler.ts'
 import { MemoryHost } from '../support/memory-host.ts'
-import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
 
 const FENCE = { term: 3 }
 const SERVICE = createExampleDefinition('s', 'true')
@@ -12,20 +12,20 @@ const LIMITS = { lostAfterMs: 2_000, givenUpAfterMs: 10_000 }
 interface Rig {
   readonly fleet: FleetScheduler
   readonly view: SchedulerView
-  readonly timers: WarpTimers
+  readonly clock: WarpClock
   readonly hosts: readonly [MemoryHost, MemoryHost, MemoryHost]
 }
 
-function rig(test: Test, timers: WarpTimers = new WarpTimers()): Rig {
+function rig(test: Test, clock: WarpClock = new WarpClock()): Rig {
   const hosts = [new MemoryHost('a'), new MemoryHost('b'), new MemoryHost('c')] as const
-  const fleet = new FleetScheduler({ timers, limits: LIMITS })
+  const fleet = new FleetScheduler({ clock, limits: LIMITS })
   fleet.setHosts(hosts)
   const view = new SchedulerView(fleet)
   test.teardown(async () => {
     fleet.stop()
     await view[Symbol.asyncDispose]()
   })
-  return { fleet, view, timers, hosts }
+  return { fleet, view, clock, hosts }
 }
 
 const hostsOf = (records: readonly InstanceRecord[]): string[] => records.map(record => record.host).sort()
@@ -41,7 +41,7 @@ t.test('instances of one service are spread over hosts, and each reports its hos
 })
 
 t.test('the use of a service is reported to its hosts, except disconnected ones', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   const [a, b, c] = hosts
   await fleet.create(SERVICE, 2, FENCE)
   await view.untilHealthy('s', 2)
@@ -51,19 +51,19 @@ t.test('the use of a service is reported to its hosts, except disconnected ones'
   test.equal(heard(), 2)
   const holder = [a, b, c].find(host => host.has('s')) ?? a
   await holder.cutOff()
-  timers.advance(LIMITS.lostAfterMs)
+  clock.advance(LIMITS.lostAfterMs)
   await view.until('the instance is lost', () => view.instances('s').some(record => record.hostContact === 'lost'))
   fleet.noteUse('s')
   test.equal(holder.used.length, 1)
 })
 
 t.test('instances of a disconnected host keep running, and count until it is declared dead', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   const [a] = hosts
   await fleet.create(SERVICE, 3, FENCE)
   const before = await view.untilHealthy('s', 3)
   await a.cutOff()
-  timers.advance(LIMITS.lostAfterMs)
+  clock.advance(LIMITS.lostAfterMs)
   const lost = await view.until('the instance is lost', () =>
     view.inState('s', 'healthy').find(record => record.hostContact === 'lost'),
   )
@@ -71,7 +71,7 @@ t.test('instances of a disconnected host keep running, and count until it is dec
   test.equal(view.services.get('s')?.requested, 3, 'it counts')
   await test.rejects(fleet.kill({ ...lost, graceMs: 0, reason: 'no' }, FENCE), { code: 'WTR_HOST_UNREACHABLE' })
   await test.rejects(fleet.logs(lost, ''), { code: 'WTR_HOST_UNREACHABLE' })
-  timers.advance(LIMITS.givenUpAfterMs)
+  clock.advance(LIMITS.givenUpAfterMs)
   await view.until('two count', () => view.services.get('s')?.requested === 2)
   test.equal(view.inState('s', 'healthy').length, 3, 'whoever reaches it may use it')
   await fleet.scale('s', 3, FENCE)
@@ -79,7 +79,7 @@ t.test('instances of a disconnected host keep running, and count until it is dec
   test.equal(view.services.get('s')?.requested, 3, 'another one runs instead')
 
   a.restore()
-  timers.advance(1_000)
+  clock.advance(1_000)
   await view.until('all count again', () => view.services.get('s')?.requested === 4)
   const healthy = view.inState('s', 'healthy')
   test.equal(healthy.length, 4, 'one more than wanted: whoever leads chooses who goes')
@@ -93,11 +93,11 @@ t.test('instances of a disconnected host keep running, and count until it is dec
 })
 
 t.test('a service whose hosts are all declared dead can be started elsewhere', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   await fleet.create(SERVICE, 1, FENCE)
   const [only] = await view.untilHealthy('s', 1)
   await hosts.find(host => host.hostId === only?.host)?.cutOff()
-  timers.advance(LIMITS.givenUpAfterMs)
+  clock.advance(LIMITS.givenUpAfterMs)
   await view.until('nothing counts', () => view.services.get('s')?.requested === 0)
   await fleet.scale('s', 1, FENCE)
   await view.untilHealthy('s', 2)
@@ -105,24 +105,24 @@ t.test('a service whose hosts are all declared dead can be started elsewhere', a
 })
 
 t.test('deletions and changes that a host missed are applied when it returns', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   const [a] = hosts
   const other = createExampleDefinition('t', 'true')
   await fleet.create(SERVICE, 3, FENCE)
   await fleet.create(other, 3, FENCE)
   await view.untilHealthy('t', 3)
   await a.cutOff()
-  timers.advance(LIMITS.lostAfterMs)
+  clock.advance(LIMITS.lostAfterMs)
   await view.until('it is lost', () => view.inState('s', 'healthy').some(record => record.hostContact === 'lost'))
   await test.rejects(fleet.delete('s', FENCE), { code: 'WTR_HOST_UNREACHABLE' }, 'not gone yet')
-  timers.advance(LIMITS.givenUpAfterMs)
+  clock.advance(LIMITS.givenUpAfterMs)
   await view.until('it is given up', () => view.inState('s', 'healthy').some(it => it.hostContact === 'given-up'))
   await fleet.delete('s', FENCE)
   await view.until('the service is gone', () => !view.services.has('s'))
   const changed = { ...other, effective: { ...other.effective, 'concurrency-level': 7 } }
   await fleet.update(changed, FENCE)
   a.restore()
-  timers.advance(1_000)
+  clock.advance(1_000)
   await view.until('it is heard', () => view.inState('t', 'healthy').every(it => it.hostContact === undefined))
   await view.until('the change has come', () => a.definition('t')?.effective['concurrency-level'] === 7)
   test.notOk(a.has('s'))
@@ -169,13 +169,13 @@ for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
 }
 
 t.test('instances that full hosts reject move round-robin until a host has capacity', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   const [a, , c] = hosts
   let roomy: MemoryHost | undefined
   for (const host of hosts)
     host.machine.program.refuses = () => (host === roomy ? undefined : { place: 'hosts', resources: ['ports'] })
   await fleet.create(SERVICE, 1, FENCE)
-  timers.fastForward(test, 500)
+  clock.fastForward(test, 500)
   await view.until('the last host to refuse', () => c.requested('s') === 1)
   roomy = a
   test.strictSame(hostsOf(await view.untilHealthy('s', 1)), ['a'])
@@ -233,10 +233,10 @@ t.test('requested instances that do not run can be cancelled on any host', async
 })
 
 t.test('without a reachable host nothing starts, and the reason is reported', async test => {
-  const { fleet, view, timers, hosts } = rig(test)
+  const { fleet, view, clock, hosts } = rig(test)
   await view.until('a listing', () => view.listings === 1)
   for (const host of hosts) await host.cutOff()
-  timers.advance(LIMITS.lostAfterMs)
+  clock.advance(LIMITS.lostAfterMs)
   await fleet
     .create(SERVICE, 1, FENCE)
     .then(() => test.fail('nobody can have started it'))
@@ -244,16 +244,16 @@ t.test('without a reachable host nothing starts, and the reason is reported', as
 })
 
 t.test('a new leader waits briefly for unresponsive hosts, then starts without them', async test => {
-  const timers = new WarpTimers()
+  const clock = new WarpClock()
   const hosts = [new MemoryHost('a'), new MemoryHost('b')] as const
   await hosts[0].create(SERVICE, 1, FENCE)
   await hosts[1].cutOff()
-  const fleet = new FleetScheduler({ timers, limits: LIMITS })
+  const fleet = new FleetScheduler({ clock, limits: LIMITS })
   test.teardown(() => fleet.stop())
   fleet.setHosts(hosts)
   await using view = new SchedulerView(fleet)
   test.equal(view.listings, 0)
-  timers.advance(1_000)
+  clock.advance(1_000)
   await view.untilHealthy('s', 1)
   await fleet.scale('s', 2, FENCE)
   await view.untilHealthy('s', 2)

@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { silentLogger } from '@waiter/base'
+import { WarpClock } from '@waiter/testkit/clock'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
 import { describeExit } from '../../src/platform/instance-records.ts'
 import { Inventory } from '../../src/platform/inventory.ts'
 import { Reachability } from '../../src/platform/reachability.ts'
 import { computeRetryDelayMs } from '../../src/platform/retry-delay.ts'
-import { systemTimers } from '../../src/timers.ts'
-import { WarpTimers } from '../../../drivers/test/support/warp-timers.ts'
+import { schedulerClock } from '../../src/clock.ts'
 
 const definition = createExampleDefinition('s', 'true')
 const FACTS = {
@@ -25,10 +25,10 @@ const FACTS = {
 function open(t: Test) {
   const end = new AbortController()
   t.teardown(() => end.abort())
-  const timers = new WarpTimers()
-  const inventory = new Inventory({ timers, signal: end.signal, passwordFor: () => 'password' })
+  const clock = new WarpClock()
+  const inventory = new Inventory({ clock, signal: end.signal, passwordFor: () => 'password' })
   inventory.setService({ definition, requested: 1 })
-  return { inventory, timers, end, view: new SchedulerView(inventory) }
+  return { inventory, clock, end, view: new SchedulerView(inventory) }
 }
 
 t.test('watchers get nothing before the listing is complete, and then each change once', async t => {
@@ -48,7 +48,7 @@ t.test('watchers get nothing before the listing is complete, and then each chang
 })
 
 t.test('an instance that keeps failing its health checks is handed back to the driver', async t => {
-  const { inventory, view, timers } = open(t)
+  const { inventory, view, clock } = open(t)
   let status = 200
   const server = createServer((_, response) => response.writeHead(status).end()).listen(0, '127.0.0.1')
   t.teardown(() => void server.close())
@@ -59,7 +59,7 @@ t.test('an instance that keeps failing its health checks is handed back to the d
   inventory.addRunning({ ...FACTS, port: (server.address() as AddressInfo).port }, hooks)
   await view.untilHealthy('s', 1)
   status = 503
-  timers.fastForward(t, 60_000)
+  clock.fastForward(t, 60_000)
   t.match(await view.untilEnded('s', 's.1'), { state: 'failed', message: 'Failed 5 health checks in a row' })
   t.strictSame(calls, ['healthy', 'given up'])
   t.equal(inventory.findRunning(FACTS), undefined)
@@ -76,8 +76,8 @@ t.test('the signal ends waits and watches, even before the first listing', async
 
 t.test('failures become an outage after a second, and one success ends it', async t => {
   let nowMs = 5_000
-  const timers = { ...systemTimers, nowMs: () => nowMs, wallMs: () => nowMs }
-  const reachability = new Reachability({ platform: 'test', timers, log: silentLogger })
+  const clock = { ...schedulerClock, nowMs: () => nowMs, wallMs: () => nowMs }
+  const reachability = new Reachability({ platform: 'test', clock, log: silentLogger })
   reachability.failed('reset')
   t.equal(reachability.outage, null)
   nowMs += 1_000

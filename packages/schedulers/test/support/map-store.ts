@@ -1,13 +1,13 @@
 import type { LeaderStore } from '../../src/platform/leader-store.ts'
 import { Conditions } from '../../src/platform/conditions.ts'
-import { systemTimers } from '../../src/timers.ts'
+import { schedulerClock } from '../../src/clock.ts'
 
 /** The cluster's store as a map. */
 export class MapStore implements LeaderStore {
   readonly entries = new Map<string, { key: string; value: string; version: number }>()
   /** So many of the next writes take effect and then fail, as when an answer is lost. */
   lostAnswers = 0
-  readonly #conditions = new Conditions(systemTimers, new AbortController().signal)
+  readonly #conditions = new Conditions(schedulerClock, new AbortController().signal)
   #version = 0
 
   async *list(prefix: string) {

@@ -55,17 +55,15 @@ export class SimScheduler {
   constructor(time: SimTime, clocks: Clocks, random: Prng) {
     this.#time = time
     this.#random = random
-    const setTimer = (delayMs: number, run: () => void) => {
+    const schedule = (delayMs: number, run: () => void) => {
       let isCancelled = false
       time.after(delayMs, () => !isCancelled && run())
-      return {
-        cancel: () => {
-          isCancelled = true
-        },
+      return () => {
+        isCancelled = true
       }
     }
     this.#machine = new MemoryMachine({
-      timers: { nowMs: () => clocks.nowMs(), wallMs: () => clocks.wallMs(), setTimer },
+      clock: { nowMs: () => clocks.nowMs(), wallMs: () => clocks.wallMs(), schedule },
       host: 's',
       restartMs: RESTART_MS,
       program: {

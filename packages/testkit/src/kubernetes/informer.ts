@@ -1,11 +1,11 @@
-import type { ClusterTimers } from './cluster-timers.ts'
+import type { Clock } from '@waiter/base'
 import { keyOf, type ObjectStore, type StoreEvent } from './object-store.ts'
 import type { KubeObject } from './objects.ts'
 import type { Resource } from './resources.ts'
 
 export interface InformerOptions {
   readonly store: ObjectStore
-  readonly timers: ClusterTimers
+  readonly clock: Clock
   readonly resource: Resource
   /** The delay before the next change is delivered. Default: one turn of the event loop. */
   readonly lagMs?: () => number
@@ -42,8 +42,8 @@ export class Informer<T extends KubeObject> {
 
   #enqueue(event: StoreEvent): void {
     this.#queue.push(event)
-    const { lagMs, timers } = this.#options
-    if (lagMs !== undefined) timers.setTimer(lagMs(), () => this.#deliver())
+    const { lagMs, clock } = this.#options
+    if (lagMs !== undefined) clock.schedule(lagMs(), () => this.#deliver())
     else if (!this.#isDraining) {
       this.#isDraining = true
       setImmediate(() => {

@@ -2,6 +2,8 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Clock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { makeCertificate, type TestCertificate } from '../certificates.ts'
 import { type WaitOptions, within } from '../wait.ts'
 import { startGuard } from '../waiter/guard.ts'
@@ -10,7 +12,6 @@ import type { Outcome, RefusalOptions } from './api/faults.ts'
 import type { SeededFaultOptions } from './api/seeded-faults.ts'
 import type { Right } from './api/users.ts'
 import { Writes } from './api/writes.ts'
-import { type ClusterTimers, realTimers } from './cluster-timers.ts'
 import { GarbageCollector } from './controllers/garbage.ts'
 import { GPU, PodBinder } from './controllers/pod-binder.ts'
 import { ReplicaSetController } from './controllers/replica-sets.ts'
@@ -41,7 +42,7 @@ export interface FakeClusterOptions {
   readonly nodes?: readonly FakeNode[]
   /** The factor by which backoff delays and probe periods are multiplied. Grace periods are not scaled. */
   readonly timeScale?: number
-  readonly timers?: ClusterTimers
+  readonly clock?: Clock
   /** The delay before the controllers see the next change. */
   readonly lagMs?: () => number
 }
@@ -60,29 +61,29 @@ export class FakeCluster implements AsyncDisposable {
   readonly #certificate: TestCertificate
   readonly #addresses: AddressPool
   readonly #kubelet: Kubelet
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #parts: readonly { stop(): void }[]
   readonly #directory: string
   readonly #guard: { dismiss(): void }
 
   private constructor(options: FakeClusterOptions, addresses: AddressPool, certificate: TestCertificate) {
-    const { timers = realTimers, images = {}, timeScale = TIME_SCALE, lagMs } = options
+    const { clock = systemClock, images = {}, timeScale = TIME_SCALE, lagMs } = options
     this.#addresses = addresses
-    this.#timers = timers
+    this.#clock = clock
     this.#certificate = certificate
     this.#directory = mkdtempSync(join(tmpdir(), 'waiter-kubernetes-'))
     this.#guard = startGuard(this.#directory, true)
-    const store = new ObjectStore(() => timers.wallMs())
+    const store = new ObjectStore(() => clock.wallMs())
     this.store = store
-    this.#kubelet = new Kubelet({ store, timers, addresses, images, directory: this.#directory, timeScale })
+    this.#kubelet = new Kubelet({ store, clock, addresses, images, directory: this.#directory, timeScale })
     const logOf = (pod: Pod, query: URLSearchParams): Promise<Buffer> =>
       readLog(pod, this.#kubelet.workerOf(pod), query)
-    this.api = new ApiServer({ store, timers, certificate, readLog: logOf })
-    const writes = new Writes(store, () => timers.wallMs())
+    this.api = new ApiServer({ store, clock, certificate, readLog: logOf })
+    const writes = new Writes(store, () => clock.wallMs())
     this.#parts = [
-      new GarbageCollector(store, timers),
-      new PodBinder(store, timers),
-      new ReplicaSetController({ store, writes, timers, ...(lagMs === undefined ? {} : { lagMs }) }),
+      new GarbageCollector(store, clock),
+      new PodBinder(store, clock),
+      new ReplicaSetController({ store, writes, clock, ...(lagMs === undefined ? {} : { lagMs }) }),
     ]
     for (const name of ['default', 'kube-system']) this.createNamespace(name)
     for (const node of options.nodes ?? [{ name: 'node-1' }]) this.addNode(node)
@@ -124,7 +125,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   addNode({ name, cpus = 1_000, memory = '4Ti', pods = 100_000, gpus = 0, labels = {}, taints = [] }: FakeNode): void {
-    const now = timestamp(this.#timers.wallMs())
+    const now = timestamp(this.#clock.wallMs())
     const amounts = { cpu: String(cpus), memory, pods: String(pods), [GPU]: String(gpus) }
     this.store.create<Node>(NODES, {
       apiVersion: 'v1',
@@ -221,7 +222,7 @@ export class FakeCluster implements AsyncDisposable {
    * @returns a function that reconnects it
    */
   loseNode(name: string): () => void {
-    const now = timestamp(this.#timers.wallMs())
+    const now = timestamp(this.#clock.wallMs())
     this.#kubelet.lose(name)
     for (const pod of this.pods())
       if (pod.spec.nodeName === name)

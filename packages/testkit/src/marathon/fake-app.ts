@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { ClusterTimers } from '../kubernetes/cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 import type { FakeAgent } from '../mesos/agent/fake-agent.ts'
 import { isTerminal, type TaskChange } from '../mesos/messages.ts'
 import type { AppDefinition } from './app-definition.ts'
@@ -14,7 +14,7 @@ const DEPLOYMENT_DELAY_MS = 10
 
 export interface FakeAppContext {
   readonly agent: FakeAgent
-  readonly timers: ClusterTimers
+  readonly clock: Clock
   /** The free ports, least recently used first. */
   readonly ports: number[]
   publish(eventType: string, fields: object): void
@@ -44,8 +44,8 @@ export class FakeApp {
    * The tasks being killed. They stay TASK_RUNNING until they end, as in a Marathon without the feature `task_killing`.
    */
   readonly #killing = new Set<string>()
-  #pendingDeployment: { cancel(): void } | undefined
-  #backoff: { cancel(): void } | undefined
+  #cancelDeployment: CancelTimer | undefined
+  #cancelBackoff: CancelTimer | undefined
   #failures = 0
 
   constructor(definition: AppDefinition, context: FakeAppContext) {
@@ -68,9 +68,9 @@ export class FakeApp {
   deploy(definition: AppDefinition, victims: readonly string[] = []): { deploymentId: string; version: string } {
     this.definition = definition
     this.deployment = { id: randomUUID(), version: this.#now() }
-    this.#pendingDeployment?.cancel()
-    this.#pendingDeployment = this.#context.timers.setTimer(DEPLOYMENT_DELAY_MS, () => {
-      this.#pendingDeployment = undefined
+    this.#cancelDeployment?.()
+    this.#cancelDeployment = this.#context.clock.schedule(DEPLOYMENT_DELAY_MS, () => {
+      this.#cancelDeployment = undefined
       for (const id of victims) this.kill(id)
       this.#reconcile()
     })
@@ -102,11 +102,11 @@ export class FakeApp {
   }
 
   #reconcile(): void {
-    if (this.#pendingDeployment !== undefined) return
+    if (this.#cancelDeployment !== undefined) return
     const { id: appId, instances } = this.definition
     const active = [...this.tasks.keys()].filter(id => !this.#killing.has(id))
     for (const youngest of active.slice(instances)) this.kill(youngest)
-    for (let count = active.length; count < instances && !this.#backoff && !this.shortage; count++) this.#launch()
+    for (let count = active.length; count < instances && !this.#cancelBackoff && !this.shortage; count++) this.#launch()
     if (this.tasks.size !== instances || [...this.tasks.values()].some(({ state }) => state !== 'TASK_RUNNING')) return
     this.deployment = undefined
     if (this.isDeleted) this.#context.publish('app_terminated_event', { appId })
@@ -115,8 +115,8 @@ export class FakeApp {
   #backOff(): void {
     const { backoffSeconds, backoffFactor, maxLaunchDelaySeconds } = this.definition
     const delaySecs = Math.min(maxLaunchDelaySeconds, backoffSeconds * backoffFactor ** this.#failures++)
-    this.#backoff ??= this.#context.timers.setTimer(delaySecs * 1000, () => {
-      this.#backoff = undefined
+    this.#cancelBackoff ??= this.#context.clock.schedule(delaySecs * 1000, () => {
+      this.#cancelBackoff = undefined
       this.#reconcile()
     })
   }
@@ -145,6 +145,6 @@ export class FakeApp {
   }
 
   #now(): string {
-    return new Date(this.#context.timers.wallMs()).toISOString()
+    return new Date(this.#context.clock.wallMs()).toISOString()
   }
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { createPrng, type Prng } from '@waiter/base'
-import { realTimers } from '../kubernetes/cluster-timers.ts'
+import { systemClock } from '@waiter/base/node'
 import { FakeAgent, type FakeAgentOptions } from '../mesos/agent/fake-agent.ts'
 import { authenticate, type Endpoint, listen } from '../mesos/http.ts'
 import type { TaskChange } from '../mesos/messages.ts'
@@ -34,7 +34,7 @@ export class FakeMarathon implements AsyncDisposable {
   afterCall: (call: string) => void = () => undefined
   readonly #options: FakeMarathonOptions
   readonly #prng: Prng
-  readonly #timers: TimerGroup
+  readonly #clock: TimerGroup
   readonly #claim: ClaimedPorts
   readonly #servers: Endpoint[] = []
   /** The open event streams, each with the event types that it subscribes to. */
@@ -46,12 +46,12 @@ export class FakeMarathon implements AsyncDisposable {
     this.#options = options
     this.#claim = claim
     this.#prng = createPrng(options.seed ?? 1)
-    this.#timers = new TimerGroup(options.timers ?? realTimers)
+    this.#clock = new TimerGroup(options.clock ?? systemClock)
     const ports = Array.from({ length: claim.last - claim.first + 1 }, (_, index) => claim.first + index)
     this.api = new RestApi({
       agent,
       ports,
-      timers: this.#timers,
+      clock: this.#clock,
       publish: (type, fields) => this.#publish(type, fields),
     })
     agent.onUpdate = status =>
@@ -105,7 +105,7 @@ export class FakeMarathon implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#timers.close()
+    this.#clock.close()
     for (const server of this.#servers) server.close()
     await this.agent[Symbol.asyncDispose]()
     this.#claim.release()

@@ -1,4 +1,5 @@
-import { type ClusterTimers, realTimers } from '../kubernetes/cluster-timers.ts'
+import type { Clock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { createRecorder, type Recorder } from '../wait.ts'
 import { type ClaimedPorts, claimPorts } from '../waiter/claim-ports.ts'
 import { type AgentTask, FakeAgent, type FakeAgentOptions } from './agent/fake-agent.ts'
@@ -32,7 +33,7 @@ export class FakeMesos implements AsyncDisposable {
   /** The calls that a master has accepted. */
   readonly calls: Recorder<Call> = createRecorder()
   readonly #options: FakeMesosOptions
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #endpoints: Endpoint[] = []
   readonly #machines: Machine[] = []
   readonly #claims: ClaimedPorts[] = []
@@ -41,7 +42,7 @@ export class FakeMesos implements AsyncDisposable {
 
   private constructor(options: FakeMesosOptions) {
     this.#options = options
-    this.#timers = options.timers ?? realTimers
+    this.#clock = options.clock ?? systemClock
     this.faults = new Faults(options.seed ?? 1)
   }
 
@@ -114,7 +115,7 @@ export class FakeMesos implements AsyncDisposable {
     if (endpoint === undefined) throw new Error(`there is no master ${index}`)
     this.killMaster()
     endpoint.setDown(false)
-    this.#leader = { master: new Master(this.#machines, this.#timers, this.faults), port: endpoint.port }
+    this.#leader = { master: new Master(this.#machines, this.#clock, this.faults), port: endpoint.port }
     for (const machine of this.#machines.filter(it => !this.#lost.has(it))) {
       if (agents === 'connected') this.master.connect(machine)
       else machine.link = agents
@@ -143,7 +144,7 @@ export class FakeMesos implements AsyncDisposable {
   scheduleMaintenance(agent: FakeAgent, startsInMs: number | undefined): void {
     const machine = this.#machineOf(agent)
     machine.unavailability =
-      startsInMs === undefined ? undefined : { start: { nanoseconds: (this.#timers.wallMs() + startsInMs) * 1e6 } }
+      startsInMs === undefined ? undefined : { start: { nanoseconds: (this.#clock.wallMs() + startsInMs) * 1e6 } }
     this.master.allocator.rescind(offer => offer.machine === machine)
     this.master.allocator.clearFilters(filter => filter.machine === machine)
     this.master.allocate()

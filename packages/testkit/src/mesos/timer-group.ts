@@ -1,43 +1,50 @@
-import type { ClusterTimers } from '../kubernetes/cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 
-/** A group of timers that are cancelled together, as when a process dies. */
-export class TimerGroup implements ClusterTimers {
-  readonly #timers: ClusterTimers
-  readonly #pending = new Set<{ cancel(): void }>()
+/** A clock whose timers end together, as those of a process do when it dies. */
+export class TimerGroup implements Clock {
+  readonly #clock: Clock
+  readonly #pending = new Set<CancelTimer>()
   #isClosed = false
 
-  constructor(timers: ClusterTimers) {
-    this.#timers = timers
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  nowMs(): number {
+    return this.#clock.nowMs()
   }
 
   wallMs(): number {
-    return this.#timers.wallMs()
+    return this.#clock.wallMs()
   }
 
-  setTimer(delayMs: number, run: () => void): { cancel(): void } {
+  schedule(delayMs: number, task: () => void): CancelTimer {
     const cancel = (): void => {
-      timer.cancel()
-      this.#pending.delete(timer)
+      cancelTimer()
+      this.#pending.delete(cancel)
     }
-    // Cap the delay, because Node fires timers longer than 2^31 - 1 ms immediately.
-    const timer = this.#timers.setTimer(Math.min(delayMs, 2 ** 31 - 1), () => {
-      this.#pending.delete(timer)
-      run()
+    const cancelTimer = this.#clock.schedule(delayMs, () => {
+      this.#pending.delete(cancel)
+      task()
     })
-    this.#pending.add(timer)
+    this.#pending.add(cancel)
     if (this.#isClosed) cancel()
-    return { cancel }
+    return cancel
   }
 
-  repeat(everyMs: number, run: () => void): void {
-    this.setTimer(everyMs, () => {
-      this.repeat(everyMs, run)
-      run()
+  soon(task: () => void): void {
+    this.schedule(0, task)
+  }
+
+  repeat(everyMs: number, task: () => void): void {
+    this.schedule(everyMs, () => {
+      this.repeat(everyMs, task)
+      task()
     })
   }
 
   close(): void {
     this.#isClosed = true
-    for (const timer of this.#pending) timer.cancel()
+    for (const cancel of this.#pending) cancel()
   }
 }

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { type Behaviour, createExampleDefinition, schedulerContract } from '../../src/schedulers/contract.ts'
-import { systemTimers } from '../../../schedulers/src/timers.ts'
+import { schedulerClock } from '../../../schedulers/src/clock.ts'
 import { createCheckedProgram, MemoryMachine, MemoryScheduler } from '../../src/schedulers/memory/index.ts'
 import { SCRIPTS } from '../../../drivers/test/support/scripts.ts'
 
 const cases = schedulerContract({
   open: async () => {
     const machine = new MemoryMachine({ restartMs: 10 })
-    machine.program = createCheckedProgram(machine, systemTimers, ({ core }) => SCRIPTS[core.cmd as Behaviour])
+    machine.program = createCheckedProgram(machine, schedulerClock, ({ core }) => SCRIPTS[core.cmd as Behaviour])
     return {
       scheduler: new MemoryScheduler(machine),
       reopen: async () => new MemoryScheduler(machine),

@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http'
+import { type Clock, sleep } from '@waiter/base'
 import { readBody, sendRequest } from '@waiter/base/http'
-import { schedulerError, type Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause } from '@waiter/schedulers/driver'
+import { schedulerError } from '@waiter/schedulers'
+import { computeRetryDelayMs } from '@waiter/schedulers/driver'
 import { ApiError, readApiError } from './api-error.ts'
 import type { Connection } from './connection.ts'
 
@@ -28,7 +29,7 @@ interface Call {
 
 export interface ApiClientOptions {
   readonly connection: Connection
-  readonly timers: Timers
+  readonly clock: Clock
   /** Aborts all API calls when this node stops leading, so that a deposed leader does not retry its writes. */
   readonly signal: AbortSignal
 }
@@ -72,8 +73,8 @@ export class ApiClient {
   }
 
   async #call<T>(call: Call): Promise<T> {
-    const { timers, signal } = this.#options
-    const deadlineMs = timers.nowMs() + CALL_MS_MAX
+    const { clock, signal } = this.#options
+    const deadlineMs = clock.nowMs() + CALL_MS_MAX
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
         return await this.#callOnce<T>(call)
@@ -81,8 +82,8 @@ export class ApiClient {
         if (!(error instanceof ApiError) || error.code !== 'WTR_KUBERNETES_UNAVAILABLE') throw error
         const pauseMs = Math.max(error.retryAfterMs, computeRetryDelayMs(attempt - 1))
         const hasAttempts = attempt < ATTEMPTS_MAX || error.httpStatus === 429
-        if (!hasAttempts || timers.nowMs() + pauseMs > deadlineMs) throw error
-        await pause(timers, pauseMs, signal)
+        if (!hasAttempts || clock.nowMs() + pauseMs > deadlineMs) throw error
+        await sleep(clock, pauseMs, signal)
       }
     }
     throw schedulerError('WTR_SCHEDULER_STOPPED', 'This node does not lead any more.')

@@ -3,7 +3,7 @@ import type { RequestOptions } from 'node:https'
 import { dirname } from 'node:path'
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
 import { decodeText, WaiterError } from '@waiter/base'
-import { systemTimers } from '@waiter/schedulers'
+import { schedulerClock } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 
 /** The interval for reloading certificates and tokens, because their files can be rotated while Waiter runs. */
@@ -94,7 +94,7 @@ function createTransport(
   const read = async (): Promise<RequestOptions> => {
     const options: RequestOptions = {}
     const applied = config.applyToHTTPSOptions(options)
-    const late = waitAtMost(systemTimers, PLUGIN_MS_MAX, applied).then(() => Promise.reject(new Error('timed out')))
+    const late = waitAtMost(schedulerClock, PLUGIN_MS_MAX, applied).then(() => Promise.reject(new Error('timed out')))
     await Promise.race([applied, late])
     return options
   }

@@ -1,6 +1,5 @@
-import type { Millis } from '@waiter/base'
-import type { Timer, Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause, readLines } from '@waiter/schedulers/driver'
+import { type CancelTimer, type Clock, type Millis, sleep } from '@waiter/base'
+import { computeRetryDelayMs, readLines } from '@waiter/schedulers/driver'
 import type { Times } from '../times.ts'
 import type { ApiClient } from './api-client.ts'
 import { ApiError, hasStatus } from './api-error.ts'
@@ -17,7 +16,7 @@ export interface ListAndWatchOptions<T extends KubeObject> {
   readonly path: string
   readonly labelSelector: string
   readonly times: Times
-  readonly timers: Timers
+  readonly clock: Clock
   /** Called for an added or changed object. If it comes from a list, `listedAtMs` is the start time of that list. */
   onChange(object: T, listedAtMs?: Millis): void
   onDeleted(uid: string): void
@@ -45,7 +44,7 @@ export class ListAndWatch<T extends KubeObject> {
   #failures = 0
   /** Interrupts the current watch or back-off. */
   #interrupt = new AbortController()
-  #echo: Timer | undefined
+  #cancelEcho: CancelTimer | undefined
 
   constructor(options: ListAndWatchOptions<T>) {
     this.#options = options
@@ -56,8 +55,8 @@ export class ListAndWatch<T extends KubeObject> {
    * watch is considered stalled and is reopened.
    */
   expectEvent(): void {
-    this.#echo ??= this.#options.timers.setTimer(this.#options.times.echoMs, () => {
-      this.#echo = undefined
+    this.#cancelEcho ??= this.#options.clock.schedule(this.#options.times.echoMs, () => {
+      this.#cancelEcho = undefined
       this.#interrupt.abort()
     })
   }
@@ -68,13 +67,13 @@ export class ListAndWatch<T extends KubeObject> {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { timers } = this.#options
+    const { clock } = this.#options
     signal.addEventListener('abort', () => this.#interrupt.abort(), { once: true })
     while (!signal.aborted) {
       this.#interrupt = new AbortController()
       let waitMs = 0
       try {
-        if (timers.nowMs() >= this.#nextListMs || (await this.#isVersionFromFuture())) await this.#list()
+        if (clock.nowMs() >= this.#nextListMs || (await this.#isVersionFromFuture())) await this.#list()
         await this.#watch()
       } catch (error) {
         if (!signal.aborted) this.#fail(error as Error)
@@ -82,9 +81,9 @@ export class ListAndWatch<T extends KubeObject> {
       }
       if (this.#failures > 0) waitMs = Math.max(waitMs, computeRetryDelayMs(this.#failures))
       this.#failures += 1
-      await pause(timers, waitMs, this.#interrupt.signal)
+      await sleep(clock, waitMs, this.#interrupt.signal)
     }
-    this.#echo?.cancel()
+    this.#cancelEcho?.()
   }
 
   #fail(error: Error): void {
@@ -105,8 +104,8 @@ export class ListAndWatch<T extends KubeObject> {
 
   /** Lists with a consistent read. With `resourceVersion=0` the server could use a stale cache and ignore paging. */
   async #list(): Promise<void> {
-    const { api, path, labelSelector, timers, times, onChange, onListed } = this.#options
-    const listedAtMs = timers.nowMs()
+    const { api, path, labelSelector, clock, times, onChange, onListed } = this.#options
+    const listedAtMs = clock.nowMs()
     this.#nextListMs = Number.NEGATIVE_INFINITY
     let next: string | undefined
     do {
@@ -120,11 +119,11 @@ export class ListAndWatch<T extends KubeObject> {
   }
 
   async #watch(): Promise<void> {
-    const { api, path, labelSelector, times, timers, onProblem } = this.#options
+    const { api, path, labelSelector, times, clock, onProblem } = this.#options
     const interrupt = this.#interrupt
     const silence = setTimeout(() => interrupt.abort(), times.silenceMs)
     const query = { watch: 'true', allowWatchBookmarks: 'true', timeoutSeconds: times.watchSecs }
-    const beganMs = timers.nowMs()
+    const beganMs = clock.nowMs()
     this.#isInDoubt = true
     try {
       const response = await api.open(
@@ -142,7 +141,7 @@ export class ListAndWatch<T extends KubeObject> {
       this.#isInDoubt = true
     } finally {
       clearTimeout(silence)
-      if (timers.nowMs() - beganMs >= WATCH_MS_MIN) this.#failures = 0
+      if (clock.nowMs() - beganMs >= WATCH_MS_MIN) this.#failures = 0
     }
   }
 
@@ -155,8 +154,8 @@ export class ListAndWatch<T extends KubeObject> {
     this.#isInDoubt = false
     if (type === 'BOOKMARK') return
     this.#failures = 0
-    this.#echo?.cancel()
-    this.#echo = undefined
+    this.#cancelEcho?.()
+    this.#cancelEcho = undefined
     if (type === 'DELETED') this.#options.onDeleted(uid)
     else this.#options.onChange(object)
   }

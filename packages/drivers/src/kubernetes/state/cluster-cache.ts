@@ -1,5 +1,4 @@
-import { BoundedMap, type Logger, type Millis, type ServiceId } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
+import { BoundedMap, type Clock, type Logger, type Millis, type ServiceId } from '@waiter/base'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
@@ -19,7 +18,7 @@ const TOMBSTONES_MAX = 10_000
 export interface ClusterCacheOptions extends InstanceContext {
   readonly policy: AdoptionPolicy
   readonly capacityWaitMs: number
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -55,7 +54,7 @@ export class ClusterCache {
    * `readAtMs` is the time at which that read began.
    */
   changeSet(object: ReplicaSet, readAtMs: Millis = Number.NEGATIVE_INFINITY): void {
-    const { policy, timers, log } = this.#options
+    const { policy, clock, log } = this.#options
     const { uid, namespace, name, deletionTimestamp } = object.metadata
     if (deletionTimestamp !== undefined) this.removeSet(uid)
     const deletedAtMs = this.#tombstones.get(uid)
@@ -76,7 +75,7 @@ export class ClusterCache {
     if (service.set !== undefined && service.set.uid !== uid) this.removeSet(service.set.uid)
     if (service.definition === undefined && !this.creating.has(service.id)) this.#relistSoon()
     service.set = set
-    service.setSeenAtMs = timers.nowMs()
+    service.setSeenAtMs = clock.nowMs()
     service.definition = set.definition
     this.#serviceOfUid.set(uid, service)
     this.#sync(service)
@@ -86,7 +85,7 @@ export class ClusterCache {
    * Removes a ReplicaSet but keeps its service, with no instances requested. A later scale-up creates a new ReplicaSet.
    */
   removeSet(uid: string): void {
-    this.#tombstones.set(uid, this.#options.timers.nowMs())
+    this.#tombstones.set(uid, this.#options.clock.nowMs())
     const service = this.#serviceOfUid.get(uid)
     if (service === undefined) return
     this.#serviceOfUid.delete(uid)
@@ -108,7 +107,7 @@ export class ClusterCache {
     if (this.#serviceOfUid.get(uid)?.id !== facts?.serviceId) this.removePod(uid)
     if (facts === undefined) return
     const service = this.#serviceFor(facts.serviceId)
-    const seenAtMs = this.#options.timers.nowMs()
+    const seenAtMs = this.#options.clock.nowMs()
     const known = service.pods.get(uid) ?? {
       instance: undefined,
       endedBelow: 0,
@@ -128,7 +127,7 @@ export class ClusterCache {
     if (service === undefined || entry === undefined) return
     this.#serviceOfUid.delete(uid)
     service.pods.delete(uid)
-    this.podGoneAtMs = this.#options.timers.nowMs()
+    this.podGoneAtMs = this.#options.clock.nowMs()
     entry.instance?.end(describePodEnd(service, entry.facts))
     this.#forgetIfEmpty(service)
     this.report(service)
@@ -150,10 +149,10 @@ export class ClusterCache {
    * Reports the service's requested count and start problems. The inventory publishes them only if they have changed.
    */
   report(service: KubeService): void {
-    const { inventory, timers, capacityWaitMs } = this.#options
+    const { inventory, clock, capacityWaitMs } = this.#options
     const { definition } = service
     if (definition !== undefined) {
-      const nowMs = timers.nowMs()
+      const nowMs = clock.nowMs()
       const { trouble, isBlocked } = findTrouble(service)
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs

@@ -1,6 +1,5 @@
-import type { Logger } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
-import { pause, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
+import { type Clock, type Logger, sleep } from '@waiter/base'
+import { type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import { ListAndWatch, type ListAndWatchOptions } from '../api/list-and-watch.ts'
@@ -18,7 +17,7 @@ export interface ClusterWatchOptions {
   readonly clusterName: string
   readonly platform: string
   readonly times: Times
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
   /** Makes a cheap API call to check that the API server is available. */
@@ -128,7 +127,7 @@ export class ClusterWatch {
   }
 
   async #beat(): Promise<void> {
-    const { heartbeat, timers, times, signal } = this.#options
+    const { heartbeat, clock, times, signal } = this.#options
     while (!signal.aborted) {
       const problem = await heartbeat().then(
         () => null,
@@ -140,7 +139,7 @@ export class ClusterWatch {
       if (problem === null && this.#heartbeatProblem !== null) for (const { watch } of this.#feeds) watch.listAgain()
       this.#heartbeatProblem = problem
       this.#review()
-      await pause(timers, times.heartbeatMs, signal)
+      await sleep(clock, times.heartbeatMs, signal)
     }
   }
 }

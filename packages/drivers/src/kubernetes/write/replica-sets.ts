@@ -1,4 +1,5 @@
-import { type Fence, schedulerError, type Timers } from '@waiter/schedulers'
+import type { Clock } from '@waiter/base'
+import { type Fence, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
@@ -23,7 +24,7 @@ export interface ReplicaSetsOptions {
   readonly watch: ClusterWatch
   readonly specOptions: ReplicaSetSpecOptions
   readonly group: string
-  readonly timers: Timers
+  readonly clock: Clock
 }
 
 export interface SetChange {
@@ -94,9 +95,9 @@ export class ReplicaSets {
    */
   async retry({ set }: KubeService): Promise<void> {
     if (set === undefined) return
-    const { api, timers } = this.#options
+    const { api, clock } = this.#options
     const operations = setFields('/metadata/annotations', {
-      [ANNOTATIONS.retried]: new Date(timers.wallMs()).toISOString(),
+      [ANNOTATIONS.retried]: new Date(clock.wallMs()).toISOString(),
     })
     await unlessGone(api.patch(objectPath('replicasets', set), operations))
   }
@@ -113,7 +114,7 @@ export class ReplicaSets {
 
   /** Calls `write` with the current ReplicaSet, and again after a conflict. Does nothing if the ReplicaSet is gone. */
   async #compareAndSet(service: KubeService, { term }: Fence, write: (set: SetFacts) => Promise<void>): Promise<void> {
-    const { api, cache, group, timers } = this.#options
+    const { api, cache, group, clock } = this.#options
     for (let attempt = 1; service.set !== undefined; attempt++) {
       const { set } = service
       if (set.leader.group === group && set.leader.term > term)
@@ -126,7 +127,7 @@ export class ReplicaSets {
       } catch (error) {
         if (attempt === CONFLICTS_MAX || !(hasReason(error, 'Conflict') || hasReason(error, 'NotFound'))) throw error
       }
-      const readAtMs = timers.nowMs()
+      const readAtMs = clock.nowMs()
       const current = await unlessGone(api.get<ReplicaSet>(objectPath('replicasets', set)))
       if (current === undefined) cache.removeSet(set.uid)
       else cache.changeSet(current, readAtMs)

@@ -1,6 +1,5 @@
-import type { Logger } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, pause } from '@waiter/schedulers/driver'
+import { type Clock, type Logger, sleep } from '@waiter/base'
+import { computeRetryDelayMs } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
@@ -37,7 +36,7 @@ export interface UpkeepOptions {
   readonly pods: Pods
   readonly sets: ReplicaSets
   readonly times: Times
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
   /** Throws if this leader is deposed. */
@@ -64,7 +63,7 @@ export class Upkeep {
   }
 
   async run(): Promise<void> {
-    const { cache, watch, timers, times, signal, log } = this.#options
+    const { cache, watch, clock, times, signal, log } = this.#options
     signal.addEventListener('abort', () => this.wake(), { once: true })
     let failures = 0
     while (!signal.aborted) {
@@ -74,16 +73,16 @@ export class Upkeep {
       failures = error === undefined ? 0 : failures + 1
       if (failures === 1 && !signal.aborted)
         log.warn({ err: error }, 'cannot update pods or read their events; retrying')
-      await pause(timers, times.upkeepMs, this.#wake.signal)
-      await pause(timers, failures === 0 ? BACKGROUND_DELAY_MS : computeRetryDelayMs(failures), signal)
+      await sleep(clock, times.upkeepMs, this.#wake.signal)
+      await sleep(clock, failures === 0 ? BACKGROUND_DELAY_MS : computeRetryDelayMs(failures), signal)
     }
   }
 
   #listTasks(): Task[] {
-    const { cache, timers, times } = this.#options
+    const { cache, clock, times } = this.#options
     const tasks: Task[] = []
     const slow: { service: KubeService; entry: PodEntry }[] = []
-    const dueMs = timers.nowMs() - times.eventsMs
+    const dueMs = clock.nowMs() - times.eventsMs
     for (const service of cache.services.values()) {
       for (const entry of activePods(service)) {
         const task = this.#findWrite(service, entry)
@@ -98,8 +97,8 @@ export class Upkeep {
   }
 
   #listQuotaRetries(): Task[] {
-    const { cache, sets, timers, times } = this.#options
-    const nowMs = timers.nowMs()
+    const { cache, sets, clock, times } = this.#options
+    const nowMs = clock.nowMs()
     const dueMs = Math.min(nowMs - times.upkeepMs, cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs)
     const refused = [...cache.services.values()]
       .filter(({ set, retriedAtMs }) => set?.trouble?.code === 'quota-exceeded' && retriedAtMs < dueMs)
@@ -122,9 +121,9 @@ export class Upkeep {
   }
 
   async #readEvents(service: KubeService, entry: PodEntry): Promise<void> {
-    const { api, cache, timers } = this.#options
+    const { api, cache, clock } = this.#options
     const query = { fieldSelector: `involvedObject.uid=${entry.facts.uid}`, limit: EVENTS_MAX }
-    entry.eventsReadAtMs = timers.nowMs()
+    entry.eventsReadAtMs = clock.nowMs()
     const { items } = await api.get<ObjectList<KubeEvent>>(collectionPath('events', entry.facts.namespace), query)
     entry.warning = readEventTrouble(items ?? [])
     cache.report(service)

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { IncomingMessage } from 'node:http'
-import type { Timer, Timers } from '@waiter/schedulers'
+import type { CancelTimer, Clock } from '@waiter/base'
 import { describeAnswer, type HttpClient, readAnswer } from './http-client.ts'
 import type { Call, MesosEvent } from './messages.ts'
 import { readRecords } from './record-io.ts'
@@ -26,17 +26,17 @@ export class Subscription {
   frameworkId = ''
   readonly #end = new AbortController()
   readonly #http: HttpClient
-  readonly #timers: Timers
+  readonly #clock: Clock
   #url: URL
   #streamId = ''
   #heartbeatSecs = DEFAULT_HEARTBEAT_SECS
-  #silence: Timer | undefined
+  #cancelSilenceTimer: CancelTimer | undefined
   #pendingCalls = 0
 
-  constructor(master: string, { http, timers, signal }: { http: HttpClient; timers: Timers; signal: AbortSignal }) {
+  constructor(master: string, { http, clock, signal }: { http: HttpClient; clock: Clock; signal: AbortSignal }) {
     this.#url = new URL('api/v1/scheduler', master.endsWith('/') ? master : `${master}/`)
     this.#http = http
-    this.#timers = timers
+    this.#clock = clock
     this.signal = AbortSignal.any([signal, this.#end.signal])
     setMaxListeners(0, this.signal)
   }
@@ -65,7 +65,7 @@ export class Subscription {
     } catch (error) {
       throw this.signal.aborted ? this.signal.reason : error
     } finally {
-      this.#silence?.cancel()
+      this.#cancelSilenceTimer?.()
       this.#end.abort()
     }
   }
@@ -111,7 +111,9 @@ export class Subscription {
 
   #expectHeartbeat(): void {
     const secs = MISSED_HEARTBEATS_MAX * this.#heartbeatSecs
-    this.#silence?.cancel()
-    this.#silence = this.#timers.setTimer(secs * 1000, () => this.fail(new Error(`no heartbeat for ${secs} s`)))
+    this.#cancelSilenceTimer?.()
+    this.#cancelSilenceTimer = this.#clock.schedule(secs * 1000, () =>
+      this.fail(new Error(`no heartbeat for ${secs} s`)),
+    )
   }
 }

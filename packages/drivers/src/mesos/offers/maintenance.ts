@@ -1,5 +1,4 @@
-import type { Millis } from '@waiter/base'
-import type { Timer, Timers } from '@waiter/schedulers'
+import type { CancelTimer, Clock, Millis } from '@waiter/base'
 import type { InverseOffer, Unavailability } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 
@@ -25,32 +24,32 @@ export function isMaintenanceDue(window: Unavailability | undefined, wallMs: Mil
 
 /** Tracks inverse offers, which the master sends to request that agents be drained. */
 export class Maintenance {
-  readonly #expiries = new Map<string, Timer>()
-  readonly #timers: Timers
+  readonly #expiries = new Map<string, CancelTimer>()
+  readonly #clock: Clock
   readonly #setDraining: (agentId: string, isDraining: boolean) => void
 
-  constructor(timers: Timers, setDraining: (agentId: string, isDraining: boolean) => void) {
-    this.#timers = timers
+  constructor(clock: Clock, setDraining: (agentId: string, isDraining: boolean) => void) {
+    this.#clock = clock
     this.#setDraining = setDraining
   }
 
   receive({ id, agent_id, unavailability }: InverseOffer, subscription: Subscription): void {
-    if (agent_id !== undefined) this.#set(agent_id.value, isMaintenanceDue(unavailability, this.#timers.wallMs()))
+    if (agent_id !== undefined) this.#set(agent_id.value, isMaintenanceDue(unavailability, this.#clock.wallMs()))
     const accept_inverse_offers = { inverse_offer_ids: [id], filters: { refuse_seconds: REPEAT_SECS } }
     void subscription.send({ type: 'ACCEPT_INVERSE_OFFERS', accept_inverse_offers })
   }
 
   close(): void {
-    for (const timer of this.#expiries.values()) timer.cancel()
+    for (const cancelTimer of this.#expiries.values()) cancelTimer()
   }
 
   #set(agentId: string, isDraining: boolean): void {
-    this.#expiries.get(agentId)?.cancel()
+    this.#expiries.get(agentId)?.()
     const wasDraining = this.#expiries.delete(agentId)
     if (isDraining)
       this.#expiries.set(
         agentId,
-        this.#timers.setTimer(EXPIRY_MS, () => this.#set(agentId, false)),
+        this.#clock.schedule(EXPIRY_MS, () => this.#set(agentId, false)),
       )
     if (isDraining || wasDraining) this.#setDraining(agentId, isDraining)
   }

@@ -1,4 +1,4 @@
-import type { Timers } from '@waiter/schedulers'
+import type { Clock } from '@waiter/base'
 import type { Offer } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 import { countActive, type Service, type ServiceTable } from '../state/service-table.ts'
@@ -20,7 +20,7 @@ export interface OfferLoopOptions {
   readonly services: ServiceTable
   readonly tracker: TaskTracker
   readonly taskSettings: TaskSettings
-  readonly timers: Timers
+  readonly clock: Clock
 }
 
 /**
@@ -75,12 +75,12 @@ export class OfferLoop {
   }
 
   async #answerOffers(): Promise<void> {
-    const { services, timers } = this.#options
+    const { services, clock } = this.#options
     const offers = [...this.#offers.values()]
     this.#offers.clear()
     const postponed = this.#askAboutReturnedTasks(offers)
     const demands = services.waiting().flatMap(service => (postponed.has(service) ? [] : toDemand(service)))
-    const usable = offers.filter(offer => !isMaintenanceDue(offer.unavailability, timers.wallMs()))
+    const usable = offers.filter(offer => !isMaintenanceDue(offer.unavailability, clock.wallMs()))
     const placements = placeTasks(usable, demands, Math.random)
     const calls = placements.map(placement => this.#launch(placement))
 
@@ -125,8 +125,8 @@ export class OfferLoop {
   }
 
   async #launch({ offers, launches }: Placement<Service>): Promise<void> {
-    const { tracker, taskSettings, timers } = this.#options
-    const common = { frameworkId: this.#subscription.frameworkId, launchedAtMs: timers.wallMs() }
+    const { tracker, taskSettings, clock } = this.#options
+    const common = { frameworkId: this.#subscription.frameworkId, launchedAtMs: clock.wallMs() }
     const storing = launches.map(async ({ service, share: { ports, resources } }) => {
       const stored = createStoredTask(offers[0], { ...common, serviceId: service.definition.id, ports })
       return { task: await tracker.add(service, stored), resources }

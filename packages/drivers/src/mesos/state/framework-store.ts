@@ -1,6 +1,6 @@
-import { type InstanceId, type Millis, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { type Fence, schedulerError, type Timers } from '@waiter/schedulers'
-import { computeRetryDelayMs, KeyedLock, type LeaderStore, pause } from '@waiter/schedulers/driver'
+import { type Clock, type InstanceId, type Millis, type ServiceId, sleep, type Term, WaiterError } from '@waiter/base'
+import { type Fence, schedulerError } from '@waiter/schedulers'
+import { computeRetryDelayMs, KeyedLock, type LeaderStore } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 
 export interface StoredService {
@@ -38,7 +38,7 @@ export interface FrameworkStoreOptions {
   /** This leader's term, and the Raft group that elected it. Terms of different groups cannot be compared. */
   readonly term: Term
   readonly group: string
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
 }
 
@@ -132,7 +132,7 @@ export class FrameworkStore {
         return await attempt()
       } catch (error) {
         if (!(error instanceof WaiterError && error.retryable)) throw error
-        await pause(this.#options.timers, computeRetryDelayMs(failures), this.#options.signal)
+        await sleep(this.#options.clock, computeRetryDelayMs(failures), this.#options.signal)
       }
     }
   }

@@ -1,5 +1,5 @@
-import type { Millis, ServiceId } from '@waiter/base'
-import type { PlatformResource, ServiceRecord, Timer, Timers } from '@waiter/schedulers'
+import type { CancelTimer, Clock, Millis, ServiceId } from '@waiter/base'
+import type { PlatformResource, ServiceRecord } from '@waiter/schedulers'
 import type { Inventory, RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { StoredService, StoredTask } from './framework-store.ts'
@@ -49,14 +49,14 @@ export class ServiceTable {
   readonly #services = new Map<ServiceId, Service>()
   /** The time at which each service began to wait, oldest first. */
   readonly #waiting = new Map<Service, Millis>()
-  readonly #alarms = new Map<Service, Timer>()
+  readonly #alarms = new Map<Service, CancelTimer>()
   readonly #inventory: Inventory
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #onChange: () => void
 
-  constructor(inventory: Inventory, timers: Timers, onChange: () => void) {
+  constructor(inventory: Inventory, clock: Clock, onChange: () => void) {
     this.#inventory = inventory
-    this.#timers = timers
+    this.#clock = clock
     this.#onChange = onChange
   }
 
@@ -84,7 +84,7 @@ export class ServiceTable {
   refresh(service: Service): void {
     const { definition, requested, startsFromMs, startError } = service
     if (this.#services.get(definition.id) !== service) return
-    const nowMs = this.#timers.nowMs()
+    const nowMs = this.#clock.nowMs()
     const isShort = countActive(service) < requested
     const isWaiting = isShort && nowMs >= startsFromMs
     const sinceMs = this.#waiting.get(service) ?? nowMs
@@ -92,11 +92,11 @@ export class ServiceTable {
     else this.#waiting.delete(service)
 
     const dueInMs = (isWaiting ? sinceMs + OFFER_PATIENCE_MS : startsFromMs) - nowMs
-    this.#alarms.get(service)?.cancel()
+    this.#alarms.get(service)?.()
     if (isShort && dueInMs > 0)
       this.#alarms.set(
         service,
-        this.#timers.setTimer(dueInMs, () => this.refresh(service)),
+        this.#clock.schedule(dueInMs, () => this.refresh(service)),
       )
     const trouble =
       isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
@@ -109,7 +109,7 @@ export class ServiceTable {
   }
 
   #forget(service: Service): void {
-    this.#alarms.get(service)?.cancel()
+    this.#alarms.get(service)?.()
     this.#alarms.delete(service)
     this.#waiting.delete(service)
     this.#services.delete(service.definition.id)

@@ -1,5 +1,4 @@
-import type { Millis } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
+import type { Clock, Millis } from '@waiter/base'
 import type { TaskStatus } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
 
@@ -14,9 +13,9 @@ export class Acknowledger {
   /** When each acknowledgement was sent, by uuid, oldest first. */
   readonly #sentAtMs = new Map<string, Millis>()
   readonly #subscription: Pick<Subscription, 'send'>
-  readonly #clock: Pick<Timers, 'nowMs'>
+  readonly #clock: Pick<Clock, 'nowMs'>
 
-  constructor(subscription: Pick<Subscription, 'send'>, clock: Pick<Timers, 'nowMs'>) {
+  constructor(subscription: Pick<Subscription, 'send'>, clock: Pick<Clock, 'nowMs'>) {
     this.#subscription = subscription
     this.#clock = clock
   }

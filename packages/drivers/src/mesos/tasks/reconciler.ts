@@ -1,6 +1,4 @@
-import type { Logger } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
-import { pause } from '@waiter/schedulers/driver'
+import { type Clock, type Logger, sleep } from '@waiter/base'
 import type { Subscription } from '../api/subscription.ts'
 import type { Task } from '../state/service-table.ts'
 import { nameOf } from './task-records.ts'
@@ -22,7 +20,7 @@ const TASKS_PER_CALL_MAX = 1_000
 
 export interface ReconcilerOptions {
   readonly tracker: TaskTracker
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -91,7 +89,7 @@ export class Reconciler {
     const { signal } = this.#subscription
     for (let delayMs = firstMs; !signal.aborted; delayMs = Math.min(2 * delayMs, longestMs)) {
       round()
-      await pause(this.#options.timers, delayMs, signal)
+      await sleep(this.#options.clock, delayMs, signal)
     }
   }
 }

@@ -1,5 +1,4 @@
-import type { Logger } from '@waiter/base'
-import type { Timers } from '@waiter/schedulers'
+import type { Clock, Logger } from '@waiter/base'
 import {
   computeBackoffMs,
   computeStopGraceMs,
@@ -39,7 +38,7 @@ export interface TaskTrackerOptions {
   readonly services: ServiceTable
   readonly store: FrameworkStore
   readonly files: SandboxFiles
-  readonly timers: Timers
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
   /** Sends a KILL call for the task to the Mesos master. Does nothing while Waiter is not subscribed to the master. */
@@ -140,7 +139,7 @@ export class TaskTracker {
 
   /** Starts the health checks of a task, because TASK_RUNNING means only that its process was forked. */
   #onRunning(task: Task): void {
-    task.stored = { ...task.stored, startedAtMs: this.#options.timers.wallMs() }
+    task.stored = { ...task.stored, startedAtMs: this.#options.clock.wallMs() }
     task.service.startError = null
     this.#options.services.refresh(task.service)
     this.#startChecks(task)
@@ -179,8 +178,8 @@ export class TaskTracker {
   }
 
   #limitLaunch(task: Task): void {
-    const { inventory, timers } = this.#options
-    if (timers.wallMs() - task.stored.launchedAtMs < LAUNCH_MINS_MAX * 60_000) return
+    const { inventory, clock } = this.#options
+    if (clock.wallMs() - task.stored.launchedAtMs < LAUNCH_MINS_MAX * 60_000) return
     const message = `Mesos did not start the task within ${LAUNCH_MINS_MAX} minutes`
     inventory.addEnded(factsOf(task.stored), { state: 'failed', message })
     this.#giveUp(task)
@@ -194,9 +193,9 @@ export class TaskTracker {
 
   /** Retries a lost launch, for example after a rescinded offer. This does not count as a failure of the service. */
   #relaunch(task: Task, { state, message }: TaskStatus): void {
-    const { log, timers } = this.#options
+    const { log, clock } = this.#options
     log.info({ instanceId: task.stored.id, state, reason: message }, 'Mesos did not launch a task; launching another')
-    task.service.startsFromMs = Math.max(task.service.startsFromMs, timers.nowMs() + RELAUNCH_MS)
+    task.service.startsFromMs = Math.max(task.service.startsFromMs, clock.nowMs() + RELAUNCH_MS)
     this.#forget(task)
   }
 
@@ -217,15 +216,15 @@ export class TaskTracker {
     if (state !== 'failed') return ''
     const tail = this.#options.files.readStderrTail(sandboxOf(factsOf(stored)))
     if (!stored.healthyAtMs) return await tail
-    return await Promise.race([tail, waitAtMost(this.#options.timers, SERVING_TAIL_MS_MAX, tail).then(() => '')])
+    return await Promise.race([tail, waitAtMost(this.#options.clock, SERVING_TAIL_MS_MAX, tail).then(() => '')])
   }
 
   #backOff({ service, streak, stored: { healthyAtMs } }: Task): void {
-    const { timers } = this.#options
-    const healthyMs = healthyAtMs ? timers.wallMs() - healthyAtMs : 0
+    const { clock } = this.#options
+    const healthyMs = healthyAtMs ? clock.wallMs() - healthyAtMs : 0
     service.streak = healthyMs >= SUCCESS_HEALTHY_MS ? 1 : Math.max(service.streak, streak + 1)
     const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
-    service.startsFromMs = Math.max(service.startsFromMs, timers.nowMs() + delayMs)
+    service.startsFromMs = Math.max(service.startsFromMs, clock.nowMs() + delayMs)
   }
 
   #forget(task: Task): void {

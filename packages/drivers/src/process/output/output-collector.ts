@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import type { CancelTimer, Clock, InstanceId, Logger, ServiceId } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
-import type { InstanceRecord, OutputChunk, OutputPage, OutputQuery, Timer, Timers } from '@waiter/schedulers'
+import type { InstanceRecord, OutputChunk, OutputPage, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { OUTPUT_NAMES } from '../spawn/spawn-shell.ts'
 import { STATE_FILE } from '../state-files.ts'
@@ -27,7 +27,7 @@ export interface OutputSettings extends OutputRetention {
 
 export interface OutputCollectorOptions extends OutputSettings {
   readonly directory: string
-  readonly timers: Timers
+  readonly clock: Clock
   readonly log: Logger
   /** Whether this scheduler still owns the data directory. False once another Waiter process has taken it over. */
   isOwner(): boolean
@@ -62,7 +62,7 @@ export class OutputCollector {
   readonly #followed = new Map<InstanceId, Followed>()
   /** Instances with unread output. They get priority, regardless of how many other instances there are. */
   readonly #behind = new Set<Followed>()
-  #timer: Timer
+  #cancelTimer: CancelTimer
   #isRoundCut = false
   #isUnsaved = false
   #isStopped = false
@@ -70,12 +70,12 @@ export class OutputCollector {
   #warnAtMs = 0
 
   constructor(options: OutputCollectorOptions) {
-    const { directory, timers } = options
+    const { directory, clock } = options
     this.#options = options
-    this.#archive = new OutputArchive(directory, options, () => timers.wallMs())
+    this.#archive = new OutputArchive(directory, options, () => clock.wallMs())
     this.#progressPath = join(directory, 'progress.json')
     this.#progress = readProgress(this.#progressPath)
-    this.#timer = this.#scheduleRound()
+    this.#cancelTimer = this.#scheduleRound()
   }
 
   follow(definition: ServiceDefinition, instanceId: InstanceId, sandbox: string): void {
@@ -94,7 +94,7 @@ export class OutputCollector {
     this.#followed.delete(instanceId)
     this.#collect(followed, true)
     const text = `Instance ${state === 'failed' ? 'failed' : 'stopped'}: ${message ?? 'no reason is known'}`
-    this.#emit(followed, 'waiter', text, Math.floor(this.#options.timers.wallMs()))
+    this.#emit(followed, 'waiter', text, Math.floor(this.#options.clock.wallMs()))
   }
 
   /** Archives the rest of a file that rotation is about to empty. */
@@ -114,11 +114,11 @@ export class OutputCollector {
 
   stop(): void {
     this.#isStopped = true
-    this.#timer.cancel()
+    this.#cancelTimer()
   }
 
-  #scheduleRound(): Timer {
-    return this.#options.timers.setTimer(
+  #scheduleRound(): CancelTimer {
+    return this.#options.clock.schedule(
       this.#isRoundCut || this.#behind.size > 0 ? CATCH_UP_MS : ROUND_MS,
       () => void this.#runRound(),
     )
@@ -129,12 +129,12 @@ export class OutputCollector {
     this.#collectAll(
       [...this.#followed.values()].filter((one, place) => place < INSTANCES_PER_ROUND || this.#behind.has(one)),
     )
-    const nowMs = this.#options.timers.nowMs()
+    const nowMs = this.#options.clock.nowMs()
     if ((this.#archive.hasGrown || nowMs >= this.#pruneAtMs) && this.#options.isOwner()) {
       this.#pruneAtMs = nowMs + PRUNE_EVERY_MS
       await this.#archive.prune(() => this.#isStopped).catch(error => this.#warn(error))
     }
-    if (!this.#isStopped) this.#timer = this.#scheduleRound()
+    if (!this.#isStopped) this.#cancelTimer = this.#scheduleRound()
   }
 
   #collectAll(instances: readonly Followed[]): void {
@@ -155,7 +155,7 @@ export class OutputCollector {
   /** Archives an instance's new output. Returns the number of characters copied. */
   #collect(followed: Followed, isLast: boolean): number {
     const news = followed.tails.flatMap(({ stream, tail }) => {
-      const output = this.#attempt(() => tail.read(this.#options.timers.wallMs(), isLast))
+      const output = this.#attempt(() => tail.read(this.#options.clock.wallMs(), isLast))
       return output === undefined ? [] : [{ ...output, stream }]
     })
     let chars = 0
@@ -197,9 +197,9 @@ export class OutputCollector {
   }
 
   #warn(error: unknown): void {
-    const { timers, log, directory } = this.#options
-    if (timers.nowMs() < this.#warnAtMs) return
-    this.#warnAtMs = timers.nowMs() + WARN_EVERY_MS
+    const { clock, log, directory } = this.#options
+    if (clock.nowMs() < this.#warnAtMs) return
+    this.#warnAtMs = clock.nowMs() + WARN_EVERY_MS
     log.warn({ err: error, directory }, 'cannot archive the output of instances; check free space and permissions')
   }
 }

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
 import type { Socket } from 'node:net'
+import type { Clock } from '@waiter/base'
 import type { TestCertificate } from '../../certificates.ts'
-import type { ClusterTimers } from '../cluster-timers.ts'
 import type { DeleteOptions } from '../deletion.ts'
 import type { ObjectStore } from '../object-store.ts'
 import type { KubeObject, Pod } from '../objects.ts'
@@ -29,7 +29,7 @@ const IDLE_MS = 90_000
 
 export interface ApiServerOptions {
   readonly store: ObjectStore
-  readonly timers: ClusterTimers
+  readonly clock: Clock
   readonly certificate: TestCertificate
   /** Reads the output of a pod's container from its kubelet. */
   readonly readLog: (pod: Pod, query: URLSearchParams) => Promise<Buffer>
@@ -52,11 +52,11 @@ export class ApiServer {
   readonly #sockets = new Set<Socket>()
 
   constructor(options: ApiServerOptions) {
-    const { store, timers } = options
+    const { store, clock } = options
     this.#options = options
-    this.#reads = new Reads(store, timers)
-    this.#writes = new Writes(store, () => timers.wallMs())
-    this.watches = new Watches(store, timers)
+    this.#reads = new Reads(store, clock)
+    this.#writes = new Writes(store, () => clock.wallMs())
+    this.watches = new Watches(store, clock)
     this.faults = new Faults(this.watches)
   }
 

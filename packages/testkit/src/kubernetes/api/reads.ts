@@ -1,5 +1,4 @@
-import { BoundedMap } from '@waiter/base'
-import type { ClusterTimers } from '../cluster-timers.ts'
+import { BoundedMap, type Clock } from '@waiter/base'
 import { keyOf, type ObjectStore } from '../object-store.ts'
 import type { KubeObject, ReplicaSet } from '../objects.ts'
 import type { Resource } from '../resources.ts'
@@ -22,13 +21,13 @@ const FUTURE_VERSION_WAIT_MS = 3_000
 /** Implements the verbs `get` and `list`. */
 export class Reads {
   readonly #store: ObjectStore
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #rests = new BoundedMap<string, Rest>(RESTS_MAX)
   #lastRest = 0
 
-  constructor(store: ObjectStore, timers: ClusterTimers) {
+  constructor(store: ObjectStore, clock: Clock) {
     this.#store = store
-    this.#timers = timers
+    this.#clock = clock
   }
 
   get({ resource, namespace, name, subresource }: Target): string {
@@ -94,7 +93,7 @@ export class Reads {
   }
 
   async #refuseFuture(version: number): Promise<void> {
-    await new Promise<void>(resolve => void this.#timers.setTimer(FUTURE_VERSION_WAIT_MS, resolve))
+    await new Promise<void>(resolve => void this.#clock.schedule(FUTURE_VERSION_WAIT_MS, resolve))
     if (version <= this.#store.version) return
     const message = `Too large resource version`
     throw new StatusError(504, 'Timeout', `Timeout: ${message}: ${version}, current: ${this.#store.version}`, {

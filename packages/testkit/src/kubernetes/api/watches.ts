@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import type { ClusterTimers } from '../cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 import type { ObjectStore, StoreEvent } from '../object-store.ts'
 import type { KubeObject } from '../objects.ts'
 import { apiVersionOf, type Resource } from '../resources.ts'
@@ -20,12 +20,12 @@ const UNREAD_BYTES_MAX = 64 * 1024 * 1024
 /** Manages the open watch streams. */
 export class Watches {
   readonly #store: ObjectStore
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #open = new Set<Watch>()
 
-  constructor(store: ObjectStore, timers: ClusterTimers) {
+  constructor(store: ObjectStore, clock: Clock) {
     this.#store = store
-    this.#timers = timers
+    this.#clock = clock
     store.subscribe(event => {
       for (const watch of this.#open) watch.hear(event)
     })
@@ -62,10 +62,10 @@ export class Watches {
       for (const event of missed) watch.hear(event)
     }
     this.#open.add(watch)
-    const timers = this.#schedule(watch, query)
+    const cancels = this.#schedule(watch, query)
     response.once('close', () => {
       this.#open.delete(watch)
-      for (const timer of timers) timer.cancel()
+      for (const cancel of cancels) cancel()
     })
   }
 
@@ -88,23 +88,23 @@ export class Watches {
     for (const watch of this.#open) watch.bookmark(this.#store.version, false)
   }
 
-  #schedule(watch: Watch, query: URLSearchParams): { cancel(): void }[] {
+  #schedule(watch: Watch, query: URLSearchParams): CancelTimer[] {
     const timeoutMs = (Number(query.get('timeoutSeconds') ?? 0) || TIMEOUT_SECS) * 1_000
-    const handles: { cancel(): void }[] = [this.#timers.setTimer(timeoutMs, () => watch.end())]
-    if (query.get('allowWatchBookmarks') !== 'true') return handles
+    const cancels: CancelTimer[] = [this.#clock.schedule(timeoutMs, () => watch.end())]
+    if (query.get('allowWatchBookmarks') !== 'true') return cancels
     const bookmark = (): void => watch.bookmark(this.#store.version, false)
-    const repeat = { cancel: (): void => undefined }
+    let cancelNext: CancelTimer
     const next = (): void => {
-      repeat.cancel = this.#timers.setTimer(BOOKMARK_EVERY_MS, () => {
+      cancelNext = this.#clock.schedule(BOOKMARK_EVERY_MS, () => {
         bookmark()
         next()
-      }).cancel
+      })
     }
     next()
-    handles.push({ cancel: () => repeat.cancel() })
+    cancels.push(() => cancelNext())
     if (timeoutMs > BOOKMARK_BEFORE_END_MS)
-      handles.push(this.#timers.setTimer(timeoutMs - BOOKMARK_BEFORE_END_MS, bookmark))
-    return handles
+      cancels.push(this.#clock.schedule(timeoutMs - BOOKMARK_BEFORE_END_MS, bookmark))
+    return cancels
   }
 }
 

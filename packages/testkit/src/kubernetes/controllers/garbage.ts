@@ -1,4 +1,4 @@
-import type { ClusterTimers } from '../cluster-timers.ts'
+import type { Clock } from '@waiter/base'
 import { deleteObject, FOREGROUND, ORPHAN } from '../deletion.ts'
 import type { ObjectStore, StoreEvent } from '../object-store.ts'
 import type { KubeObject } from '../objects.ts'
@@ -7,14 +7,14 @@ import { NAMESPACES, RESOURCES, type Resource, SERVICE_ACCOUNTS } from '../resou
 /** Deletes the dependents of deleted objects, and the content of deleted namespaces. */
 export class GarbageCollector {
   readonly #store: ObjectStore
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   /** The dependents by their owner's UID, then by their own UID. */
   readonly #dependents = new Map<string, Map<string, { resource: Resource; object: KubeObject }>>()
   readonly #unsubscribe: () => void
 
-  constructor(store: ObjectStore, timers: ClusterTimers) {
+  constructor(store: ObjectStore, clock: Clock) {
     this.#store = store
-    this.#timers = timers
+    this.#clock = clock
     this.#unsubscribe = store.subscribe(event => this.#hear(event))
   }
 
@@ -57,7 +57,7 @@ export class GarbageCollector {
     for (const { resource, object } of [...(this.#dependents.get(ownerUid)?.values() ?? [])]) {
       const { name, namespace = '' } = object.metadata
       const current = this.#store.get(resource, namespace, name)
-      if (current !== undefined) deleteObject(this.#store, resource, current, {}, this.#timers.wallMs())
+      if (current !== undefined) deleteObject(this.#store, resource, current, {}, this.#clock.wallMs())
     }
   }
 
@@ -108,7 +108,7 @@ export class GarbageCollector {
     const { name } = namespace.metadata
     for (const resource of RESOURCES.filter(({ isNamespaced }) => isNamespaced)) {
       for (const object of this.#store.list(resource, name))
-        deleteObject(this.#store, resource, object, {}, this.#timers.wallMs())
+        deleteObject(this.#store, resource, object, {}, this.#clock.wallMs())
     }
     this.#finishNamespace(name)
   }

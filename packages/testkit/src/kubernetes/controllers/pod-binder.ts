@@ -1,4 +1,4 @@
-import type { ClusterTimers } from '../cluster-timers.ts'
+import type { Clock } from '@waiter/base'
 import { keyOf, type ObjectStore, type StoreEvent, timestamp } from '../object-store.ts'
 import type { Node, Pod } from '../objects.ts'
 import { withCondition } from '../pod-conditions.ts'
@@ -19,16 +19,16 @@ const NOTHING: Amounts = { cpu: 0, memory: 0, gpus: 0, pods: 0 }
 /** Binds each pod to a node with enough capacity, or reports why it is unschedulable. */
 export class PodBinder {
   readonly #store: ObjectStore
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #queue: WorkQueue
   readonly #unsubscribe: () => void
   readonly #usedByNode = new Map<string, Amounts>()
   readonly #unschedulable = new Set<string>()
 
-  constructor(store: ObjectStore, timers: ClusterTimers) {
+  constructor(store: ObjectStore, clock: Clock) {
     this.#store = store
-    this.#timers = timers
-    this.#queue = new WorkQueue(timers, key => this.#bind(key))
+    this.#clock = clock
+    this.#queue = new WorkQueue(clock, key => this.#bind(key))
     this.#unsubscribe = store.subscribe(event => this.#hear(event))
   }
 
@@ -79,7 +79,7 @@ export class PodBinder {
     const obstacles = nodes.map(node => this.#findObstacle(node, pod))
     const free = nodes.filter((_, index) => obstacles[index] === undefined)
     const node = free.sort((a, b) => this.#podsOn(a) - this.#podsOn(b))[0]
-    const now = timestamp(this.#timers.wallMs())
+    const now = timestamp(this.#clock.wallMs())
     if (node !== undefined) {
       this.#unschedulable.delete(key)
       const spec = { ...pod.spec, nodeName: node.metadata.name }

@@ -1,5 +1,5 @@
+import type { Clock } from '@waiter/base'
 import type { Writes } from '../api/writes.ts'
-import type { ClusterTimers } from '../cluster-timers.ts'
 import { Informer } from '../informer.ts'
 import { keyOf, type ObjectStore, type StoreEvent, timestamp } from '../object-store.ts'
 import type { Condition, Labels, Pod, ReplicaSet } from '../objects.ts'
@@ -11,7 +11,7 @@ import { WorkQueue } from './work-queue.ts'
 export interface ControllerOptions {
   readonly store: ObjectStore
   readonly writes: Writes
-  readonly timers: ClusterTimers
+  readonly clock: Clock
   readonly lagMs?: () => number
 }
 
@@ -34,9 +34,9 @@ export class ReplicaSetController {
 
   constructor(options: ControllerOptions) {
     this.#options = options
-    const { store, timers, lagMs } = options
-    const common = { store, timers, ...(lagMs === undefined ? {} : { lagMs }) }
-    this.#queue = new WorkQueue(timers, key => this.#sync(key))
+    const { store, clock, lagMs } = options
+    const common = { store, clock, ...(lagMs === undefined ? {} : { lagMs }) }
+    this.#queue = new WorkQueue(clock, key => this.#sync(key))
     this.#sets = new Informer({ ...common, resource: REPLICA_SETS, onEvent: event => this.#hearSet(event) })
     this.#pods = new Informer({ ...common, resource: PODS, onEvent: event => this.#hearPod(event) })
   }
@@ -172,14 +172,14 @@ export class ReplicaSetController {
   }
 
   #writeStatus(set: ReplicaSet, pods: readonly Pod[], trouble: { reason: string; error: Error } | undefined): void {
-    const { store, timers } = this.#options
+    const { store, clock } = this.#options
     const { namespace = '', name, uid, generation } = set.metadata
     const current = store.get<ReplicaSet>(REPLICA_SETS, namespace, name)
     if (current === undefined || current.metadata.uid !== uid) return
     const ready = pods.filter(isReady).length
     const wanted = set.spec.template.metadata?.labels ?? {}
     const labeled = pods.filter(pod => hasAll(pod.metadata.labels ?? {}, wanted)).length
-    const conditions = describeTrouble(current.status.conditions, trouble, timestamp(timers.wallMs()))
+    const conditions = describeTrouble(current.status.conditions, trouble, timestamp(clock.wallMs()))
     const status = {
       replicas: pods.length,
       ...(labeled === 0 ? {} : { fullyLabeledReplicas: labeled }),

@@ -1,21 +1,21 @@
-import type { ClusterTimers } from '../cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 
 const BACK_OFF_FIRST_MS = 5
 const BACK_OFF_MS_MAX = 1_000_000
 
 /** A queue of keys to reconcile, without duplicates. Failures are retried with back-off. */
 export class WorkQueue {
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #work: (key: string) => void
   readonly #waiting = new Set<string>()
   readonly #failures = new Map<string, number>()
-  readonly #retries = new Map<string, { cancel(): void }>()
+  readonly #retries = new Map<string, CancelTimer>()
   #isScheduled = false
   #isStopped = false
 
   /** @param work processes one key, and throws if it must be retried */
-  constructor(timers: ClusterTimers, work: (key: string) => void) {
-    this.#timers = timers
+  constructor(clock: Clock, work: (key: string) => void) {
+    this.#clock = clock
     this.#work = work
   }
 
@@ -32,7 +32,7 @@ export class WorkQueue {
 
   stop(): void {
     this.#isStopped = true
-    for (const retry of this.#retries.values()) retry.cancel()
+    for (const cancel of this.#retries.values()) cancel()
   }
 
   #run(): void {
@@ -41,7 +41,7 @@ export class WorkQueue {
     this.#waiting.clear()
     for (const key of keys) {
       if (this.#isStopped) return
-      this.#retries.get(key)?.cancel()
+      this.#retries.get(key)?.()
       this.#retries.delete(key)
       try {
         this.#work(key)
@@ -52,7 +52,7 @@ export class WorkQueue {
         const delayMs = Math.min(BACK_OFF_FIRST_MS * 2 ** failures, BACK_OFF_MS_MAX)
         this.#retries.set(
           key,
-          this.#timers.setTimer(delayMs, () => this.add(key)),
+          this.#clock.schedule(delayMs, () => this.add(key)),
         )
       }
     }

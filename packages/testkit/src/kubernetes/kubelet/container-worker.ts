@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { CancelTimer } from '@waiter/base'
 import { timestamp } from '../object-store.ts'
 import type { Container, ContainerEnd, ContainerState, ContainerStatus, Pod } from '../objects.ts'
 import { type ContainerExit, type RunningContainer, startNothing, startProcess } from './container-process.ts'
@@ -30,7 +31,7 @@ export class ContainerWorker {
   readonly #stopped = new AbortController()
   #status: ContainerStatus
   #running: RunningContainer | undefined
-  #killTimer: { cancel(): void } | undefined
+  #cancelKill: CancelTimer | undefined
   #backOffMs = 0
   /** The termination reason to report, if the exit status alone does not show it. */
   #endReason: string | undefined
@@ -53,7 +54,7 @@ export class ContainerWorker {
   /** Resolves when the container has ended and will not be restarted. */
   async run(): Promise<void> {
     await this.#runAll()
-    this.#killTimer?.cancel()
+    this.#cancelKill?.()
   }
 
   async #runAll(): Promise<void> {
@@ -77,10 +78,10 @@ export class ContainerWorker {
   /** Sends SIGTERM, and SIGKILL after the grace period. */
   stop(graceMs: number): void {
     this.#stopped.abort()
-    this.#killTimer?.cancel()
+    this.#cancelKill?.()
     if (this.#running === undefined) return
     if (graceMs > 0) this.#running.signal('SIGTERM')
-    this.#killTimer = this.#options.tools.timers.setTimer(graceMs, () => this.#running?.signal('SIGKILL'))
+    this.#cancelKill = this.#options.tools.clock.schedule(graceMs, () => this.#running?.signal('SIGKILL'))
   }
 
   /** Kills the container. The pod's restart policy decides whether it restarts. */
@@ -103,7 +104,7 @@ export class ContainerWorker {
   }
 
   #now(): string {
-    return timestamp(this.#options.tools.timers.wallMs())
+    return timestamp(this.#options.tools.clock.wallMs())
   }
 
   #isRestarted({ exitCode }: ContainerEnd): boolean {
@@ -150,7 +151,7 @@ export class ContainerWorker {
       return undefined
     }
     const startedAt = this.#now()
-    const startedMs = tools.timers.wallMs()
+    const startedMs = tools.clock.wallMs()
     const containerID = `containerd://${pod.metadata.uid}-${container.name}-${this.#status.restartCount}`
     let running: RunningContainer
     try {
@@ -171,7 +172,7 @@ export class ContainerWorker {
     const exit = await running.ended
     ended.abort()
     this.#running = undefined
-    if (tools.timers.wallMs() - startedMs > BACK_OFF_RESET_MS) this.#backOffMs = 0
+    if (tools.clock.wallMs() - startedMs > BACK_OFF_RESET_MS) this.#backOffMs = 0
     return { ...this.#describeExit(exit), startedAt, finishedAt: this.#now(), containerID }
   }
 
@@ -258,18 +259,18 @@ export class ContainerWorker {
 
   /** Waits for `delayMs` times the time scale, or until the container is stopped or `ended` aborts. */
   #pause(delayMs: number, ended: AbortSignal = this.#stopped.signal): Promise<void> {
-    const { timers, timeScale } = this.#options.tools
+    const { clock, timeScale } = this.#options.tools
     return new Promise(resolve => {
       if (ended.aborted) {
         resolve()
         return
       }
       const finish = (): void => {
-        timer.cancel()
+        cancelTimer()
         ended.removeEventListener('abort', finish)
         resolve()
       }
-      const timer = timers.setTimer(delayMs * timeScale, finish)
+      const cancelTimer = clock.schedule(delayMs * timeScale, finish)
       ended.addEventListener('abort', finish)
     })
   }

@@ -83,7 +83,7 @@ export class PodWorker {
     const current = this.#find()
     if (current === undefined || this.#isCutOff) return
     const statuses = this.#containers.map(({ status }) => status)
-    const now = timestamp(this.#tools.timers.wallMs())
+    const now = timestamp(this.#tools.clock.wallMs())
     const status: PodStatus = {
       ...current.status,
       phase: choosePhase(statuses, this.#isOver),

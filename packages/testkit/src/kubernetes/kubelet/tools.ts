@@ -1,4 +1,4 @@
-import type { ClusterTimers } from '../cluster-timers.ts'
+import type { Clock } from '@waiter/base'
 import type { ObjectStore } from '../object-store.ts'
 import type { AddressPool } from './address-pool.ts'
 import type { FakeImages } from './images.ts'
@@ -6,7 +6,7 @@ import type { FakeImages } from './images.ts'
 /** The dependencies that the parts of a kubelet share. */
 export interface KubeletTools {
   readonly store: ObjectStore
-  readonly timers: ClusterTimers
+  readonly clock: Clock
   readonly addresses: AddressPool
   readonly images: FakeImages
   /** The directory that contains everything that pods write. */

@@ -2,7 +2,8 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type ClusterTimers, realTimers } from '../../kubernetes/cluster-timers.ts'
+import type { Clock } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
 import { type Guard, startGuard } from '../../waiter/guard.ts'
 import { authenticate, type Credentials, type Endpoint, listen, readCall, sendJson } from '../http.ts'
 import { isTerminal, type TaskChange, type TaskInfo, type TaskStatus } from '../messages.ts'
@@ -16,7 +17,7 @@ const DEFAULT_GRACE_NS = 3e9
 export interface FakeAgentOptions {
   readonly images?: Images | undefined
   readonly credentials?: Credentials | undefined
-  readonly timers?: ClusterTimers | undefined
+  readonly clock?: Clock | undefined
 }
 
 export interface AgentTask {
@@ -40,14 +41,14 @@ export class FakeAgent implements AsyncDisposable {
   onUpdate: (status: TaskStatus, frameworkId: string) => void = () => undefined
   readonly #directory: string
   readonly #images: Images
-  readonly #timers: TimerGroup
+  readonly #clock: TimerGroup
   readonly #guard: Guard
 
   private constructor(options: FakeAgentOptions, directory: string, endpoint: Endpoint) {
     this.endpoint = endpoint
     this.#directory = directory
     this.#images = options.images ?? {}
-    this.#timers = new TimerGroup(options.timers ?? realTimers)
+    this.#clock = new TimerGroup(options.clock ?? systemClock)
     this.#guard = startGuard(directory, true)
   }
 
@@ -66,7 +67,7 @@ export class FakeAgent implements AsyncDisposable {
   }
 
   launch(frameworkId: string, info: TaskInfo): void {
-    const updates = new UpdateStream(this.#timers, status => this.onUpdate(status, frameworkId))
+    const updates = new UpdateStream(this.#clock, status => this.onUpdate(status, frameworkId))
     const task: AgentTask = { frameworkId, info, updates, state: 'TASK_STAGING' }
     this.tasks.set(info.task_id.value, task)
     const image = imageOf(info)
@@ -98,7 +99,7 @@ export class FakeAgent implements AsyncDisposable {
     if (reportsKilling) this.#report(task, { state: 'TASK_KILLING' })
     task.execution?.signal('SIGTERM')
     const graceNs = task.info.kill_policy?.grace_period?.nanoseconds ?? DEFAULT_GRACE_NS
-    this.#timers.setTimer(graceNs / 1e6, () => task.execution?.signal('SIGKILL'))
+    this.#clock.schedule(graceNs / 1e6, () => task.execution?.signal('SIGKILL'))
   }
 
   /** Kills the processes of a task at once. `verdict` replaces the status that the executor would report. */
@@ -130,7 +131,7 @@ export class FakeAgent implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.onUpdate = () => undefined
-    this.#timers.close()
+    this.#clock.close()
     this.endpoint.close()
     for (const id of this.tasks.keys()) this.crash(id)
     await Promise.all(this.running().map(task => task.execution?.ended))
@@ -144,7 +145,7 @@ export class FakeAgent implements AsyncDisposable {
       task_id: task.info.task_id,
       agent_id: { value: this.id },
       source: 'SOURCE_EXECUTOR',
-      timestamp: this.#timers.wallMs() / 1000,
+      timestamp: this.#clock.wallMs() / 1000,
       uuid: randomBytes(16).toString('base64'),
       ...change,
     })

@@ -1,4 +1,4 @@
-import type { ClusterTimers } from '../../kubernetes/cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 import type { TaskStatus } from '../messages.ts'
 
 const RETRY_MS_FIRST = 10_000
@@ -7,12 +7,12 @@ const RETRY_MS_MAX = 600_000
 /** The status updates of one task. The oldest is resent until it is acknowledged, and the others wait behind it. */
 export class UpdateStream {
   readonly pending: TaskStatus[] = []
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #forward: (status: TaskStatus) => void
-  #retry: { cancel(): void } | undefined
+  #cancelRetry: CancelTimer | undefined
 
-  constructor(timers: ClusterTimers, forward: (status: TaskStatus) => void) {
-    this.#timers = timers
+  constructor(clock: Clock, forward: (status: TaskStatus) => void) {
+    this.#clock = clock
     this.#forward = forward
   }
 
@@ -27,10 +27,10 @@ export class UpdateStream {
   }
 
   send(retryMs: number = RETRY_MS_FIRST): void {
-    this.#retry?.cancel()
+    this.#cancelRetry?.()
     const [oldest] = this.pending
     if (oldest === undefined) return
-    this.#retry = this.#timers.setTimer(retryMs, () => this.send(Math.min(2 * retryMs, RETRY_MS_MAX)))
+    this.#cancelRetry = this.#clock.schedule(retryMs, () => this.send(Math.min(2 * retryMs, RETRY_MS_MAX)))
     this.#forward(oldest)
   }
 }

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { ClusterTimers } from '../../kubernetes/cluster-timers.ts'
+import type { Clock } from '@waiter/base'
 import type { OfferAnswer } from '../messages.ts'
 import { type Amounts, contains, select, subtract, sum, toAmounts, toResources } from './amounts.ts'
 import type { Faults } from './faults.ts'
@@ -20,12 +20,12 @@ export interface Offer {
 export class Allocator {
   /** The outstanding offers, by id. */
   readonly offers: Map<string, Offer> = new Map()
-  readonly #timers: ClusterTimers
+  readonly #clock: Clock
   readonly #faults: Faults
   readonly #filters = new Set<Offer>()
 
-  constructor(timers: ClusterTimers, faults: Faults) {
-    this.#timers = timers
+  constructor(clock: Clock, faults: Faults) {
+    this.#clock = clock
     this.#faults = faults
   }
 
@@ -54,7 +54,7 @@ export class Allocator {
    */
   refuse(offer: Offer, { filters }: OfferAnswer): void {
     this.#filters.add(offer)
-    this.#timers.setTimer((filters?.refuse_seconds ?? DEFAULT_REFUSE_SECS) * 1000, () => this.#filters.delete(offer))
+    this.#clock.schedule((filters?.refuse_seconds ?? DEFAULT_REFUSE_SECS) * 1000, () => this.#filters.delete(offer))
   }
 
   clearFilters(where: (offer: Offer) => boolean): void {

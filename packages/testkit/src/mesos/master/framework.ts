@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
+import type { CancelTimer } from '@waiter/base'
 import type { FrameworkInfo, TaskChange, TaskName } from '../messages.ts'
 import type { Faults } from './faults.ts'
 
@@ -38,7 +39,7 @@ export class Framework {
   info: FrameworkInfo
   stream: EventStream | undefined
   suppressedRoles: readonly string[] = []
-  failoverTimer: { cancel(): void } | undefined
+  cancelFailover: CancelTimer | undefined
 
   constructor(id: string, info: FrameworkInfo) {
     this.id = id

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { ClusterTimers } from '../../kubernetes/cluster-timers.ts'
+import type { CancelTimer, Clock } from '@waiter/base'
 import type { Call, OfferAnswer } from '../messages.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { Allocator } from './allocator.ts'
@@ -23,19 +23,19 @@ export class Master {
   readonly allocator: Allocator
   readonly tasks: TaskTable
   readonly #machines: readonly Machine[]
-  readonly #timers: TimerGroup
+  readonly #clock: TimerGroup
   readonly #faults: Faults
   readonly #removedIds = new Set<string>()
-  readonly #pingTimers = new Map<Machine, { cancel(): void }>()
+  readonly #pingTimers = new Map<Machine, CancelTimer>()
 
-  constructor(machines: readonly Machine[], timers: ClusterTimers, faults: Faults) {
+  constructor(machines: readonly Machine[], clock: Clock, faults: Faults) {
     this.#machines = machines
-    this.#timers = new TimerGroup(timers)
+    this.#clock = new TimerGroup(clock)
     this.#faults = faults
-    this.allocator = new Allocator(this.#timers, faults)
+    this.allocator = new Allocator(this.#clock, faults)
     this.tasks = new TaskTable(machines, this.frameworks, faults)
-    this.#timers.repeat(ALLOCATION_INTERVAL_MS, () => this.allocate())
-    this.#timers.repeat(HEARTBEAT_SECS * 1000, () => this.broadcast('HEARTBEAT'))
+    this.#clock.repeat(ALLOCATION_INTERVAL_MS, () => this.allocate())
+    this.#clock.repeat(HEARTBEAT_SECS * 1000, () => this.broadcast('HEARTBEAT'))
   }
 
   subscribe(
@@ -59,7 +59,7 @@ export class Master {
     stream.response.once('close', () => {
       if (framework.stream !== stream) return
       this.#deactivate(framework)
-      framework.failoverTimer = this.#timers.setTimer((info.failover_timeout ?? 0) * 1000, () => this.remove(framework))
+      framework.cancelFailover = this.#clock.schedule((info.failover_timeout ?? 0) * 1000, () => this.remove(framework))
     })
     stream.send('SUBSCRIBED', { framework_id: { value: id }, heartbeat_interval_seconds: HEARTBEAT_SECS })
     stream.send('HEARTBEAT')
@@ -102,7 +102,7 @@ export class Master {
   }
 
   connect(machine: Machine): void {
-    this.#pingTimers.get(machine)?.cancel()
+    this.#pingTimers.get(machine)?.()
     this.tasks.readmit(machine, machine.link === 'unreachable')
     machine.link = 'connected'
     machine.agent.onUpdate = (status, frameworkId) => {
@@ -120,7 +120,7 @@ export class Master {
       if (this.frameworks.get(frameworkId)?.info.checkpoint !== true) machine.agent.crash(id)
     this.#pingTimers.set(
       machine,
-      this.#timers.setTimer(UNREACHABLE_AFTER_MS, () => this.markUnreachable(machine)),
+      this.#clock.schedule(UNREACHABLE_AFTER_MS, () => this.markUnreachable(machine)),
     )
   }
 
@@ -131,7 +131,7 @@ export class Master {
   }
 
   die(): void {
-    this.#timers.close()
+    this.#clock.close()
     for (const machine of this.#machines) if (machine.link !== 'unreachable') machine.link = 'recovered'
   }
 
@@ -163,7 +163,7 @@ export class Master {
 
   #deactivate(framework: Framework): void {
     framework.stream = undefined
-    framework.failoverTimer?.cancel()
+    framework.cancelFailover?.()
     this.allocator.rescind(offer => offer.framework === framework)
     this.allocator.clearFilters(filter => filter.framework === framework)
   }

@@ -1,4 +1,5 @@
-import type { InstanceRecord, Timers } from '@waiter/schedulers'
+import type { Clock } from '@waiter/base'
+import type { InstanceRecord } from '@waiter/schedulers'
 import { HealthJudge } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { MemoryMachine, MemoryProgram } from './memory-machine.ts'
@@ -18,7 +19,7 @@ export interface Script {
 /** Creates a program whose instances follow a script, and are judged by Waiter's health check rules. */
 export function createCheckedProgram(
   machine: MemoryMachine,
-  timers: Timers,
+  clock: Clock,
   scriptOf: (service: ServiceDefinition) => Script,
 ): MemoryProgram {
   return {
@@ -27,7 +28,7 @@ export function createCheckedProgram(
       const service = machine.services.get(instance.serviceId)
       const { exitCode, answer } = service === undefined ? {} : scriptOf(service.definition)
       if (exitCode !== undefined) machine.fail(instance, { exitCode, message: `Exited with code ${exitCode}` })
-      else if (answer !== undefined) follow(machine, timers, instance, answer)
+      else if (answer !== undefined) follow(machine, clock, instance, answer)
     },
     stopMs: (service, graceMs) => (scriptOf(service).ignoresSigterm === true ? graceMs : 0),
   }
@@ -35,18 +36,18 @@ export function createCheckedProgram(
 
 function follow(
   machine: MemoryMachine,
-  timers: Timers,
+  clock: Clock,
   { serviceId, instanceId, host }: InstanceRecord,
   answer: (check: number) => number,
 ): void {
-  const judge = new HealthJudge(timers.nowMs(), 'starting')
+  const judge = new HealthJudge(clock.nowMs(), 'starting')
   let checks = 0
   const check = (): void => {
     const service = machine.services.get(serviceId)
     const before = service?.running.get(instanceId)
     if (service === undefined || before === undefined) return
     const { definition } = service
-    const atMs = timers.nowMs()
+    const atMs = clock.nowMs()
     const status = answer(++checks)
     const result = { kind: 'response', host, status } as const
     judge.observe({ result, beganAtMs: atMs, endedAtMs: atMs, isBusy: false }, definition)
@@ -57,7 +58,7 @@ function follow(
     }
     if (judge.state !== before.state || status !== before.healthCheckStatus)
       machine.become(before, judge.state, { healthCheckStatus: status })
-    timers.setTimer(CHECK_EVERY_MS, check)
+    clock.schedule(CHECK_EVERY_MS, check)
   }
-  timers.setTimer(0, check)
+  clock.schedule(0, check)
 }

@@ -1,4 +1,4 @@
-import type { InstanceId, ServiceId, Term } from '@waiter/base'
+import type { Clock, InstanceId, ServiceId, Term } from '@waiter/base'
 import {
   type Fence,
   type InstanceRecord,
@@ -9,8 +9,7 @@ import {
   schedulerError,
   type SchedulerEvent,
   type ServiceRecord,
-  systemTimers,
-  type Timers,
+  schedulerClock,
 } from '@waiter/schedulers'
 import { keepNewestEnded } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -29,7 +28,7 @@ export interface MemoryProgram {
 }
 
 export interface MemoryMachineOptions {
-  readonly timers?: Timers
+  readonly clock?: Clock
   /** The address of the machine's instances. */
   readonly host?: string
   /** A string included in instance ids, to keep them unique across machines. */
@@ -55,7 +54,7 @@ export interface MemoryService {
 export class MemoryMachine {
   readonly services: Map<ServiceId, MemoryService> = new Map()
   program: MemoryProgram
-  readonly #timers: Timers
+  readonly #clock: Clock
   readonly #host: string
   readonly #idPrefix: string
   readonly #restartMs: number
@@ -66,7 +65,7 @@ export class MemoryMachine {
   #term: Term = 0
 
   constructor(options: MemoryMachineOptions = {}) {
-    this.#timers = options.timers ?? systemTimers
+    this.#clock = options.clock ?? schedulerClock
     this.#host = options.host ?? '127.0.0.1'
     this.#idPrefix = options.idPrefix ?? ''
     this.program = options.program ?? { startsAs: () => 'healthy' }
@@ -193,7 +192,7 @@ export class MemoryMachine {
   become(instance: InstanceRef, state: InstanceState, findings: Partial<InstanceRecord> = {}): boolean {
     const before = this.services.get(instance.serviceId)?.running.get(instance.instanceId)
     if (before === undefined) return false
-    const wallMs = this.#timers.wallMs()
+    const wallMs = this.#clock.wallMs()
     this.report({
       ...before,
       state,
@@ -243,7 +242,7 @@ export class MemoryMachine {
     this.#started += 1
     const instanceId = `${id}.${this.#idPrefix}${this.#started}`
     const state = this.program.startsAs()
-    const instance = createInstanceRecord(instanceId, id, state, this.#timers.wallMs(), this.#host)
+    const instance = createInstanceRecord(instanceId, id, state, this.#clock.wallMs(), this.#host)
     this.report(instance)
     this.program.started?.(instance)
   }
@@ -255,7 +254,7 @@ export class MemoryMachine {
   }
 
   #after(delayMs: number, run: () => void): void {
-    if (delayMs > 0) this.#timers.setTimer(delayMs, run)
+    if (delayMs > 0) this.#clock.schedule(delayMs, run)
     else run()
   }
 

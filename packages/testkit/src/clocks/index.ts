@@ -1,0 +1,3 @@
+/** Clocks for tests. */
+export { VirtualClock } from './virtual-clock.ts'
+export { WarpClock } from './warp-clock.ts'
