@@ -12,7 +12,7 @@ import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from '.
 import { runTestProcess, takeCpuSeconds } from './lib/test-process.mjs'
 
 /** These suit two cores. More jobs cost more CPU time, but end-to-end tests mostly wait for other processes. */
-const JOBS = 3
+const JOBS = 4
 const END_TO_END_JOBS = 5
 /** This catches a process that hangs. On two slow cores, a test can take minutes beside the other jobs. */
 const TIMEOUT_SECS = 400

@@ -267,7 +267,7 @@ export class Gossip {
     return [...this.#membership.table.all()]
   }
 
-  /** R5: returns the key-value state (row) that a member publishes, or undefined if the member is dead. */
+  /** Returns the key-value state (row) that a member publishes, or undefined if the member is dead (SPEC.md, R5). */
   row(id: MemberId, nowMs: number): ReadonlyMap<string, string> | undefined {
     if (id !== this.id && !isPresent(this.#membership.table.get(id)?.state ?? 'dead')) return undefined
     return this.#rows.values(id, nowMs)

@@ -43,8 +43,8 @@ export interface Scheduler {
    */
   update(service: ServiceDefinition, fence: Fence): Promise<void>
   /**
-   * Called repeatedly while the service gets requests. Unused services may be checked less often. A scheduler that does
-   * not need this omits it.
+   * Called repeatedly while the service gets requests, so that the scheduler can run fewer health checks on unused
+   * services. A scheduler that does not need this omits it.
    */
   noteUse?(id: ServiceId): void
   /**

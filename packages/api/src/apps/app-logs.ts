@@ -31,7 +31,7 @@ interface Place {
 }
 
 /**
- * `/apps/:id/logs`: serves the files in an instance's working directory, including those of retained ended instances.
+ * `/apps/:id/logs`: serves the files in an instance's working directory, even for a while after the instance has ended.
  */
 export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(

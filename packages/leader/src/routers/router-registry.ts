@@ -99,7 +99,7 @@ export class RouterRegistry {
    * Takes the registry over from the previous leader. Store calls are retried, because a leader cannot assign slots
    * until it knows which routers to wait for.
    *
-   * @returns the routers of this host's current run and of other hosts
+   * @returns the registered routers, except those from before this host's last restart
    */
   async takeOver(signal: AbortSignal): Promise<readonly RegisteredRouter[]> {
     const { clock, log } = this.#options

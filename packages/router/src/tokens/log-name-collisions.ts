@@ -14,7 +14,7 @@ export function logNameCollisions(tokens: TokenReplica, log: Logger): void {
     logged.add(host)
     log.warn(
       { host, tokens: collision.slice(0, LOGGED_MAX) },
-      'host name matches tokens of several owners, depending on its spelling; keep one token and delete the others',
+      'tokens of several owners match one host name, such as Shop and shop; keep one token and delete the others',
     )
   }
   for (const [host] of tokens.nameCollisions()) tell(host)

@@ -17,7 +17,10 @@ export interface Costs {
   readonly coldStart: number
 }
 
-/** Balances in instance-seconds, from the second instance on. Empty accounts at the end are not stored. */
+/**
+ * One balance per instance, in instance-seconds. Index 0 belongs to a service's second instance, because the first has
+ * no account. Trailing balances of zero are not stored.
+ */
 export type Accounts = readonly number[]
 
 /** The limit on instances per service. It keeps a flood of requests from creating more accounts. */

@@ -171,7 +171,7 @@ export class PlatformLink {
     const { clock, passwordFor, log } = this.#options
     log.warn(
       { platform: this.platform.name, services: saved.length },
-      'the platform has not listed its services in time; using its checkpoint',
+      'the platform has not listed its services in time; using the instance addresses that the previous leader stored',
     )
     const inventory = new Inventory({ clock, passwordFor, signal })
     for (const { instances, ...service } of saved) {

@@ -83,7 +83,7 @@ const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'
 
 /**
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different
- * service and was not withdrawn.
+ * service and that Waiter has not withdrawn as a bad version.
  */
 export function planRollback({
   token,

@@ -16,7 +16,7 @@ export interface ConditionTarget {
   readonly isPresent: boolean
 }
 
-/** Matches an etag with or without quotes. Waiter sends etags without quotes, as its first clients expect. */
+/** Matches an etag with or without quotes. Waiter sends etags without quotes, as clients of the original Waiter expect. */
 const TAG = /(W\/)?(?:"([^"]*)"|([^\s",]+))/g
 
 /** Returns the error for a failed precondition, or undefined if all are met. */

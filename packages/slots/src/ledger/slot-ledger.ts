@@ -89,7 +89,7 @@ export class SlotLedger {
   }
 
   /**
-   * Replaces the healthy, non-draining instances whose slots are distributed. All others are withdrawn from routers.
+   * Sets the list of instances whose slots are distributed to routers. Routers lose their slots on all other instances.
    */
   setInstances(instances: readonly LedgerInstance[]): void {
     const countBefore = this.#instances.size

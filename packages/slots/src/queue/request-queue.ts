@@ -63,7 +63,7 @@ export class RequestQueue {
     this.foreignLength += 1
   }
 
-  /** Returns the next local requests, at most `countMax`. They may leave the queue while the caller iterates. */
+  /** Copies up to `countMax` of this router's own waiting requests, so the caller may dequeue them while it iterates. */
   first(countMax: number): readonly QueuedRequest[] {
     const requests: QueuedRequest[] = []
     for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax)

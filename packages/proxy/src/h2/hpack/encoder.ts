@@ -27,7 +27,7 @@ const LOOP_LENGTH_MAX = 24
 interface KnownName {
   /** Maps each indexed value of this name to its absolute entry number. */
   readonly absoluteByValue: Map<string, number>
-  /** The absolute number of this name's newest entry, or -1. */
+  /** The insertion number of the newest dynamic table entry with this header name, or -1 if there is none. */
   latest: number
   latestField: HeaderField | null
   inserts: number
