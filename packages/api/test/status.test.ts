@@ -69,6 +69,13 @@ t.test('rows follow tokens, services, withdrawals and leaders', async t => {
   )
 })
 
+t.test('the row of a token counts the instances of a superseded version', async t => {
+  const { write, rows } = await world(t)
+  const one = { ...(await write('1', { 'fallback-period-secs': 0 })), healthy: 4, wanted: 4 }
+  await write('2', { 'fallback-period-secs': 0 })
+  t.match(await rows({ changed: [one] }), [{ instances: 4, 'wanted-instances': 4, reason: /1 still has 4 instances/ }])
+})
+
 t.test('without a leader, and with one of the previous release', async t => {
   const { link, call, json } = await world(t)
   link.failure = new Error('away')

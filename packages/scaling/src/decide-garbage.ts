@@ -46,19 +46,14 @@ export function decideIdle(input: DecideIdleInput): GarbageVerdict {
       'A newer version has replaced it, and what still ran there has had its time.',
     )
   }
-  if (stale !== undefined) {
+  const idleAtMs = idleTimeoutMins === 0 ? Number.POSITIVE_INFINITY : usage.lastUsedMs + idleTimeoutMins * MS_PER_MINUTE
+  if (stale !== undefined && stale.sinceMs + stale.keepMs <= idleAtMs)
     return verdict(
       stale.sinceMs + stale.keepMs,
       nowMs,
       'A newer version has replaced it, and its fallback time is over.',
     )
-  }
-  if (idleTimeoutMins === 0) return { kind: 'keep', untilMs: Number.POSITIVE_INFINITY }
-  return verdict(
-    usage.lastUsedMs + idleTimeoutMins * MS_PER_MINUTE,
-    nowMs,
-    `No request for ${idleTimeoutMins} ${idleTimeoutMins === 1 ? 'minute' : 'minutes'}.`,
-  )
+  return verdict(idleAtMs, nowMs, `No request for ${idleTimeoutMins} ${idleTimeoutMins === 1 ? 'minute' : 'minutes'}.`)
 }
 
 /** The thresholds at which a service counts as broken. */

@@ -64,6 +64,7 @@ export { type Contender, FULL_PLATFORM_TIMES, FullPlatform } from './full-platfo
 export type { InstanceFacts } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
 export { limitFailingStarts } from './limit-failing-starts.ts'
+export { limitSuperseded } from './limit-superseded.ts'
 export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
 export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'
 export { POLICIES, type PolicyName } from './policies/policies.ts'

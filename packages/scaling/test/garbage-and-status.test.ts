@@ -58,8 +58,13 @@ for (const [sentence, verdict, expected] of [
     { kind: 'collect' },
   ],
   [
-    'G5 a stale service is looked at again when its time is over',
+    'G4 the idle timeout applies to a stale service too',
     idle({}, { stale: { sinceMs: 20 * MINUTE, keepMs: 15 * MINUTE, drainMs: 0 } }),
+    { kind: 'collect', reason: 'No request for 30 minutes.' },
+  ],
+  [
+    'G5 a stale service is looked at again when its time is over',
+    idle({ lastUsedMs: 20 * MINUTE }, { stale: { sinceMs: 20 * MINUTE, keepMs: 15 * MINUTE, drainMs: 0 } }),
     { kind: 'keep', untilMs: 35 * MINUTE },
   ],
 ] as const) {

@@ -4,13 +4,18 @@ import type { ManagedService } from '../services/managed-service.ts'
 
 /**
  * Returns the current scaling limits of a service. A new version grows to the size that it needs (`floor`). The
- * previous version keeps its size for a while in case of a rollback. A withdrawn version keeps one instance for
- * debugging.
+ * previous version keeps its size for a while in case of a rollback, and then shrinks to its `ceiling`. A withdrawn
+ * version keeps one instance for debugging.
  */
 export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clocks): ScaleSpec {
   const isStale = service.staleness !== undefined
   const described = scaleSpecOf(service.definition.effective, { isStale })
   if (isStale && service.isWithdrawn) return { ...described, minInstances: 1, maxInstances: 1 }
+  const { ceiling } = service.scaler
+  if (ceiling !== undefined) {
+    const maxInstances = Math.min(described.maxInstances, ceiling)
+    return { ...described, minInstances: Math.min(1, maxInstances), maxInstances }
+  }
   const figures = { healthy: service.healthyCount, outstanding: service.usage().outstanding }
   const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
   const least = mayBeZero(service, clocks) ? 0 : Math.max(1, spec.minInstances)

@@ -24,6 +24,8 @@ export class ServiceScaler {
   nextDecisionMs: Millis = Number.POSITIVE_INFINITY
   /** True while the service is scaling up to take over from another version. */
   isTakingOver = false
+  /** A limit on instances that overrides every minimum. It is set for a version that a newer one has replaced. */
+  ceiling: number | undefined
   lastStartSeconds: number | undefined
   #choice: ScalingChoice | undefined
   #memory: unknown

@@ -8,6 +8,7 @@ import { ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
 import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
+import { SupersededVersions } from './superseded-versions.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 
 /**
@@ -23,6 +24,7 @@ export class ServiceVersions {
   readonly #archive: ServiceArchive
   readonly #knowledge: TokenKnowledge
   readonly #statusPages: StatusPages
+  readonly #superseded: SupersededVersions
   readonly #tracker = new StalenessTracker()
 
   constructor(state: LeaderState, commands: ServiceCommands) {
@@ -43,6 +45,10 @@ export class ServiceVersions {
       },
     })
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
+    this.#superseded = new SupersededVersions(state, {
+      findLive: token => this.#knowledge.findLive(token),
+      servicesOf: token => this.#tracker.servicesOf(token),
+    })
     this.successions = new SuccessionController(state, this.#knowledge, this.#archive)
   }
 
@@ -115,7 +121,7 @@ export class ServiceVersions {
       if (latest !== undefined && latest.serviceId !== service.id)
         this.#commands.need(latest.definition, latest.reference)
     }
-    return nextMs
+    return Math.min(nextMs, this.#superseded.review(service, nowMs))
   }
 
   forget(service: ManagedService): void {

@@ -23,7 +23,7 @@ export interface StatusRow {
   readonly 'wanted-version': string | null
   /** The service that gets the requests, or null if none is running. */
   readonly 'service-id': string | null
-  /** The number of healthy instances of the serving service. */
+  /** The number of healthy instances of the serving version, and of superseded versions that still run. */
   readonly instances: number
   readonly 'wanted-instances': number
   readonly 'running-requests': number

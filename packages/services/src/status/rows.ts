@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import { countOf, type Millis } from '@waiter/base'
 import { localAddress } from '../tokens/host-token.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
@@ -27,16 +27,32 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
   const { token, record, versions, latest, chosen, obstacle } = standing
   const isTroubled = latest.withdrawal !== undefined || [latest, chosen].some(one => one.service?.needsAttention)
   const others = variants === 0 ? '' : ` Services for other users or parameters: ${variants}.`
+  const retiring = findRetiring(standing)
+  const figures = figuresOf(chosen.service, [...new Set(versions.flatMap(({ service }) => service ?? []))])
+  const notes = retiring.map(one => ` Version ${one.version} still has ${countOf(instancesOf(one), 'instance')}.`)
   return {
     name: token,
     kind: 'token',
     owner: record.owner,
     'needs-attention': obstacle === undefined && isTroubled,
-    reason: oneLine(obstacle ?? reasonOf(standing)) + others,
+    reason: oneLine((obstacle ?? reasonOf(standing)) + notes.join('')) + others,
     'wanted-version': record.version ?? null,
-    ...figuresOf(chosen.service, [...new Set(versions.flatMap(({ service }) => service ?? []))]),
+    ...figures,
+    instances: retiring.reduce((sum, { healthy }) => sum + healthy, figures.instances),
+    'wanted-instances': retiring.reduce((sum, { wanted }) => sum + wanted, figures['wanted-instances']),
     ...(obstacle === undefined ? {} : { 'serving-version': null }),
   }
+}
+
+/** Returns the superseded versions that still have instances. The older side of a traffic split is not superseded. */
+function findRetiring({ versions, chosen, predecessor, percent }: TokenStanding): readonly ServiceStatus[] {
+  const partner = percent < 100 ? predecessor?.service : undefined
+  const older = new Set(versions.slice(versions.indexOf(chosen)).flatMap(({ service }) => service ?? []))
+  return [...older].filter(service => service !== chosen.service && service !== partner && instancesOf(service) > 0)
+}
+
+function instancesOf({ healthy, wanted }: ServiceStatus): number {
+  return Math.max(healthy, wanted)
 }
 
 function reasonOf(standing: TokenStanding): string {

@@ -1,0 +1,67 @@
+import t, { type Test } from 'tap'
+import { beginWithToken } from './support/token-world.ts'
+
+const SECOND = 1_000
+const MINUTE = 60_000
+
+/** Runs version 1 with four instances, and lets version 2 take over. */
+async function update(t: Test, before: object, after: object = before) {
+  const w = await beginWithToken(t)
+  await w.write('1', { ...before, 'min-instances': 4 })
+  const old = w.resolve()
+  await w.visit(old)
+  await w.write('2', after)
+  const latest = w.resolve()
+  const { definition, reference } = latest
+  const rollout = { definition, sourceTokens: reference, predecessorId: old.serviceId, share: 1, withdrawIfBad: true }
+  w.leader.succeed({ ...rollout, token: 'shop', version: reference[0]?.version ?? '' })
+  await w.pass(3 * SECOND, SECOND)
+  await w.visit(latest)
+  return { w, old, latest }
+}
+
+for (const policy of ['waiter', 'adaptive', 'kpa'])
+  t.test(`a superseded version shrinks after its hold and reaches zero, with the policy ${policy}`, async t => {
+    const { w, old } = await update(t, { 'scaling-policy': policy, 'min-instances': 1 })
+    await w.pass(50 * SECOND, 10 * SECOND)
+    t.equal(w.count(old.definition), 4, 'it keeps its size for a minute')
+    await w.pass(20 * SECOND, 2 * SECOND)
+    t.equal(w.count(old.definition), 1, 'it keeps one instance during the fallback period')
+    await w.pass(4 * MINUTE, 10 * SECOND)
+    t.equal(w.count(old.definition), 0)
+    const calls = w.scheduler.count('scale')
+    await w.changeLeader()
+    await w.pass(10 * SECOND, SECOND)
+    t.equal(w.scheduler.count('scale'), calls, 'a new leader does not start it')
+    await w.visit(old)
+    t.equal(w.front.waiting, 0, 'a request for it starts it again')
+  })
+
+t.test('the idle timeout stops both versions', async t => {
+  const { w } = await update(t, { 'idle-timeout-mins': 1 })
+  await w.pass(70 * SECOND, 5 * SECOND)
+  t.strictSame(w.versions(), [])
+})
+
+t.test('a superseded version stops when its successor times out, scales to zero or is killed', async t => {
+  const idle = await update(t, { 'idle-timeout-mins': 30 }, { 'idle-timeout-mins': 1 })
+  await idle.w.pass(70 * SECOND, 2 * SECOND)
+  t.strictSame(idle.w.versions(), [], 'timed out')
+
+  const zero = await update(t, {}, { 'fallback-period-secs': 1 })
+  for (let second = 0; second < 50 && zero.w.count(zero.latest.definition) > 0; second++)
+    await zero.w.pass(SECOND, SECOND)
+  await zero.w.pass(3 * SECOND, 500)
+  t.strictSame(zero.w.versions(), [], 'scaled to zero')
+
+  const { w, latest } = await update(t, {})
+  void w.leader.delete(latest.serviceId)
+  await w.pass(3 * SECOND, 500)
+  t.strictSame(w.versions(), [], 'killed')
+})
+
+t.test('the older side of a traffic split keeps its size', async t => {
+  const { w, old } = await update(t, {}, { 'traffic-split': { percent: 10 } })
+  await w.pass(10 * MINUTE, MINUTE)
+  t.equal(w.count(old.definition), 4)
+})
