@@ -34,6 +34,12 @@ export interface ServicesConfig {
   readonly hasSharedNamespaces?: boolean
   /** The names that the parameter `scheduler` can select. Default: `process`. */
   readonly platforms?: readonly string[]
+  /** The platform of a service that has no image and names no platform. */
+  readonly defaultPlatform?: string | undefined
+  /** The platforms other than Waiter's own hosts. */
+  readonly remotePlatforms?: readonly string[]
+  /** True if all requests come from one user, so a token without `run-as-user` still has only one service. */
+  readonly isOneUser?: boolean
 }
 
 export interface Profile {

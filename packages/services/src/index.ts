@@ -149,7 +149,13 @@ export {
   type RequestTimeoutsInput,
   renderGrpcTimeout,
 } from './request/request-timeouts.ts'
-export { isExclusive, type ResolveInput, resolveDescriptor, resolveDiscovery } from './request/resolve-descriptor.ts'
+export {
+  CONFIG_TOKEN_VARIABLE,
+  isExclusive,
+  type ResolveInput,
+  resolveDescriptor,
+  resolveDiscovery,
+} from './request/resolve-descriptor.ts'
 export {
   isCacheableSelection,
   isDescriptionHeader,
@@ -159,6 +165,12 @@ export {
   WAITER_HEADER_PREFIX,
   type WaiterHeaders,
 } from './request/waiter-headers.ts'
+export {
+  isSingleInstance,
+  REMOTE_PLATFORM_REASON,
+  STREAM_CLOSE_SECS,
+  stopsBeforeStart,
+} from './description/single-instance.ts'
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export {
   findHostToken,
@@ -194,6 +206,7 @@ export {
   type TokenListingEntry,
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
+export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
@@ -223,6 +236,7 @@ export {
   type VersionChoice,
   type VersionState,
 } from './versions/choose-version.ts'
+export { decideLock, type LockInput, type LockMember, type LockWait } from './versions/decide-lock.ts'
 export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
 export {
   DEFAULT_JUDGE,

@@ -33,7 +33,11 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
 /** The history is limited because it is stored inside the token's value, and the store limits the size of values. */
 export const HISTORY_LENGTH_MAX = 10
 
+/** The keys that a profile cannot give. `single-instance` must be part of the service id, which defaults are not. */
+const TOKEN_ONLY_KEYS = ['profile', 'single-instance']
+
 function findDefaultsProblems(config: ServicesConfig): string[] {
+  if (Object.hasOwn(config.defaults, 'single-instance')) return ['defaults: only a token can set single-instance.']
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
     missingRequiredAllowed: true,
@@ -46,7 +50,7 @@ function findDefaultsProblems(config: ServicesConfig): string[] {
 
 function findProfileProblems(name: string, defaults: JsonObject, config: ServicesConfig): string[] {
   const where = `profiles.${name}`
-  const unknown = Object.keys(defaults).filter(key => key === 'profile' || !editableKeys().includes(key))
+  const unknown = Object.keys(defaults).filter(key => TOKEN_ONLY_KEYS.includes(key) || !editableKeys().includes(key))
   if (unknown.length > 0) return [`${where}: has keys that a profile cannot give: ${listed(unknown)}.`]
   const validated = validateDescription(defaults, { config, missingRequiredAllowed: true })
   return [

@@ -57,6 +57,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   'scale-factor': [0.0001, 2],
   'scale-up-factor': [0.0001, 0.9999],
   scheduler: ['kubernetes'],
+  'single-instance': [true, false],
   'termination-grace-period-secs': [0, 300],
   version: ['1'],
   'config-maps': [[], [{ name: 'a', path: '/etc/a' }]],
@@ -144,6 +145,7 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   'scale-factor': [0, 2.1],
   'scale-up-factor': [0, 1],
   scheduler: [''],
+  'single-instance': ['true', 1],
   'termination-grace-period-secs': [-1, 301],
   version: ['', 1],
   'config-maps': ['a', ['a'], [{ name: 'a', path: 'relative' }]],
@@ -209,6 +211,7 @@ const CHOICES: Readonly<Record<string, string>> = {
   'scaling-policy': 'adaptive, kpa, waiter.',
 }
 const PHRASES: Readonly<Record<string, string>> = {
+  'single-instance': 'true or false.',
   cpus: 'a positive number.',
   mem: 'a positive number.',
   'expired-instance-restart-rate': 'a number greater than 0 and at most 1.',
@@ -283,6 +286,7 @@ t.test('P1 every parameter refuses everything else, in a sentence that names it'
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
+      if (name === 'single-instance' && value === true) continue
       if (['env', 'metadata', 'node-selector', 'pod-template'].includes(name) && show(value) === '{}') continue
       const lines = problemsOf({ ...complete, [name]: value })
       t.ok(lines.length >= 1, `${name}: ${show(value)}`)

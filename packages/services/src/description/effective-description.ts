@@ -15,6 +15,7 @@ export function mergeDefaults(core: ServiceDescription, config: ServicesConfig):
   const merged: ServiceDescription = {
     ...config.defaults,
     ...profile,
+    ...(core['single-instance'] === true && { 'max-instances': 1 }),
     ...core,
     env: { ...config.defaults.env, ...profile.env, ...core.env },
     metadata: { ...config.defaults.metadata, ...profile.metadata, ...core.metadata },

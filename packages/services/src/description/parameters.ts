@@ -1,6 +1,7 @@
 import { checkPodParameter, type PodParameters } from '../pods/pod-parameters.ts'
 import { checkAllowedParams, checkEnv, checkMetadata } from '../values/map-checks.ts'
 import {
+  booleanValue,
   integerBetween,
   integerFrom,
   nameText,
@@ -99,6 +100,7 @@ export interface OptionalParameters extends PodParameters, KpaParameters {
   readonly 'scaling-policy': ScalingPolicyName
   readonly 'scaling-priority': number
   readonly scheduler: string
+  readonly 'single-instance': boolean
   readonly wear: number
 }
 
@@ -402,6 +404,10 @@ const DECLARATIONS: Declarations = {
     ...TEXT,
     check: checkPodParameter('service-account'),
     about: 'The Kubernetes service account of the pods. Without it they get no API token.',
+  },
+  'single-instance': {
+    check: booleanValue,
+    about: '[At most one instance](versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
   },
   'termination-grace-period-secs': {
     ...OVERRIDABLE,

@@ -147,6 +147,8 @@ function findConflicts(merged: ServiceDescription, config: ServicesConfig): Desc
   if (min !== undefined && max !== undefined && min > max) {
     messages.push(`min-instances (${min}) must be less than or equal to max-instances (${max})`)
   }
+  if (merged['single-instance'] === true && max !== 1)
+    messages.push(`single-instance needs max-instances 1, not ${max}`)
   messages.push(...findCheckConflicts(merged, 'health-check', 'health check'))
   messages.push(...findCheckConflicts(merged, 'liveness-check', 'liveness check'))
   const namespaceConflict = findNamespaceConflict(merged, config)

@@ -7,6 +7,7 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
 import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
 import { computeServiceId } from '../description/service-id.ts'
+import { isSingleInstance } from '../description/single-instance.ts'
 import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
 import type { SourceToken } from '../tokens/token.ts'
 import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
@@ -53,7 +54,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const read = readHeaderParameters(input.headers)
   if (!read.ok) return err(headerError(read.error, {}))
   const headers = read.value
-  const refusal = refuseHeaders(discovery, headers, input)
+  const refusal = refuseHeaders(discovery, headers, input) ?? refuseDerivation(discovery, headers)
   if (refusal !== undefined) return err(refusal)
   // A header replaces the token's whole parameter. For example, `env` is not merged key by key.
   const merged = { ...discovery.template, ...headers.parameters }
@@ -65,6 +66,9 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const users = assignUsers(merged, discovery, headers, input)
   if (!users.ok) return users
   const { description, source: runAsUserSource } = users.value
+  // The token may have been written while this Waiter had only one user.
+  if (isSingleInstance(discovery.template) && runAsUserSource === 'requester' && !input.isOneUser)
+    return err(headerError('A single-instance token needs a concrete run-as-user', {}))
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
   const given = withholdSecrets(description, { sources: discovery.sources, headers }, recipient)
@@ -76,10 +80,12 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
 
 /**
  * Returns true if the request's tokens get a service of their own, even if other tokens have the same description. That
- * holds for `service-mapping: exclusive`, and for `default` in tokens updated after `exclusivePromotionStartTimeMs`.
+ * holds for `single-instance`, for `service-mapping: exclusive`, and for `default` in tokens updated after
+ * `exclusivePromotionStartTimeMs`.
  */
 export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
+  if (isSingleInstance(discovery.template)) return true
   const mapping = discovery.metadata['service-mapping']
   if (mapping !== 'default') return mapping === 'exclusive'
   const updatedMs = Math.max(...discovery.records.map(one => one.record['last-update-time']))
@@ -105,6 +111,16 @@ function refuseHeaders(
     return headerError('idle-timeout-mins on-the-fly header configured to a value of zero is not supported', {})
   }
   return undefined
+}
+
+/** Refuses a request that would derive a further service from a `single-instance` token or service. */
+function refuseDerivation({ sources }: Discovery, headers: HeaderParameters): DescriptorError | undefined {
+  if (Object.hasOwn(headers.parameters, 'single-instance'))
+    return headerError('Only a token can set single-instance, not a header', {})
+  if (!sources.some(({ description }) => isSingleInstance(description))) return undefined
+  if (sources.length > 1) return headerError('A single-instance token cannot be combined with other tokens', {})
+  if (!headers.isPresent) return undefined
+  return headerError('A single-instance token cannot be combined with headers that describe a service', {})
 }
 
 function findForbiddenParams(

@@ -24,6 +24,7 @@ export const USER_METADATA: Readonly<Record<keyof TokenUserMetadata, ValueCheck>
   'service-mapping': oneOf(['default', 'exclusive', 'legacy']),
   'socket-timeout-ms': integerBetween(0, TIMEOUT_MS_MAX),
   'stale-timeout-mins': integerBetween(0, 240),
+  'stream-close-secs': integerBetween(0, 3_600),
   'streaming-timeout-ms': integerBetween(0, TIMEOUT_MS_MAX),
   'traffic-split': checkTrafficSplit,
   'withdraw-bad-versions': booleanValue,

@@ -3,6 +3,7 @@ import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { PARAMETERS } from '../description/parameters.ts'
+import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
@@ -63,6 +64,9 @@ export interface TokenPostDecision {
   }
 }
 
+const SPLIT_WITH_SINGLE_INSTANCE =
+  'traffic-split would run this version beside the previous one, which has single-instance. Remove single-instance in a write of its own first.'
+
 /** Decides a `POST /token` in this order: mode, keys, validation, authorization, version, no-op. */
 export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision, TokenError> {
   const { updateMode, config } = input
@@ -89,6 +93,12 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     isPresent: live !== undefined,
   })
   if (unmet !== undefined) return err(unmet)
+  if (
+    live !== undefined &&
+    isSingleInstance(live) &&
+    ((edited as PreviousToken)['traffic-split']?.percent ?? 100) < 100
+  )
+    return err(tokenError(400, SPLIT_WITH_SINGLE_INSTANCE, { token: input.token }))
   // Check only a new token's name for conflicts with other host names. Writes in admin mode are exempt, because they
   // copy existing tokens.
   const conflict =

@@ -32,6 +32,8 @@ export interface TokenUserMetadata {
   readonly 'service-mapping'?: ServiceMapping
   readonly 'socket-timeout-ms'?: number
   readonly 'stale-timeout-mins'?: number
+  /** How long streams stay open on an instance that must end before the next one starts. */
+  readonly 'stream-close-secs'?: number
   readonly 'streaming-timeout-ms'?: number
   /** The share of requests that the newest version gets. The previous version gets the rest. */
   readonly 'traffic-split'?: TrafficSplit

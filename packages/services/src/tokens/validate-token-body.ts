@@ -3,6 +3,7 @@ import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { findSingleInstanceProblems } from '../description/single-instance.ts'
 import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { CONFIG_TOKEN_VARIABLE, redactEnv } from '../request/resolve-descriptor.ts'
@@ -45,7 +46,7 @@ export function validateTokenBody(body: JsonObject, config: ServicesConfig): Res
 }
 
 function findCombinationProblems(description: ServiceDescription, body: JsonObject, config: ServicesConfig): string[] {
-  const lines: string[] = []
+  const lines = [...findSingleInstanceProblems({ ...body, ...description }, config)]
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)
   if (merged.authentication === 'disabled') {
