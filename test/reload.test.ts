@@ -46,7 +46,7 @@ t.test(
 
     configure({ 'consent-expiry-days': 7 })
     const reloaded = requestReload(data)
-    await waitForLine(supervisor.stderr, /the old routers finish/, { timeoutMs: 120_000 })
+    await waitForLine(supervisor.stderr, /draining the old routers/, { timeoutMs: 120_000 })
     await t.rejects(requestReload(data), /another reload is running/)
     await eventually(() => ask('/release'), 'the release of the long request')
     t.equal(await held, 'released')
