@@ -23,6 +23,7 @@ export const TOOLS = {
     gossip: ['packages/gossip/simulation/command/main.ts', 'the gossip library under faults'],
     raft: ['packages/raft-ts/simulation/command/main.ts', 'the consensus library under faults'],
     scaling: ['benchmarks/scaling/main.ts', 'cost and waiting time of the scaling policies'],
+    tokens: ['packages/server/test/simulation/tokens/main.ts', 'writes of tokens in a whole cluster under faults'],
   },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],

@@ -3,11 +3,12 @@ import { Leadership, type LeaderSession } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
 import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
-import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
-import { type KeyValueStore, storeUnavailable } from '@waiter/store'
+import { DEFAULT_JUDGE } from '@waiter/services'
+import { serveUnary } from './sim-clients.ts'
+import type { SimCluster } from './sim-cluster.ts'
 import type { SimRaft } from './sim-raft.ts'
+import { connectStore } from './sim-store.ts'
 import { SimProcess } from './sim-time.ts'
-import type { World } from './world.ts'
 
 export const SETTINGS: LeaderSettings = {
   decisionFloorMs: 100,
@@ -32,13 +33,13 @@ interface ControlSession extends LeaderSession {
 export class SimControl {
   readonly name: string
   readonly raft: SimRaft
-  readonly #world: World
+  readonly #world: SimCluster
   process: SimProcess
   #leadership!: Leadership<ControlSession>
   /** When the leader that runs here now began. */
   leaderSession: { readonly term: Term; readonly startedAtMs: number } | undefined
 
-  constructor(world: World, raft: SimRaft) {
+  constructor(world: SimCluster, raft: SimRaft) {
     this.#world = world
     this.raft = raft
     this.name = `c${raft.id}`
@@ -81,7 +82,7 @@ export class SimControl {
     process.end()
     this.raft.stop()
     this.leaderSession = undefined
-    this.#world.scheduler.endWatchesOf(process)
+    this.#world.controlEnded(process)
     this.#world.network.ended(process)
   }
 
@@ -101,6 +102,7 @@ export class SimControl {
           this.#world.watchAttach(this, call, stream)
           coordinator.attach(call as never)
         } else if (kind === 'watchLeader') cluster.watchLeader(call as never)
+        else serveUnary(call, coordinator[kind] as never)
       },
     })
   }
@@ -127,22 +129,21 @@ export class SimControl {
 
   /** As the control process does: the scheduler is claimed first, then the leader runs. */
   async #begin(process: SimProcess, term: Term, signal: AbortSignal): Promise<ControlSession> {
-    const { scheduler, mutant, store } = this.#world
-    if (mutant?.isUnclaimed !== true) await scheduler.claim(process, { term })
+    const { store, stop, ...parts } = await this.#world.openLeader(this, term)
+    const access = { process, canCommit: () => this.reachesQuorum }
+    const isDeposed = (): boolean => !(this.raft.leads && this.raft.term === term)
     const leader = new Leader({
+      ...parts,
       leaderId: this.name,
       term,
-      scheduler: scheduler.portFor(process),
-      store: this.#storeFor(process, store),
-      ownStore: this.#storeFor(process, store, term),
-      services: createServicesConfig(),
-      settings: { ...SETTINGS, ...mutant?.settings },
-      clock: mutant?.measuresByWall === true ? { ...process.clock, nowMs: process.clock.wallMs } : process.clock,
-      log: this.#world.leaderLog(this),
+      store: connectStore(this.#world, store, access),
+      ownStore: connectStore(this.#world, store, { process, canCommit: () => this.raft.canCommit, isDeposed }),
     })
     this.leaderSession = { term, startedAtMs: this.#world.time.nowMs }
-    this.#world.checks.leaderSessionBegan(term)
-    const halt = (): void => leader.stop()
+    const halt = (): void => {
+      leader.stop()
+      stop?.()
+    }
     const running = leader.run()
     const aborted = new Promise<void>(resolve => {
       const onAbort = (): void => {
@@ -156,46 +157,11 @@ export class SimControl {
     return { leader, halt, ended: async () => await running }
   }
 
-  /**
-   * The group's store: it answers as long as this member could have the group agree.
-   *
-   * @param ownTerm writes count only while this member leads in this term
-   */
-  #storeFor(process: SimProcess, store: KeyValueStore, ownTerm?: Term): KeyValueStore {
-    // Like `RaftStore`: a write that this member cannot commit is forwarded to the next leader, until it times out.
-    const agree = async (term?: Term): Promise<void> => {
-      const STORE_PATIENCE_MS = 3_000
-      const STORE_RETRY_MS = 50
-      const untilMs = this.#world.time.nowMs + STORE_PATIENCE_MS
-      for (;;) {
-        await process.delay(this.#world.network.latencyMs())
-        if (term !== undefined && !(this.raft.leads && this.raft.term === term))
-          throw storeUnavailable('It was deposed.')
-        if (this.raft.canCommit) return
-        const leader = this.#world.controls.find(({ raft }) => raft.id === this.raft.leader && term === undefined)
-        const isReached = leader !== undefined && !this.#world.network.isCut(this.name, leader.name)
-        if (isReached && !leader.process.isPaused && leader.isAlive && leader.raft.canCommit) return
-        if (this.#world.time.nowMs >= untilMs) throw storeUnavailable('The group does not agree.')
-        await process.delay(STORE_RETRY_MS)
-      }
-    }
-    const { isForgetful = false, isUnforgetting = false } = this.#world.mutant ?? {}
-    return {
-      get: async key => {
-        await agree()
-        return await store.get(key)
-      },
-      compareAndSet: async (key, expected, value) => {
-        await agree(ownTerm)
-        if (isUnforgetting && value === undefined) return { kind: 'written', version: expected }
-        return await store.compareAndSet(key, expected, value)
-      },
-      list: async function* (prefix) {
-        await agree()
-        if (!isForgetful) yield* store.list(prefix)
-      },
-      watch: (prefix, signal) => store.watch(prefix, signal),
-      close: () => Promise.resolve(),
-    }
+  /** Whether this member can commit a write, by itself or through the leader that it knows. */
+  get reachesQuorum(): boolean {
+    if (this.raft.canCommit) return true
+    const leader = this.#world.controls.find(({ raft }) => raft.id === this.raft.leader)
+    if (leader === undefined || this.#world.network.isCut(this.name, leader.name)) return false
+    return !leader.process.isPaused && leader.isAlive && leader.raft.canCommit
   }
 }

@@ -1,17 +1,12 @@
 import type { RouterId, ServiceId, Term } from '@waiter/base'
-import { ControlDirectory, type RpcClients } from '@waiter/protocol'
-import {
-  AttachRequest,
-  AttachResponse,
-  BorrowRequest,
-  BorrowResponse,
-  type WatchLeaderResponse,
-} from '@waiter/protocol/messages'
+import { ControlDirectory } from '@waiter/protocol'
+import type { AttachRequest, BorrowRequest, BorrowResponse, WatchLeaderResponse } from '@waiter/protocol/messages'
 import { RouterAgent, SlotExchange } from '@waiter/router'
 import { ReferenceRecorder, type ServiceRuntime, ServiceTable } from '@waiter/router/services'
 import type { ServiceDefinition } from '@waiter/services'
 import { DEFAULT_EJECTION, QueuedRequest, type QueueFailure, type Slot } from '@waiter/slots'
-import type { Codec, SimStream } from './sim-network.ts'
+import { createSimClients, type StreamKind } from './sim-clients.ts'
+import type { SimStream } from './sim-network.ts'
 import type { RunningRequest, SimInstance } from './sim-scheduler.ts'
 import { SimProcess } from './sim-time.ts'
 import type { World } from './world.ts'
@@ -19,20 +14,6 @@ import type { World } from './world.ts'
 /** Requests never time out in the queue, so every accepted request must be served. */
 const QUEUE_TIMEOUT_MS = 3_600_000
 const CONNECT_TIMEOUT_MS = 5_000
-
-interface Bytes<T> {
-  encode(message: T): { finish(): Uint8Array }
-  decode(bytes: Uint8Array): T
-}
-
-const through =
-  <T>(codec: Bytes<T>) =>
-  (message: unknown): T =>
-    codec.decode(codec.encode(message as T).finish())
-const asIs = (message: unknown): unknown => message
-const ATTACH: Codec = { request: through(AttachRequest), response: through(AttachResponse) }
-const BORROW: Codec = { request: through(BorrowRequest), response: through(BorrowResponse) }
-const WATCH: Codec = { request: asIs, response: asIs }
 
 /** A router without HTTP: everything between its clients' requests and the rest of the cluster is the real thing. */
 export class SimRouter {
@@ -80,7 +61,7 @@ export class SimRouter {
       references: new ReferenceRecorder(),
       successions: () => [],
     })
-    const clients = createSimClients(world, this)
+    const clients = createSimClients(world.network, process, (kind, stream) => watchStream(world, this, kind, stream))
     this.exchange = new SlotExchange({
       routerId: id,
       clients,
@@ -138,6 +119,10 @@ export class SimRouter {
   visit(definition: ServiceDefinition, patienceMs: number): void {
     this.process.run(() => this.table.follow(definition.id))
     this.request(definition, 1, patienceMs)
+  }
+
+  reportEnded(routerId: RouterId): void {
+    this.agent.reportEnded(routerId)
   }
 
   crash(): void {
@@ -316,51 +301,22 @@ export class SimRequest extends QueuedRequest implements RunningRequest {
   }
 }
 
-function createSimClients(world: World, router: SimRouter): RpcClients {
-  const { network, mutant } = world
-  const { process } = router
-  const close = (): void => undefined
-  const unused = (): never => {
-    throw new Error('nobody calls this in the simulation')
+/** Applies lost reports and planted bugs to a stream that a router has opened. */
+function watchStream(world: World, router: SimRouter, kind: StreamKind, stream: SimStream): void {
+  const { routerSays, borrowerSays, believesAnyTerm } = world.mutant ?? {}
+  const ONE_TERM = 1_000_000
+  if (kind === 'borrow' && borrowerSays !== undefined)
+    stream.tamperUp = message => borrowerSays(message as BorrowRequest)
+  if (kind === 'watchLeader' && believesAnyTerm === true)
+    stream.tamperDown = news => [{ ...(news as WatchLeaderResponse), term: ONE_TERM }]
+  if (kind !== 'attach') return
+  router.stream = stream
+  let said = 0
+  stream.tamperUp = message => {
+    const request = message as AttachRequest
+    if (request.message?.$case !== 'report' || !world.happens(world.reportLossPerMille))
+      return routerSays?.(request, said++) ?? [request]
+    router.lostReportAtMs = world.time.nowMs
+    return []
   }
-  const clients = {
-    coordinator: (address: string) => ({
-      close,
-      attach: () => {
-        const stream = network.connect(process, address, 'attach', ATTACH)
-        router.stream = stream
-        const { routerSays } = mutant ?? {}
-        let said = 0
-        stream.tamperUp = message => {
-          const request = message as AttachRequest
-          if (request.message?.$case !== 'report' || !world.happens(world.reportLossPerMille))
-            return routerSays?.(request, said++) ?? [request]
-          router.lostReportAtMs = world.time.nowMs
-          return []
-        }
-        return stream.clientEnd
-      },
-    }),
-    router: (address: string) => ({
-      close,
-      borrow: () => {
-        const stream = network.connect(process, address, 'borrow', BORROW)
-        const { borrowerSays } = mutant ?? {}
-        if (borrowerSays !== undefined) stream.tamperUp = message => borrowerSays(message as BorrowRequest)
-        return stream.clientEnd
-      },
-    }),
-    cluster: (address: string) => ({
-      close,
-      watchLeader: () => {
-        const stream = network.connect(process, address, 'watchLeader', WATCH)
-        const ONE_TERM = 1_000_000
-        if (mutant?.believesAnyTerm === true)
-          stream.tamperDown = news => [{ ...(news as WatchLeaderResponse), term: ONE_TERM }]
-        return stream.clientEnd
-      },
-    }),
-    keyValue: unused,
-  }
-  return clients as unknown as RpcClients
 }

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers'
 import { type Clock, EventQueue } from '@waiter/base'
 import type { SimHost } from './sim-host.ts'
 
@@ -9,6 +10,8 @@ export class SimTime {
   readonly #queue = new EventQueue()
   #nowMs = 0
   events = 0
+  /** The process that runs the current event and the promises that follow it. Undefined for the simulation's own. */
+  current: SimProcess | undefined
   /** Gets every event, so that two runs can be compared. */
   #witness: ((what: string) => void) | undefined
   /** Called after each moment in which anything happened. */
@@ -54,6 +57,7 @@ export class SimTime {
       this.events += 1
       this.note(() => [])
       if (++turns > TURNS_MAX) throw new Error('time does not pass: somebody goes in circles')
+      this.current = undefined
       event.run()
       // Promises follow at once, in an order that depends on nothing but what was done.
       await new Promise<void>(resolve => setImmediate(resolve))
@@ -105,7 +109,12 @@ export class SimProcess {
   run(task: () => void): void {
     if (!this.isAlive) return
     if (this.isPaused || this.#backlog.length > 0) this.#backlog.push(task)
-    else task()
+    else this.#perform(task)
+  }
+
+  #perform(task: () => void): void {
+    this.#time.current = this
+    task()
   }
 
   delay(ms: number): Promise<void> {
@@ -129,7 +138,7 @@ export class SimProcess {
     if (!this.isAlive || this.isPaused) return
     const task = this.#backlog.shift()
     if (task === undefined) return
-    task()
+    this.#perform(task)
     this.#time.after(0, () => this.#resume())
   }
 }

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { createPrng, type Logger } from '@waiter/base'
 import type { PolicyName } from '@waiter/scaling'
 import { type Finding, Violation } from '@waiter/testkit/simulation'
-import { FAULT_KINDS, FaultInjector, type FaultKind } from './faults.ts'
 import type { Mutant } from './mutants.ts'
+import { FAULT_KINDS, type FaultKind, SlotFaults } from './slot-faults.ts'
 import { Workload } from './workload.ts'
 import { World } from './world.ts'
 
@@ -58,7 +58,7 @@ export async function simulate({
   const faults = FAULT_KINDS.filter(() => draw.below(2) === 0)
   const pauseMs = 200 + draw.below(2_500)
   const world = new World({ seed, routers, mutant, policy, ...(log === undefined ? {} : { log }) })
-  const injector = new FaultInjector(world, faults, pauseMs)
+  const injector = new SlotFaults(world, faults, pauseMs)
   const { time, checks } = world
   const hash = createHash('sha256')
   if (hasDigest) time.tellOf(what => hash.update(what))

@@ -1,18 +1,17 @@
-import { createPrng, type Logger, type Prng, type RouterId, silentLogger } from '@waiter/base'
+import { type Logger, type RouterId, silentLogger, type Term } from '@waiter/base'
 import type { AttachRequest, AttachResponse } from '@waiter/protocol/messages'
 import type { PolicyName } from '@waiter/scaling'
-import type { ServiceDefinition } from '@waiter/services'
-import { createMemoryStore, type KeyValueStore } from '@waiter/store'
+import { createServicesConfig, type ServiceDefinition } from '@waiter/services'
+import type { KeyValueStore } from '@waiter/store'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import { Checks } from './checks.ts'
 import type { Mutant } from './mutants.ts'
-import { SimControl } from './sim-control.ts'
-import { SimHost } from './sim-host.ts'
-import { type ServerEnd, SimNetwork, type SimStream } from './sim-network.ts'
-import { SimRaft } from './sim-raft.ts'
+import { type LeaderParts, SimCluster } from './sim-cluster.ts'
+import { SETTINGS, type SimControl } from './sim-control.ts'
+import type { ServerEnd, SimStream } from './sim-network.ts'
 import { SimRouter } from './sim-router.ts'
 import { SimScheduler } from './sim-scheduler.ts'
-import { type SimProcess, SimTime } from './sim-time.ts'
+import type { SimProcess } from './sim-time.ts'
 
 export interface WorldOptions {
   readonly seed: number
@@ -22,38 +21,27 @@ export interface WorldOptions {
   readonly log?: Logger
 }
 
-/** A whole cluster: three control nodes, routers, one scheduler, and the network between them. */
-export class World {
-  readonly time = new SimTime()
-  readonly random: Prng
+/** The cluster of the scenario `slots`: three fixed services under heavy load, on one scheduler in memory. */
+export class World extends SimCluster<SimRouter> {
   readonly mutant: Mutant | undefined
-  readonly log: Logger
-  readonly network: SimNetwork
   readonly scheduler: SimScheduler
-  readonly store: KeyValueStore = createMemoryStore()
   readonly checks: Checks
   readonly definitions: readonly ServiceDefinition[]
-  readonly controls: readonly SimControl[]
-  readonly routers: SimRouter[] = []
   /** The services that only one leaving client has asked for. */
   readonly visited: ServiceDefinition[] = []
   leavePerMille = 0
   reportLossPerMille = 0
-  #routersMade = 0
   #requestsEnded = 0
-  readonly #hosts = new Map<string, SimHost>()
 
   constructor({ seed, routers, mutant, policy, log = silentLogger }: WorldOptions) {
+    super(seed, log)
     const scaling = policy === undefined ? {} : { 'scaling-policy': policy }
     this.definitions = [
       define('narrow', { ...scaling, 'concurrency-level': 1, 'max-instances': 6 }),
       define('wide', { ...scaling, 'concurrency-level': 4, 'max-instances': 3 }),
       define('kept', { ...scaling, 'concurrency-level': 2, 'max-instances': 4, 'min-instances': 2 }),
     ]
-    this.random = createPrng(seed)
     this.mutant = mutant
-    this.log = log
-    this.network = new SimNetwork(this.time, this.random)
     this.scheduler = new SimScheduler(this.time, this.host('s'), this.random)
     this.checks = new Checks(this)
     this.scheduler.ignoresFences = mutant?.ignoresFences === true
@@ -64,39 +52,37 @@ export class World {
       this.checks.atMoment()
       this.checks.require()
     }
-    const group: SimRaft[] = []
-    const raftOptions = mutant?.believesAnyTerm === true ? { checkQuorum: false, preVote: false } : {}
-    for (const id of [1, 2, 3]) group.push(new SimRaft(id, group, this.network, this.random, raftOptions))
-    this.controls = group.map(raft => new SimControl(this, raft))
-    for (let index = 1; index <= routers; index++) this.startRouter(`r${index}`)
+    this.startNodes(routers, mutant?.believesAnyTerm === true ? { checkQuorum: false, preVote: false } : {})
   }
 
-  host(name: string): SimHost {
-    const known = this.#hosts.get(name)
-    if (known !== undefined) return known
-    const host = new SimHost(this.time, name)
-    this.#hosts.set(name, host)
-    return host
+  protected createRouter(nodeId: string, id: RouterId): SimRouter {
+    return new SimRouter(this, nodeId, id)
   }
 
-  get hosts(): readonly SimHost[] {
-    return [...this.#hosts.values()]
+  /** Claims the scheduler before the leader runs, as the control process does. */
+  async openLeader(control: SimControl, term: Term): Promise<LeaderParts> {
+    const { scheduler, mutant } = this
+    const { process } = control
+    if (mutant?.isUnclaimed !== true) await scheduler.claim(process, { term })
+    this.checks.leaderSessionBegan(term)
+    return {
+      scheduler: scheduler.portFor(process),
+      store: plantInStore(this.store, mutant),
+      services: createServicesConfig(),
+      settings: { ...SETTINGS, ...mutant?.settings },
+      clock: mutant?.measuresByWall === true ? { ...process.clock, nowMs: process.clock.wallMs } : process.clock,
+      log: this.leaderLog(control),
+    }
   }
 
-  startRouter(nodeId: string): void {
-    this.#routersMade += 1
-    this.routers.push(new SimRouter(this, nodeId, `${nodeId}-${this.#routersMade}`))
+  override controlEnded(process: SimProcess): void {
+    this.scheduler.endWatchesOf(process)
   }
 
   defineVisited(): ServiceDefinition {
     const definition = define(`visited-${this.visited.length}`, {})
     this.visited.push(definition)
     return definition
-  }
-
-  /** Draws whether something with this chance happens. */
-  happens(perMille: number): boolean {
-    return perMille > 0 && this.random.below(1_000) < perMille
   }
 
   /** Whether a router is attached to the leader, and nothing has stood between them for so long. */
@@ -108,31 +94,6 @@ export class World {
       this.calmMs(router, control.process) >= forMs &&
       !router.isGivenUp
     )
-  }
-
-  livingRouters(): SimRouter[] {
-    return this.routers.filter(({ isAlive }) => isAlive)
-  }
-
-  crashRouter(router: SimRouter): void {
-    router.crash()
-    this.routers.splice(this.routers.indexOf(router), 1)
-    // Its host may have seen it, and have another router that tells.
-    const others = this.livingRouters()
-    const witness = others[this.random.below(2 * others.length)]
-    if (witness === undefined) return
-    this.time.after(1 + this.random.below(10), () => witness.process.run(() => witness.agent.reportEnded(router.id)))
-  }
-
-  pause(process: SimProcess, ms: number): void {
-    process.pause(ms)
-    this.network.paused(process)
-  }
-
-  /** A machine sleeps, with all that runs there: its timers fire late by as much. */
-  suspend(process: SimProcess, ms: number): void {
-    this.host(process.host).sleep(ms)
-    this.pause(process, ms)
   }
 
   /** The leader's log shows which routers it declares dead. */
@@ -149,7 +110,7 @@ export class World {
   }
 
   /** Looks over the leader's shoulder when a router attaches. */
-  watchAttach(control: SimControl, call: ServerEnd, stream: SimStream): void {
+  override watchAttach(control: SimControl, call: ServerEnd, stream: SimStream): void {
     let routerId: RouterId | undefined
     call.on('data', (request: AttachRequest) => {
       // A hello may come when this node does not lead yet, or not any more: it is refused.
@@ -184,6 +145,19 @@ export class World {
     if (every === undefined) return false
     this.#requestsEnded += 1
     return this.#requestsEnded % every === 0
+  }
+}
+
+function plantInStore(store: KeyValueStore, mutant: Mutant | undefined): KeyValueStore {
+  return {
+    ...store,
+    compareAndSet: async (key, expected, value) =>
+      mutant?.isUnforgetting === true && value === undefined
+        ? { kind: 'written', version: expected }
+        : await store.compareAndSet(key, expected, value),
+    list: async function* (prefix) {
+      if (mutant?.isForgetful !== true) yield* store.list(prefix)
+    },
   }
 }
 

@@ -1,0 +1,61 @@
+/**
+ * `npm run sim -- tokens`: token writes, requests and faults in a whole cluster, in virtual time (../README.md). The last
+ * line is the result.
+ */
+import { isDeepStrictEqual, parseArgs } from 'node:util'
+import { findFirstFailure, parseCount, parseMutant, parseOrExplain, searchMutants } from '@waiter/testkit/simulation'
+import { TOKENS } from './operator.ts'
+import { simulateTokens } from './simulate-tokens.ts'
+import { TOKEN_MUTANTS, type TokenMutant } from './token-mutants.ts'
+
+const USAGE =
+  'npm run sim -- tokens [--json] [--seeds 100] [--seed 1] [--tokens NAME,NAME] [--trace] [--mutants] [--mutant NAME]'
+/** A planted bug that this many seeds do not show counts as not found. */
+const MUTANT_SEEDS_MAX = 100
+
+const { values, first, count, planted, tokens } = parseOrExplain(USAGE, parseOptions) ?? process.exit(2)
+const say = (line: string): void => console.error(line)
+
+const violatingSeeds: number[] = []
+const sums: Record<string, number> = {}
+for (let seed = first; seed < first + count; seed++) {
+  const lines: string[] = []
+  const trace = values.trace ? (line: string) => void lines.push(line) : undefined
+  const { counts, violation, faults } = await simulateTokens({ seed, tokens, trace, mutant: planted })
+  for (const line of lines) say(line)
+  for (const [key, value] of Object.entries(counts)) sums[key] = (sums[key] ?? 0) + value
+  if (violation === undefined) continue
+  violatingSeeds.push(seed)
+  say(`seed ${seed}: ${JSON.stringify(violation)} ${faults.join(' ')}`)
+}
+const again = { seed: first, tokens, hasDigest: true }
+const isRepeatable = values.trace || isDeepStrictEqual(await simulateTokens(again), await simulateTokens(again))
+const mutants = values.mutants ? await searchMutants(TOKEN_MUTANTS, findMutant, say) : undefined
+const violations = violatingSeeds.length
+const result = { seeds: count, violations, violatingSeeds: violatingSeeds.slice(0, 20), ...sums, isRepeatable, mutants }
+console.log(JSON.stringify(result, null, values.json ? undefined : 2))
+const isClean = violations === 0 && isRepeatable && (mutants?.missed.length ?? 0) === 0
+process.exitCode = isClean || planted !== undefined ? 0 : 1
+
+function parseOptions() {
+  const { values } = parseArgs({
+    options: {
+      json: { type: 'boolean' },
+      seeds: { type: 'string', default: '100' },
+      seed: { type: 'string', default: '1' },
+      tokens: { type: 'string' },
+      trace: { type: 'boolean' },
+      mutant: { type: 'string' },
+      mutants: { type: 'boolean' },
+    },
+  })
+  const tokens = values.tokens?.split(',')
+  if (tokens?.some(token => !Object.hasOwn(TOKENS, token)))
+    throw new Error(`--tokens takes ${Object.keys(TOKENS).join(', ')}`)
+  const [first, count] = [parseCount('--seed', values.seed), parseCount('--seeds', values.seeds)]
+  return { values, first, count, planted: parseMutant(TOKEN_MUTANTS, values.mutant), tokens }
+}
+
+function findMutant(mutant: TokenMutant) {
+  return findFirstFailure(MUTANT_SEEDS_MAX, seed => simulateTokens({ seed, tokens, mutant }), mutant.shownBy)
+}

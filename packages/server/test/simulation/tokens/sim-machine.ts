@@ -1,0 +1,271 @@
+import type { ServiceId, Term } from '@waiter/base'
+import {
+  type InstanceRecord,
+  type KillRequest,
+  type KillResult,
+  schedulerError,
+  type SchedulerEvent,
+} from '@waiter/schedulers'
+import type { ServiceDefinition } from '@waiter/services'
+import { createInstanceRecord } from '@waiter/testkit/memory-scheduler'
+import {
+  applyEnded,
+  applyFailure,
+  countActive,
+  countMissing,
+  createServiceState,
+  describeRequest,
+  describeService,
+  type ServiceState,
+  staysDown,
+} from '../../../../drivers/src/process/service-state.ts'
+import { SimProcess } from '../sim-time.ts'
+import { type Program, programOf } from './programs.ts'
+import type { TokenWorld } from './token-world.ts'
+
+const START_MS_MAX = 2_500
+const STOP_MS_MAX = 3_000
+
+/** An instance, with the fields that the process scheduler's pure functions read. */
+export class SimInstance {
+  record: InstanceRecord
+  readonly machine: SimMachine
+  readonly definition: ServiceDefinition
+  readonly program: Program
+  readonly setup: { readonly streak: number }
+  /** Set when the instance is told to stop or fails. Its process exists until `exited` resolves. */
+  ending: 'killed' | 'failed' | undefined
+  healthySinceMs: number | undefined
+  readonly exited = Promise.withResolvers<void>()
+  /** The callbacks that break the requests in progress. */
+  readonly requests = new Set<() => void>()
+
+  constructor(machine: SimMachine, { definition, streak }: ServiceState, record: InstanceRecord) {
+    this.machine = machine
+    this.definition = definition
+    this.program = programOf(definition)
+    this.setup = { streak }
+    this.record = record
+  }
+
+  get isActive(): boolean {
+    return this.ending === undefined
+  }
+
+  get isFailing(): boolean {
+    return this.ending === 'failed' && this.record.endedAtMs === null
+  }
+
+  get isListening(): boolean {
+    return this.isActive && this.record.state === 'healthy'
+  }
+
+  get healthyMs(): number {
+    return this.healthySinceMs === undefined ? 0 : this.machine.process.clock.nowMs() - this.healthySinceMs
+  }
+
+  toString(): string {
+    const { definition, machine, record } = this
+    return `"${definition.effective.cmd}" ${definition.id.slice(-6)} on ${machine.name}:${record.port}`
+  }
+}
+
+type Service = Omit<ServiceState, 'running'> & ServiceState & { readonly running: Map<string, SimInstance> }
+
+/**
+ * The scheduler of one host, without real processes. It enforces no limit of its own: the process scheduler's pure
+ * functions decide how many instances start, and when. Instances take time to start and to stop.
+ */
+export class SimMachine {
+  readonly name: string
+  readonly process: SimProcess
+  readonly services = new Map<ServiceId, Service>()
+  readonly #world: TokenWorld
+  readonly #watchers = new Map<(event: SchedulerEvent) => void, { readonly term: Term; end(): void }>()
+  #term: Term = 0
+
+  constructor(world: TokenWorld, name: string) {
+    this.#world = world
+    this.name = name
+    this.process = new SimProcess(world.time, `${name}-scheduler`, world.host(name))
+  }
+
+  /** Rejects a leader of an earlier term, and ends the watches of such leaders. */
+  admit(term: Term): void {
+    if (term < this.#term) throw schedulerError('WTR_FENCED', `A leader of term ${this.#term} has acted already.`)
+    this.#term = term
+    for (const watcher of [...this.#watchers.values()]) if (watcher.term < term) watcher.end()
+  }
+
+  /** Sends a listing, then every event. @returns a function that ends the watch */
+  watch(term: Term, send: (event: SchedulerEvent) => void, onEnd: () => void): () => void {
+    this.admit(term)
+    const end = (): void => {
+      if (this.#watchers.delete(send)) onEnd()
+    }
+    this.#watchers.set(send, { term, end })
+    send({ kind: 'listing', services: [...this.services.values()].map(describeService) })
+    return end
+  }
+
+  endWatches(): void {
+    for (const watcher of [...this.#watchers.values()]) watcher.end()
+  }
+
+  async create(definition: ServiceDefinition, count: number): Promise<void> {
+    const deletion = this.services.get(definition.id)?.deletion
+    if (deletion !== undefined) {
+      const term = this.#term
+      await deletion
+      this.admit(term)
+    }
+    if (this.services.has(definition.id)) return
+    const service = createServiceState(definition, count, this.#nowMs) as Service
+    this.services.set(definition.id, service)
+    this.#request(service, count)
+  }
+
+  scale(id: ServiceId, to: number): void {
+    const service = this.#find(id)
+    if (service === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
+    if (to <= service.requested) return
+    service.usedAtMs = this.#nowMs
+    this.#request(service, to)
+  }
+
+  lower(id: ServiceId, to: number): boolean {
+    const service = this.#find(id)
+    if (service === undefined || Math.max(to, countActive(service)) >= service.requested) return false
+    this.#request(service, Math.max(to, countActive(service)))
+    return true
+  }
+
+  async kill({ serviceId, instanceId, graceMs }: KillRequest): Promise<KillResult> {
+    const service = this.services.get(serviceId)
+    const instance = service?.running.get(instanceId)
+    if (service === undefined || instance === undefined) return { kind: 'no-such-instance' }
+    if (instance.isActive) {
+      this.#stop(service, instance, 'killed', graceMs)
+      this.#request(service, Math.max(0, service.requested - 1))
+    }
+    await instance.exited.promise
+    return { kind: 'killed' }
+  }
+
+  async delete(id: ServiceId): Promise<void> {
+    const service = this.services.get(id)
+    if (service === undefined) return
+    service.deletion ??= this.#remove(service)
+    await service.deletion
+  }
+
+  update(definition: ServiceDefinition): void {
+    const service = this.#find(definition.id)
+    if (service === undefined) return
+    service.definition = definition
+    this.#request(service, service.requested)
+  }
+
+  noteUse(id: ServiceId): void {
+    const service = this.services.get(id)
+    if (service === undefined) return
+    const wasDown = staysDown(service, this.#nowMs)
+    service.usedAtMs = this.#nowMs
+    if (!wasDown) return
+    service.startsFromMs = this.#nowMs
+    this.#reconcile(service)
+  }
+
+  /** Makes an instance fail. One that hangs takes time to stop; one that crashes ends at once. */
+  fail(instance: SimInstance, how: 'crashes' | 'hangs'): void {
+    const service = this.services.get(instance.record.serviceId)
+    if (service === undefined || !instance.isActive) return
+    this.#stop(service, instance, 'failed', how === 'hangs' ? STOP_MS_MAX : 0)
+    applyFailure(service, instance as never, this.#nowMs)
+    this.#reconcile(service)
+  }
+
+  /** Stops all instances and forgets all services, as Waiter does when it is shut down. */
+  async stopAll(): Promise<void> {
+    this.endWatches()
+    await Promise.all([...this.services.keys()].map(id => this.delete(id)))
+  }
+
+  get #nowMs(): number {
+    return this.process.clock.nowMs()
+  }
+
+  #find(id: ServiceId): Service | undefined {
+    const service = this.services.get(id)
+    return service?.deletion === undefined ? service : undefined
+  }
+
+  #request(service: Service, requested: number): void {
+    service.requested = requested
+    this.#publish({ kind: 'service', ...describeRequest(service) })
+    this.#reconcile(service)
+  }
+
+  async #remove(service: Service): Promise<void> {
+    service.cancelRetry?.()
+    const instances = [...service.running.values()] as SimInstance[]
+    for (const instance of instances) if (instance.isActive) this.#stop(service, instance, 'killed', STOP_MS_MAX)
+    this.#request(service, 0)
+    await Promise.all(instances.map(({ exited }) => exited.promise))
+    this.services.delete(service.definition.id)
+    this.#publish({ kind: 'service-removed', serviceId: service.definition.id })
+  }
+
+  #reconcile(service: Service): void {
+    const missing = service.deletion === undefined ? countMissing(service, this.#world.machines.length === 1) : 0
+    if (missing === 0) return
+    const waitMs = service.startsFromMs - this.#nowMs
+    if (waitMs > 0) {
+      service.cancelRetry?.()
+      service.cancelRetry = this.process.clock.schedule(waitMs, () => this.#reconcile(service))
+    } else if (!staysDown(service, this.#nowMs)) for (let count = 0; count < missing; count++) this.#start(service)
+  }
+
+  #start(service: Service): void {
+    const { clock } = this.process
+    const { id } = service.definition
+    const port = this.#world.nextPort()
+    const record = { ...createInstanceRecord(`${id}.${port}`, id, 'starting', clock.wallMs(), this.name), port }
+    const instance = new SimInstance(this, service, record)
+    service.running.set(record.instanceId, instance as never)
+    this.#world.started(instance)
+    this.#publish({ kind: 'instance', instance: record })
+    clock.schedule(50 + this.#world.random.below(START_MS_MAX), () => {
+      if (!instance.isActive) return
+      if (instance.program.behaviour === 'broken') return this.fail(instance, 'crashes')
+      instance.healthySinceMs = clock.nowMs()
+      const flags = ['has-connected', 'has-responded'] as const
+      instance.record = { ...record, state: 'healthy', healthyAtMs: clock.wallMs(), healthCheckStatus: 200, flags }
+      this.#publish({ kind: 'instance', instance: instance.record })
+    })
+  }
+
+  #stop(service: Service, instance: SimInstance, state: 'killed' | 'failed', graceMs: number): void {
+    const { clock } = this.process
+    instance.ending = state
+    const report = (): void => {
+      const failure = state === 'failed' && { exitCode: 1, message: 'Exited with code 1' }
+      instance.record = { ...instance.record, state, endedAtMs: clock.wallMs(), ...failure }
+      applyEnded(service, instance.record)
+      service.running.delete(instance.record.instanceId)
+      this.#publish({ kind: 'instance', instance: instance.record })
+      this.#request(service, service.requested)
+      instance.exited.resolve()
+    }
+    const isHasty = this.#world.mutant?.confirmsEndAtSignal?.(instance.definition) === true
+    if (isHasty) clock.soon(report)
+    clock.schedule(Math.min(graceMs, this.#world.random.below(STOP_MS_MAX)), () => {
+      this.#world.ended(instance)
+      if (!isHasty) report()
+    })
+  }
+
+  #publish(event: SchedulerEvent): void {
+    for (const send of this.#watchers.keys()) send(event)
+  }
+}

@@ -1,0 +1,166 @@
+import type { ServiceId, Term } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import { type Finding, Violation } from '@waiter/testkit/simulation'
+import type { SimProcess } from '../sim-time.ts'
+import { programOf } from './programs.ts'
+import type { Answer } from './sim-exchange.ts'
+import type { SimInstance, SimMachine } from './sim-machine.ts'
+import { TokenLog } from './token-log.ts'
+import type { TokenWorld } from './token-world.ts'
+import type { WholeRouter } from './whole-router.ts'
+
+const SAMPLE_MS = 100
+/** A write reaches an undisturbed node within this time. */
+const NEWS_MS = 2_000
+/** A new leader waits a little longer than this for a host's first listing. */
+const FIRST_LISTING_MS = 800
+/** Orders that were sent while a host was unreachable have arrived after this time. */
+const ORDERS_MS = 1_000
+
+/** The rules T1 to T4 of README.md, which hold at every step. */
+export class TokenChecks {
+  readonly tokens: TokenLog
+  violation: Finding | undefined
+  requests = 0
+  calls = 0
+  starts = 0
+  readonly #world: TokenWorld
+  readonly #open = new Map<string, number>()
+  readonly #calling = new Map<string, number>()
+  /** When a request or an API call for each token last ended. */
+  readonly #usedAtMs = new Map<string, number>()
+  /** When the leader was last unable to reach each host. */
+  readonly #awayAtMs = new Map<SimMachine, number>()
+  /** The hosts that each service's instances are exempt on (T3). */
+  readonly #exempt = new Map<ServiceId, Set<SimMachine>>()
+  /** When each node was last paused, or unable to read the store. */
+  readonly #laggedAtMs = new Map<SimProcess, number>()
+  #sampledAtMs = 0
+
+  constructor(world: TokenWorld) {
+    this.#world = world
+    this.tokens = new TokenLog(world)
+  }
+
+  fail(check: string, message: string): void {
+    this.violation ??= { check, message, atMs: this.#world.time.nowMs }
+  }
+
+  /** Called after each moment in which anything happened. @throws Violation */
+  atMoment(): void {
+    if (this.violation !== undefined) throw new Violation(this.violation.check, this.violation.message)
+    const { time, controls, routers, newest } = this.#world
+    if (time.nowMs < this.#sampledAtMs + SAMPLE_MS) return
+    this.#sampledAtMs = time.nowMs
+    for (const { process, reachesQuorum } of controls)
+      if (process.isPaused || !reachesQuorum) this.#laggedAtMs.set(process, time.nowMs)
+    for (const { process, reachesStore } of routers)
+      if (process.isPaused || !reachesStore) this.#laggedAtMs.set(process, time.nowMs)
+    if (newest !== undefined && time.nowMs >= newest.startedAtMs + FIRST_LISTING_MS)
+      for (const { isOpen, machine } of newest.links) if (!isOpen) this.lostContact(machine, newest.term)
+    this.#endExemptions()
+  }
+
+  openRequests(token: string): number {
+    return this.#open.get(token) ?? 0
+  }
+
+  openCalls(token: string): number {
+    return this.#calling.get(token) ?? 0
+  }
+
+  /** Counts an API call that begins (1) or ends (-1). */
+  calling(token: string, change: 1 | -1): void {
+    if (change === 1) this.calls += 1
+    this.#calling.set(token, this.openCalls(token) + change)
+    this.#usedAtMs.set(token, this.#world.time.nowMs)
+  }
+
+  refusedCall(call: string, status: number, text: string): void {
+    this.fail('api', `${call} got ${status}: ${text}`)
+  }
+
+  // -- T1: a good version serves ---------------------------------------------------------------------------------------
+
+  /** Records the arrival of a request. @returns the function that checks its answer */
+  requested(token: string, router: WholeRouter): (answer: Answer) => void {
+    const { time } = this.#world
+    const life = this.tokens.find(token)
+    const arrivedAtMs = time.nowMs
+    const isOwed = life?.goodSinceMs !== undefined && this.#knows(router.process, life.sinceMs)
+    this.requests += 1
+    this.#open.set(token, this.openRequests(token) + 1)
+    return ({ status, program, text = '' }) => {
+      this.#open.set(token, this.openRequests(token) - 1)
+      this.#usedAtMs.set(token, time.nowMs)
+      if (program !== undefined) return this.tokens.served(program)
+      // A crashed router or instance ends its requests, and maintenance refuses them on purpose.
+      const isExcused = status === 0 || status === 502 || text.includes('Back soon')
+      if (isOwed && !isExcused && this.tokens.find(token) === life)
+        this.fail('good version', `${router.id} answers ${status} for ${token}, asked at ${arrivedAtMs}: ${text}`)
+    }
+  }
+
+  /** Whether a node has been able to follow the store for long enough since a write. */
+  #knows(process: SimProcess, writtenAtMs: number): boolean {
+    return this.#world.time.nowMs >= Math.max(writtenAtMs, this.#laggedAtMs.get(process) ?? 0) + NEWS_MS
+  }
+
+  // -- T2: deleted tokens ----------------------------------------------------------------------------------------------
+
+  /** A leader tells a host to run more instances of a service. */
+  orderedStart(definition: ServiceDefinition, leader: SimProcess, term: Term): void {
+    const { token } = programOf(definition)
+    const life = this.tokens.find(token)
+    if (life === undefined || life.record !== undefined || term !== this.#world.newest?.term) return
+    if (!this.#knows(leader, life.sinceMs) || this.openRequests(token) > 0) return
+    this.fail(
+      'deleted',
+      `term ${term} starts "${definition.effective.cmd}", whose token was deleted at ${life.sinceMs}`,
+    )
+  }
+
+  // -- T3, T4: limits --------------------------------------------------------------------------------------------------
+
+  started(instance: SimInstance): void {
+    const { definition, program, machine } = instance
+    const ofToken = [...this.#world.instances.values()].filter(other => other.program.token === program.token)
+    this.starts += 1
+    if (ofToken.length > 1 && ofToken.some(other => other.definition.effective['single-instance'] === true))
+      this.fail('single-instance', `these instances exist at once: ${ofToken.join(', ')}`)
+    const ofService = ofToken.filter(other => other.definition.id === definition.id)
+    for (const host of this.#world.machines) if (this.#isAway(host)) this.#exemptOn(host, definition.id)
+    const exempt = this.#exempt.get(definition.id)
+    const isCounted = (other: SimInstance): boolean =>
+      exempt?.has(machine) ? other.machine === machine : !exempt?.has(other.machine)
+    const counted = ofService.filter(isCounted)
+    const max = definition.effective['max-instances']
+    if (counted.length > max) this.fail('max-instances', `the limit is ${max}: ${counted.join(', ')}`)
+  }
+
+  /** The leader of a term cannot reach a host. */
+  lostContact(machine: SimMachine, term: Term): void {
+    if (term !== this.#world.newest?.term) return
+    this.#awayAtMs.set(machine, this.#world.time.nowMs)
+    for (const id of machine.services.keys()) this.#exemptOn(machine, id)
+  }
+
+  #isAway(machine: SimMachine): boolean {
+    return this.#world.time.nowMs < (this.#awayAtMs.get(machine) ?? Number.NEGATIVE_INFINITY) + ORDERS_MS
+  }
+
+  #exemptOn(machine: SimMachine, id: ServiceId): void {
+    this.#exempt.set(id, (this.#exempt.get(id) ?? new Set()).add(machine))
+  }
+
+  /** A host that has returned stays exempt until the surplus from its absence has been removed. */
+  #endExemptions(): void {
+    for (const [id, exempt] of this.#exempt) {
+      const parts = this.#world.machines.flatMap(({ services }) => services.get(id) ?? [])
+      const count = parts.reduce((sum, { requested, running }) => sum + Math.max(requested, running.size), 0)
+      if (count > (parts[0]?.definition.effective['max-instances'] ?? 0)) continue
+      for (const machine of exempt) if (!this.#isAway(machine)) exempt.delete(machine)
+      if (exempt.size === 0) this.#exempt.delete(id)
+    }
+  }
+}

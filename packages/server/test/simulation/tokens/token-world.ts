@@ -1,0 +1,115 @@
+import { type Logger, type RouterId, silentLogger, type Term } from '@waiter/base'
+import type { LeaderSettings } from '@waiter/leader'
+import { DEFAULT_DEPLOYMENT_ERROR } from '@waiter/scaling'
+import { FleetScheduler } from '@waiter/schedulers'
+import { createServicesConfig, type ServicesConfig } from '@waiter/services'
+import { type LeaderParts, SimCluster } from '../sim-cluster.ts'
+import { SETTINGS, type SimControl } from '../sim-control.ts'
+import { HostLink, serveMachine } from './host-link.ts'
+import { type SimInstance, SimMachine } from './sim-machine.ts'
+import { TokenChecks } from './token-checks.ts'
+import type { TokenMutant } from './token-mutants.ts'
+import { WholeRouter } from './whole-router.ts'
+
+const LEADER_SETTINGS: LeaderSettings = {
+  ...SETTINGS,
+  drainTimeoutMs: 3_600_000,
+  deploymentError: DEFAULT_DEPLOYMENT_ERROR,
+}
+
+export interface TokenWorldOptions {
+  readonly seed: number
+  readonly routers: number
+  /** If true, instances run on the hosts of the three control nodes. Otherwise they run on one other host. */
+  readonly isFleet: boolean
+  readonly mutant: TokenMutant | undefined
+  /** Receives a line for each write, fault, instance and log entry. */
+  readonly trace: ((line: string) => void) | undefined
+}
+
+/** A leader with its connections to the hosts. */
+export interface LeaderTerm {
+  readonly term: Term
+  readonly control: SimControl
+  readonly links: readonly HostLink[]
+  readonly startedAtMs: number
+}
+
+/** The cluster of the scenario `tokens`: whole routers, and the real fleet scheduler over simulated hosts. */
+export class TokenWorld extends SimCluster<WholeRouter> {
+  readonly mutant: TokenMutant | undefined
+  readonly services: ServicesConfig = createServicesConfig({ waiterHostnames: ['localhost'] })
+  readonly machines: readonly SimMachine[]
+  readonly checks: TokenChecks
+  /** The instances whose processes exist, by port. The checks count these, whatever the hosts report. */
+  readonly instances = new Map<number, SimInstance>()
+  /** The leader of the highest term so far. */
+  newest: LeaderTerm | undefined
+  hostErrorsPerMille = 0
+  readonly #trace: TokenWorldOptions['trace']
+  #lastPort = 0
+
+  constructor({ seed, routers, isFleet, mutant, trace }: TokenWorldOptions) {
+    super(seed, silentLogger)
+    this.mutant = mutant
+    this.#trace = trace
+    this.machines = (isFleet ? ['c1', 'c2', 'c3'] : ['h1']).map(name => new SimMachine(this, name))
+    for (const machine of this.machines) serveMachine(this, machine)
+    this.checks = new TokenChecks(this)
+    this.time.onMoment = () => this.checks.atMoment()
+    this.startNodes(routers)
+  }
+
+  protected createRouter(nodeId: string, id: RouterId): WholeRouter {
+    return new WholeRouter(this, nodeId, id)
+  }
+
+  async openLeader(control: SimControl, term: Term): Promise<LeaderParts> {
+    const { process } = control
+    const { clock } = process
+    const log = this.logOf(control.name)
+    const links = this.machines.map(machine => new HostLink(this, machine, process, term))
+    const fleet = new FleetScheduler({ clock, log })
+    fleet.setHosts(links)
+    if (term > (this.newest?.term ?? 0)) this.newest = { term, control, links, startedAtMs: this.time.nowMs }
+    this.note(`${control.name} leads in term ${term}`)
+    const store = this.mutant?.leaderStore?.(this.store) ?? this.store
+    const { services } = this
+    return { scheduler: fleet, store, services, settings: LEADER_SETTINGS, clock, log, stop: () => fleet.stop() }
+  }
+
+  /** The routers that take requests. */
+  readyRouters(): WholeRouter[] {
+    return this.livingRouters().filter(({ agent }) => agent !== undefined)
+  }
+
+  nextPort(): number {
+    this.#lastPort += 1
+    return this.#lastPort
+  }
+
+  started(instance: SimInstance): void {
+    this.note(`start ${instance}`)
+    this.instances.set(instance.record.port, instance)
+    this.checks.started(instance)
+  }
+
+  ended(instance: SimInstance): void {
+    this.note(`end ${instance}, ${instance.ending}`)
+    this.instances.delete(instance.record.port)
+    for (const breakOff of instance.requests) breakOff()
+  }
+
+  /** Adds a line to the trace and to the digest. */
+  note(line: string): void {
+    this.time.note(() => [line])
+    this.#trace?.(`${this.time.nowMs} ${line}`)
+  }
+
+  logOf(name: string): Logger {
+    if (this.#trace === undefined) return silentLogger
+    const write: Logger['info'] = ({ err, ...fields }, message) =>
+      this.#trace?.(`${this.time.nowMs}   ${name}: ${message} ${JSON.stringify(fields)} ${err ?? ''}`)
+    return { ...silentLogger, info: write, warn: write, error: write }
+  }
+}

@@ -1,0 +1,67 @@
+import crypto from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
+import type { Clock, Prng } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
+import type { SimTime } from '../sim-time.ts'
+
+/** The part of Node's `Timeout` that routers use. */
+class VirtualTimer {
+  cancel: () => void = () => undefined
+
+  unref(): this {
+    return this
+  }
+}
+
+/**
+ * Replaces the clocks, timers and random numbers of this thread with those of the simulated process that is running. A
+ * whole router can then run unchanged, although it calls `Date.now` and `setTimeout` directly.
+ */
+export function virtualizeGlobals(time: SimTime, random: Prng): Disposable {
+  const clock = (): Clock => {
+    if (time.current === undefined) throw new Error('code that belongs to no simulated process has used a global clock')
+    return time.current.clock
+  }
+  const clear = (timer: VirtualTimer | undefined): void => timer?.cancel()
+  const start = (task: () => void, delayMs: number, isRepeated: boolean): VirtualTimer => {
+    const timer = new VirtualTimer()
+    const arm = (): void => {
+      timer.cancel = clock().schedule(Math.max(1, delayMs), () => {
+        if (isRepeated) arm()
+        task()
+      })
+    }
+    arm()
+    return timer
+  }
+  const nowMs = (): number => clock().nowMs()
+  const wallMs = (): number => clock().wallMs()
+  const restores = [
+    replace(globalThis, {
+      setTimeout: (task: () => void, delayMs = 0) => start(task, delayMs, false),
+      setInterval: (task: () => void, delayMs = 0) => start(task, delayMs, true),
+      setImmediate: (task: () => void) => clock().soon(task),
+      clearTimeout: clear,
+      clearInterval: clear,
+    }),
+    replace(systemClock, { nowMs, wallMs }),
+    replace(Date, { now: wallMs }),
+    replace(performance, { now: nowMs }),
+    replace(Math, { random: () => random.next() }),
+    replace(crypto, { randomInt: (bound: number) => random.below(bound) }),
+  ]
+  syncBuiltinESMExports()
+  return {
+    [Symbol.dispose]: () => {
+      for (const restore of restores) restore()
+      syncBuiltinESMExports()
+    },
+  }
+}
+
+/** @returns a function that restores the original properties */
+function replace(target: object, replacements: Record<string, unknown>): () => void {
+  const originals = Object.fromEntries(Object.keys(replacements).map(key => [key, Reflect.get(target, key)]))
+  Object.assign(target, replacements)
+  return () => Object.assign(target, originals)
+}
