@@ -4,9 +4,10 @@ import { epochClock } from '@waiter/base/node'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { CoordinatorServiceService, createNodeAuth, startRpcServer } from '@waiter/protocol'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
-import { createServicesConfig, DEFAULT_JUDGE } from '@waiter/services'
+import { createServicesConfig, DEFAULT_JUDGE, STORE_PREFIXES } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
+import { createToken, type TokenOptions } from './tokens.ts'
 
 /** What it answers to any message. */
 export interface LeaderFigures {
@@ -46,11 +47,18 @@ class MeasuredLeader extends Leader {
   }
 }
 
+const store = createMemoryStore()
+const tokens = JSON.parse(process.argv[3] ?? '') as TokenOptions
+for (let index = 0; index < tokens.count; index++) {
+  const [name, record] = createToken(index, tokens)
+  await store.compareAndSet(STORE_PREFIXES.tokens + name, 0, JSON.stringify(record))
+}
+
 const leader = new MeasuredLeader({
   leaderId: 'leader',
   term: 1,
   scheduler,
-  store: createMemoryStore(),
+  store,
   services: createServicesConfig(),
   settings: {
     decisionFloorMs: 100,

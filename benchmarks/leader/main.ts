@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- leader [-- --json] [--policy adaptive] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
+ * `npm run bench -- leader [-- --json] [--tokens] [--policy adaptive] [--services 10000] [--routers 100] [--active 500] [--churn 0.1] [--seconds 20] [--settle 30]`:
  * one leader in a process of its own, with many services, and many routers that report every 250 ms over real gRPC streams.
  * Method: README.md. The last line of `--json` is the result.
  */
@@ -18,6 +18,7 @@ import { MALLOC_SETTINGS } from '../../packages/server/src/process/supervised-ch
 import { policyOf } from '../load/policy-option.ts'
 import type { LeaderFigures } from './leader-process.ts'
 import { SimulatedRouter } from './simulated-router.ts'
+import { resolveToken, type TokenOptions } from './tokens.ts'
 
 const REPORT_MS = 250
 const CPU_MAX = 1
@@ -32,6 +33,8 @@ const SEED = 1
 const { values } = parseArgs({
   options: {
     json: { type: 'boolean' },
+    /** Gives each service a stored token with a history, through which routers request it. */
+    tokens: { type: 'boolean', default: false },
     policy: { type: 'string', default: 'adaptive' },
     services: { type: 'string', default: '10000' },
     routers: { type: 'string', default: '100' },
@@ -56,12 +59,14 @@ const seconds = count('seconds', 600)
 const settleSeconds = count('settle', 600)
 const policy = policyOf(values.policy)
 const churn = Number(values.churn)
+const parameters = { 'idle-timeout-mins': 300, 'scale-up-factor': 0.9, 'scaling-policy': policy }
+const tokens: TokenOptions = { count: values.tokens ? services : 0, parameters, startedAtMs: Date.now() }
 const say = (line: string): void => console.error(line)
 
 // Real routers run with this flag, too.
 setFlagsFromString(NO_PRETENURING)
 const secret = randomBytes(16).toString('hex')
-const child = fork(fileURLToPath(new URL('leader-process.ts', import.meta.url)), [secret], {
+const child = fork(fileURLToPath(new URL('leader-process.ts', import.meta.url)), [secret, JSON.stringify(tokens)], {
   env: { ...MALLOC_SETTINGS, ...process.env },
   execArgv: [...process.execArgv, ...controlEngineFlags(process.execArgv), ...(values['leader-flag'] ?? [])],
 })
@@ -72,12 +77,13 @@ const figures = async (): Promise<LeaderFigures> => {
   return ((await answer) as [LeaderFigures])[0]
 }
 const random = createPrng(SEED)
-const definitions = Array.from({ length: services }, (_, index) =>
-  createExampleDefinition(`service-${String(index).padStart(5, '0')}`, `exec serve ${index}`, {
-    'idle-timeout-mins': 300,
-    'scale-up-factor': 0.9,
-    'scaling-policy': policy,
-  }),
+const resolved = Array.from({ length: tokens.count }, (_, index) => resolveToken(index, tokens))
+const references = new Map(resolved.map(({ serviceId, reference }) => [serviceId, reference]))
+const definitions = Array.from(
+  { length: services },
+  (_, index) =>
+    resolved[index]?.definition ??
+    createExampleDefinition(`service-${String(index).padStart(5, '0')}`, `exec serve ${index}`, parameters),
 )
 let pushes = createHistogram()
 /** Slots of an instance travel from router to router later on: only the first assignment of each is timed. */
@@ -90,6 +96,7 @@ const routers = Array.from(
       address,
       auth: createNodeAuth({ secrets: [secret], nodeId: `node-${index}` }),
       index,
+      references,
       onInstance: (instanceId, startedAtMs) => {
         if (assigned.has(instanceId)) return
         assigned.add(instanceId)
@@ -175,6 +182,7 @@ const elapsedMs = after.atMs - before.atMs
 const result = {
   policy,
   services,
+  tokens: tokens.count,
   routers: routerCount,
   active,
   rowsPerSecond: Math.round(((after.rows - before.rows) / elapsedMs) * 1_000),

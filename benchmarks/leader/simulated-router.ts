@@ -8,7 +8,7 @@ import {
   type ServiceLoadRow,
 } from '@waiter/protocol'
 import { RouterAgent } from '@waiter/router'
-import type { ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition, SourceToken } from '@waiter/services'
 
 /** By default, all gRPC clients of a process share one connection. Its flow control would starve most routers. */
 function withOwnConnection(auth: NodeAuth): NodeAuth {
@@ -30,6 +30,7 @@ export class SimulatedRouter implements AgentHost {
   readonly #agent: RouterAgent
   readonly #services = new Map<string, KnownService>()
   #changed = new Set<KnownService>()
+  readonly #references: ReadonlyMap<string, readonly SourceToken[]>
   readonly #onInstance: (instanceId: string, startedAtMs: number) => void
 
   /** @param onInstance is called for each instance when it is first assigned here, with the time of its start */
@@ -37,8 +38,11 @@ export class SimulatedRouter implements AgentHost {
     readonly address: string
     readonly auth: NodeAuth
     readonly index: number
+    /** The tokens through which each service is requested, by service id. */
+    readonly references: ReadonlyMap<string, readonly SourceToken[]>
     readonly onInstance: (instanceId: string, startedAtMs: number) => void
   }) {
+    this.#references = options.references
     this.#onInstance = options.onInstance
     this.#agent = new RouterAgent({
       locator: onlyControl(options.address),
@@ -71,7 +75,7 @@ export class SimulatedRouter implements AgentHost {
     this.#changed.add(service)
     if (outstanding === 0 || service.hasLenders || service.isWanted || service.instanceIds.length > 0) return
     service.isWanted = true
-    this.#agent.needService(definition, [])
+    this.#agent.needService(definition, this.#references.get(definition.id) ?? [])
   }
 
   #open(serviceId: string): KnownService {
