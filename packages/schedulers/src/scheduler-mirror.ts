@@ -32,6 +32,12 @@ export class SchedulerMirror {
     return this.#services.get(id)?.requested ?? 0
   }
 
+  /** Counts the instances that are stopping. Hosts of earlier releases list them, but do not report their number. */
+  stopping(id: ServiceId): number {
+    const service = this.#services.get(id)
+    return service === undefined ? 0 : Math.max(service.stopping ?? 0, service.running.size - service.requested)
+  }
+
   /** Returns a service, or undefined if the scheduler does not have it. */
   find(id: ServiceId): ServiceRecord | undefined {
     const service = this.#services.get(id)

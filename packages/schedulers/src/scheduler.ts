@@ -9,6 +9,9 @@ import type { OutputAnswer, OutputQuery } from './output/output.ts'
  * requested number of instances running, replaces failed ones with back-off, and runs the health checks. Every mutating
  * call carries a fence. A call with a lower term than an earlier one is rejected with `WTR_FENCED`, so that a deposed
  * leader cannot act.
+ *
+ * Instances that are stopping count towards `max-instances`. At that limit a call that requests instances succeeds, and
+ * they start when others have ended (`countAllowed`). Instances on unreachable hosts are the only exception.
  */
 export interface Scheduler {
   readonly name: string
@@ -194,6 +197,11 @@ export interface ServiceRecord {
    * the number of running instances.
    */
   readonly placed?: number
+  /**
+   * How many instances have failed or were told to stop, but may still have processes. Some of them may be listed as
+   * ended already. Absent if there are none, or if the host runs an earlier release.
+   */
+  readonly stopping?: number
   /** The running instances and the most recently ended ones (10 failed, 12 killed). */
   readonly instances: readonly InstanceRecord[]
 }

@@ -150,3 +150,14 @@ t.test('a token cannot choose root', async t => {
   await t.rejects(scheduler.create(asRoot, 1, FENCE), { code: 'WTR_UNSUPPORTED_SERVICE', message: /marathon.user/ })
   t.strictSame(marathon.api.visibleApps, [])
 })
+
+t.test('at max-instances, a task that fails its checks is replaced only when it has ended', async t => {
+  const { marathon, scheduler, view } = await start(t)
+  const limits = { 'max-instances': 1, 'grace-period-secs': 1, 'health-check-max-consecutive-failures': 1 }
+  await scheduler.create(define(limits, 'trap "" TERM; exec sleep 1000'), 1, FENCE)
+  await view.until('a stopping task', () => view.services.get('s')?.stopping === 1)
+  await eventually(() => marathon.api.apps[0]?.definition.instances === 0 || undefined, 'a lower count in Marathon')
+  await view.until('a second task', () => view.instances('s').length === 2)
+  t.equal(marathon.running().length, 1)
+  t.notOk(view.history.some(event => event.kind === 'service' && event.requested !== 1))
+})

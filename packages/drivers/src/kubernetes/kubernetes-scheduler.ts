@@ -19,6 +19,7 @@ import { listPodLogs, type PodRun, readPodLog } from './pod-logs.ts'
 import type { ClusterWatch } from './state/cluster-watch.ts'
 import { type KubeService, ownPods } from './state/kube-service.ts'
 import { BACKGROUND_DELAY_MS } from './times.ts'
+import type { PodLimit } from './write/pod-limit.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
 import { dropUnstarted } from './write/scale-down.ts'
 
@@ -31,6 +32,7 @@ const LISTING_MS_MAX = 30_000
 export interface KubernetesParts extends RemovalsOptions {
   readonly api: ApiClient
   readonly watch: ClusterWatch
+  readonly limit: PodLimit
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -56,28 +58,29 @@ export class KubernetesScheduler implements Scheduler {
 
   create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     return this.#order(definition.id, fence, async service => {
-      if (service?.set === undefined) await this.#parts.sets.create(definition, count, fence)
+      if (service?.set === undefined) await this.#parts.limit.create(definition, count, fence)
     })
   }
 
   scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
-    const { sets, termFence } = this.#parts
+    const { limit, termFence } = this.#parts
     return this.#order(id, fence, async service => {
       if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
-      await sets.change(service, fence, ({ replicas }) => (to > replicas ? { spec: { replicas: to } } : undefined))
+      await limit.raise(service, to, fence)
       if (service.set !== undefined) return
       // Another client has deleted the ReplicaSet. Recreate it, unless a newer leader has taken over.
       await termFence.confirm(fence)
-      await sets.create(service.definition, to, fence)
+      await limit.create(service.definition, to, fence)
     })
   }
 
   lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
-    return this.#order(
-      id,
-      fence,
-      async service => service !== undefined && (await dropUnstarted(service, to, fence, this.#parts)),
-    )
+    return this.#order(id, fence, async service => {
+      if (service === undefined) return false
+      const isCancelled = service.postponed.cancelAbove(to)
+      this.#parts.cache.report(service)
+      return (await dropUnstarted(service, to, fence, this.#parts)) || isCancelled
+    })
   }
 
   async kill(request: KillRequest, fence: Fence): Promise<KillResult> {

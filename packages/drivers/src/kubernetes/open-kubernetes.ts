@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Clock, Logger, ServiceId, Term } from '@waiter/base'
 import { schedulerClock } from '@waiter/schedulers'
-import { Inventory, KeyedLock } from '@waiter/schedulers/driver'
+import { Inventory, KeyedLock, type RemoteInstance } from '@waiter/schedulers/driver'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
@@ -11,6 +11,7 @@ import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
 import { ClusterCache } from './state/cluster-cache.ts'
 import { ClusterWatch } from './state/cluster-watch.ts'
 import { type Times, TIMES } from './times.ts'
+import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
 import { ReplicaSets } from './write/replica-sets.ts'
 import { TermFence } from './write/term-fence.ts'
@@ -57,11 +58,17 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const confirmTerm = (): Promise<void> => termFence.confirm(options)
   const inventory = new Inventory({ clock, signal, passwordFor })
   const wakeUpkeep = (): void => upkeep.wake()
-  const cache = new ClusterCache({
+  const onGivenUp = ({ record }: RemoteInstance): void => {
+    const service = cache.services.get(record.serviceId)
+    if (service !== undefined) cache.report(service)
+    wakeUpkeep()
+  }
+  const cache: ClusterCache = new ClusterCache({
     ...common,
     inventory,
     capacityWaitMs,
-    hooks: { onHealthy: wakeUpkeep, onGivenUp: wakeUpkeep },
+    hooks: { onHealthy: wakeUpkeep, onGivenUp },
+    onReport: service => limit.review(service),
   })
   const watch = new ClusterWatch({
     ...common,
@@ -73,7 +80,9 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const pods = new Pods(api, watch)
   const sets = new ReplicaSets({ ...common, cache, watch, specOptions: { ...options, ...policy } })
   const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })
+  const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
+  const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()
-  return new KubernetesScheduler({ ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() })
+  return new KubernetesScheduler({ ...parts, limit })
 }

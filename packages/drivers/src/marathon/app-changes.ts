@@ -54,7 +54,40 @@ export class AppChanges {
   async raise(id: ServiceId, to: number): Promise<void> {
     const app = await this.#options.apps.refresh(appIdOf(id))
     if (app === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `Marathon has no app for the service ${id}.`)
-    if (to > app.requested) await this.#setCount(app, to)
+    await this.#request(app, Math.max(to, app.postponed.requested))
+  }
+
+  /** Requests the postponed instances for which `max-instances` has room by now. */
+  async resume(id: ServiceId): Promise<void> {
+    const app = this.#options.apps.get(appIdOf(id))
+    if (app !== undefined) await this.#request(app, app.postponed.requested)
+  }
+
+  /**
+   * Kills a task that has failed its health checks. Marathon starts the replacement while the task is still stopping.
+   * If that would exceed `max-instances`, the count is lowered instead, and raised again when the task has ended.
+   */
+  async replace(appId: string, taskId: string): Promise<void> {
+    const { api, apps, inventory } = this.#options
+    const app = apps.get(appId)
+    const task = app?.tasks.get(taskId)
+    if (app === undefined || task === undefined) return
+    // With more tasks than requested, an earlier call whose response was lost has lowered the count already.
+    const isDecided = task.isRemoved || task.isReplaced || app.activeCount > app.requested
+    if (isDecided || app.countAllowed(app.requested) >= app.requested) {
+      task.isReplaced = true
+      await api.killTask(appId, taskId, { scale: false })
+      return
+    }
+    await app.postponed.change(app.postponed.requested, async () => {
+      try {
+        task.isRemoved = await api.killTask(appId, taskId, { scale: true })
+      } finally {
+        await apps.refresh(appId)
+      }
+    })
+    // Another change to the app would cancel the deployment that performs the kill.
+    await inventory.until(() => !app.tasks.has(taskId) || task.state === 'TASK_KILLING', SETTLE_MS)
   }
 
   /**
@@ -63,8 +96,11 @@ export class AppChanges {
    */
   async lower(id: ServiceId, to: number): Promise<boolean> {
     const app = await this.#options.apps.refresh(appIdOf(id))
-    const count = Math.max(to, app?.activeCount ?? 0)
-    if (app === undefined || count >= app.requested) return false
+    if (app === undefined) return false
+    const isCancelled = app.postponed.cancelAbove(to)
+    app.publish()
+    const count = Math.max(to, app.activeCount)
+    if (count >= app.requested) return isCancelled
     await this.#setCount(app, count)
     return true
   }
@@ -110,6 +146,15 @@ export class AppChanges {
     const deadlineMs = clock.nowMs() + stopMsMaxOf(app)
     for (let polls = 0; clock.nowMs() < deadlineMs && (await api.listDeployments(app.id)).length > 0; polls++)
       await sleep(clock, computeRetryDelayMs(polls), signal)
+  }
+
+  /** Raises the app's count as far as `max-instances` allows, and postpones the other requested instances. */
+  async #request(app: MarathonApp, requested: number): Promise<void> {
+    await app.postponed.change(requested, async () => {
+      const count = app.countAllowed(requested)
+      if (count > app.requested) await this.#setCount(app, count)
+    })
+    if (this.#options.apps.get(app.id) === app) app.publish()
   }
 
   async #setCount(app: MarathonApp, count: number): Promise<void> {

@@ -1,5 +1,11 @@
 import type { Clock, InstanceId, Millis, ServiceId } from '@waiter/base'
-import type { InstanceFacts, Inventory, RemoteInstance } from '@waiter/schedulers/driver'
+import {
+  countAllowed,
+  type InstanceFacts,
+  type Inventory,
+  PostponedStarts,
+  type RemoteInstance,
+} from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { describeEnd } from '../mesos/tasks/describe-end.ts'
 import { appIdOf, instanceIdOf } from './app-spec.ts'
@@ -22,6 +28,8 @@ export interface AppContext {
   readStderrTail(instance: InstanceFacts): Promise<string>
   /** Kills a task, so that Marathon starts another. */
   replace(appId: string, taskId: string): void
+  /** Raises the app's count, because `max-instances` has room for instances that were postponed. */
+  resume(serviceId: ServiceId): void
 }
 
 export interface TrackedTask {
@@ -35,6 +43,8 @@ export interface TrackedTask {
    * True once Marathon has lowered the count for this task. It may still be listed as running during the grace period.
    */
   isRemoved?: boolean
+  /** True once Marathon was asked to kill the task and to start another at the same time. */
+  isReplaced?: boolean
 }
 
 /** Tracks one Marathon app, and reports it to the inventory as a service with instances. */
@@ -44,6 +54,7 @@ export class MarathonApp {
   readonly tasks: Map<string, TrackedTask> = new Map()
   /** True while Waiter is deleting the app. */
   isDeleting = false
+  readonly postponed: PostponedStarts = new PostponedStarts(() => this.#requested)
   readonly #context: AppContext
   readonly #ends = new Map<string, TaskEnd>()
   #definition: ServiceDefinition
@@ -63,6 +74,7 @@ export class MarathonApp {
     return this.#definition
   }
 
+  /** The app's instance count in Marathon. It does not include the postponed instances. */
   get requested(): number {
     return this.#requested
   }
@@ -72,19 +84,31 @@ export class MarathonApp {
     return [...this.tasks.values()].filter(task => !task.isRemoved && task.state !== 'TASK_KILLING').length
   }
 
+  /** Returns the highest count, up to `requested`, with which Marathon stays within `max-instances`. */
+  countAllowed(requested: number): number {
+    return countAllowed({ definition: this.#definition, requested, stopping: this.#countStopping() })
+  }
+
+  /** Counts the tasks that are being killed. Marathon may list them as running, but then they exceed the app's count. */
+  #countStopping(): number {
+    const reachable = [...this.tasks.values()].filter(({ state }) => state !== 'TASK_UNREACHABLE')
+    const known = reachable.filter(task => task.isRemoved || task.state === 'TASK_KILLING' || task.instance?.hasEnded)
+    return Math.max(known.length, reachable.length - this.#requested)
+  }
+
   findTask(id: InstanceId): TrackedTask | undefined {
     return [...this.tasks.values()].find(({ instance }) => instance?.record.instanceId === id && !instance.hasEnded)
   }
 
   redefine(definition: ServiceDefinition): void {
     this.#definition = definition
-    this.#publish()
+    this.publish()
   }
 
   /** Records why Marathon declined the latest offers for this app. */
   setDeclineReasons(reasons: readonly string[]): void {
     this.#declineReasons = reasons
-    this.#publish()
+    this.publish()
   }
 
   /** Keeps the message of an event for the next `apply`, because an app does not list the tasks that have ended. */
@@ -97,11 +121,13 @@ export class MarathonApp {
     this.#requested = app.instances
     this.#placed = Math.min(app.instances, listed.size)
     if (listed.size >= app.instances) this.#declineReasons = []
-    this.#publish()
+    this.publish()
     this.#noteLastFailure(app)
     for (const task of listed.values()) this.#track(task)
     for (const id of new Set([...this.tasks.keys(), ...this.#ends.keys()])) if (!listed.has(id)) this.#finish(id)
+    this.publish()
     this.#context.inventory.wake()
+    if (this.countAllowed(this.postponed.requested) > this.#requested) this.#context.resume(this.serviceId)
   }
 
   /**
@@ -168,11 +194,14 @@ export class MarathonApp {
     }
   }
 
-  #publish(): void {
+  /** Reports the app's counts. The inventory passes them on only if they have changed. */
+  publish(): void {
+    const stopping = this.#countStopping()
     this.#context.inventory.setService({
       definition: this.#definition,
-      requested: this.#requested,
+      requested: this.postponed.requested,
       placed: this.#placed,
+      ...(stopping > 0 && { stopping }),
       ...describeDeclines(this.#declineReasons),
     })
   }

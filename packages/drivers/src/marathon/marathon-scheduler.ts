@@ -77,6 +77,7 @@ export class MarathonScheduler implements Scheduler {
       ...parts,
       readStderrTail: instance => this.#logs.readStderrTail(instance),
       replace: (appId, taskId) => void this.#replace(appId, taskId),
+      resume: serviceId => void this.#resume(serviceId),
     })
     this.#changes = new AppChanges({ ...parts, apps: this.#apps })
     void followMarathon({ ...parts, apps: this.#apps })
@@ -154,12 +155,25 @@ export class MarathonScheduler implements Scheduler {
   /** Kills an unhealthy task so that Marathon replaces it. If that fails, the next read of the app retries. */
   async #replace(appId: string, taskId: string): Promise<void> {
     const { term, signal, log } = this.#options
+    const app = this.#apps.get(appId)
+    if (app === undefined) return
     try {
-      await admit(this.#options, { term })
-      await this.#api.killTask(appId, taskId, { scale: false })
+      app.publish()
+      await this.#change(app.serviceId, { term }, () => this.#changes.replace(appId, taskId))
     } catch (error) {
       if (!signal.aborted)
         log.warn({ err: error, taskId }, 'cannot kill a task that has failed its health checks; retrying later')
+    }
+  }
+
+  /** Starts instances that waited for `max-instances`. If that fails, the next read of the app retries. */
+  async #resume(serviceId: ServiceId): Promise<void> {
+    const { term, signal, log } = this.#options
+    try {
+      await this.#change(serviceId, { term }, () => this.#changes.resume(serviceId))
+    } catch (error) {
+      if (!signal.aborted)
+        log.warn({ err: error, serviceId }, 'cannot start instances that waited for max-instances; retrying')
     }
   }
 }

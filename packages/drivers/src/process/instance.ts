@@ -94,6 +94,8 @@ export class Instance {
   #healthySinceMs: Millis | undefined
   #exit: Exit | null = null
   #ending: Ending | null = null
+  #isKilled = false
+  #isGone = false
   #cancelInspection: CancelTimer | undefined
 
   constructor(context: InstanceContext, setup: InstanceSetup) {
@@ -113,9 +115,14 @@ export class Instance {
     return this.#ending === null
   }
 
-  /** Whether the instance has failed and is being stopped. It still counts towards the instance limit. */
+  /** Whether the instance is ending, but may still have processes. It still counts towards `max-instances`. */
+  get isStopping(): boolean {
+    return this.#ending !== null && !this.#isGone
+  }
+
+  /** Whether the instance is stopping although nobody asked for that, so that it must be replaced. */
   get isFailing(): boolean {
-    return this.#ending?.state === 'failed' && this.record.endedAtMs === null
+    return this.isStopping && !this.#isKilled
   }
 
   /** How long the instance has been in service. */
@@ -161,7 +168,9 @@ export class Instance {
 
   /** Stops the instance on request. Repeated calls wait for the first one to finish. */
   kill(reason: string, graceMs: number): Promise<void> {
-    if (this.#ending === null) this.#stop({ state: 'killed', message: reason, flag: null }, graceMs)
+    if (this.#ending !== null) return this.finished
+    this.#isKilled = true
+    this.#stop({ state: 'killed', message: reason, flag: null }, graceMs)
     return this.finished
   }
 
@@ -387,6 +396,7 @@ export class Instance {
   }
 
   #finish(): void {
+    this.#isGone = true
     if (this.record.endedAtMs === null && this.#ending !== null) this.#settle(this.#ending)
     const ports = [this.record.port, ...this.record.extraPorts]
     // An instance that was never healthy got no requests, so its ports can be reused at once.

@@ -191,7 +191,9 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
     // Lower the count first, so that no replacement starts. Repeated calls lower it only once.
     if (instance.isActive) this.#lower(service)
-    await instance.kill(request.reason, request.graceMs)
+    const finished = instance.kill(request.reason, request.graceMs)
+    this.#publishService(service)
+    await finished
     this.#assertOpen()
     return { kind: 'killed' }
   }
@@ -385,7 +387,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         'cannot save the lowered instance count',
       )
     }
-    this.#request(service, requested)
+    service.requested = requested
   }
 
   #writeService(service: ServiceState, requested: number): void {
@@ -434,9 +436,9 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
     service.requested = 0
     service.cancelRetry?.()
-    this.#publishService(service)
     const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
     const kills = killAll()
+    this.#publishService(service)
     await this.#launcher.settled() // one of them may have spawned a moment ago
     await Promise.all([...kills, ...killAll()])
     if (failure !== undefined) throw failure
@@ -461,6 +463,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const { record } = instance
     const service = this.#services.get(record.serviceId)
     if (service === undefined) return
+    // Watchers must learn that processes may be left before they learn that the instance has ended.
+    if (instance.isStopping) this.#publishService(service)
     if (record.endedAtMs !== null) {
       for (const { serviceId, instanceId } of applyEnded(service, record))
         this.#files.removeInstance(serviceId, instanceId)
@@ -472,6 +476,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const service = this.#services.get(instance.record.serviceId)
     if (service === undefined || this.#isClosed) return
     applyFailure(service, instance, this.#options.clock.nowMs())
+    if (instance.record.endedAtMs === null) this.#publishService(service)
     this.#launcher.reconcile(service)
   }
 
@@ -479,7 +484,9 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   #onFinish({ record }: Instance): void {
     this.#output?.finish(record)
     const service = this.#services.get(record.serviceId)
-    if (service?.running.delete(record.instanceId)) this.#launcher.reconcile(service)
+    if (!service?.running.delete(record.instanceId)) return
+    this.#publishService(service)
+    this.#launcher.reconcile(service)
   }
 
   #list(): readonly ServiceRecord[] {

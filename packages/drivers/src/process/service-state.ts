@@ -1,6 +1,12 @@
 import type { CancelTimer, InstanceId, Millis, WaiterError } from '@waiter/base'
 import type { InstanceRecord, NoRoom, ServiceRecord } from '@waiter/schedulers'
-import { computeBackoffMs, keepNewestEnded, REST_AFTER_MS, SUCCESS_HEALTHY_MS } from '@waiter/schedulers/driver'
+import {
+  computeBackoffMs,
+  countAllowed,
+  keepNewestEnded,
+  REST_AFTER_MS,
+  SUCCESS_HEALTHY_MS,
+} from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Instance } from './instance.ts'
 
@@ -63,18 +69,25 @@ export function countActive(service: ServiceState): number {
   return active
 }
 
+function countStopping(service: ServiceState): number {
+  let stopping = 0
+  for (const instance of service.running.values()) if (instance.isStopping) stopping += 1
+  return stopping
+}
+
 /**
- * Counts the instances to start now. A failed instance is replaced while it is still stopping, unless that would exceed
+ * Counts the instances to start now. An instance starts while others are still stopping, unless that would exceed
  * `max-instances`.
  *
- * @param isAlone true if no other host runs instances of the service, which would also count towards the limit
+ * @param isAlone false if other hosts may run instances of the service. This host cannot count those, so it replaces a
+ *   failed instance only after its last process has exited.
  */
 export function countMissing(service: ServiceState, isAlone: boolean): number {
   const { requested, definition, running, pending } = service
   let failing = 0
   for (const instance of running.values()) if (instance.isFailing) failing += 1
-  const most = isAlone ? Math.max(requested, definition.effective['max-instances']) : requested
-  return Math.max(0, Math.min(requested, most - failing) - pending - countActive(service))
+  const allowed = countAllowed({ definition, requested, stopping: countStopping(service) })
+  return Math.max(0, Math.min(allowed, isAlone ? requested : requested - failing) - pending - countActive(service))
 }
 
 /** Counts the running instances of all services. */
@@ -107,7 +120,14 @@ const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
 export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'instances'> {
   const { definition, requested, problem } = service
   const lacksPorts = problem?.code === 'WTR_NO_FREE_PORT' && countActive(service) < requested
-  return { definition, requested, startTrouble: problem?.message ?? null, ...(lacksPorts && { noRoom: NO_PORTS }) }
+  const stopping = countStopping(service)
+  return {
+    definition,
+    requested,
+    startTrouble: problem?.message ?? null,
+    ...(lacksPorts && { noRoom: NO_PORTS }),
+    ...(stopping > 0 && { stopping }),
+  }
 }
 
 /** Adds the record of an ended instance. Returns the records that are evicted to stay within the limit. */

@@ -7,6 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { DemandRecorder } from './demand-recorder.ts'
 import { FairShares } from './fair-shares.ts'
+import { InstanceLimit } from './instance-limit.ts'
 import { PlatformShares } from './platform-shares.ts'
 import { carryOut } from './scale-actions.ts'
 import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
@@ -26,6 +27,7 @@ export class Autoscaler {
   readonly #state: LeaderState
   readonly #shares: FairShares | undefined
   readonly #platformShares: PlatformShares
+  readonly #limit: InstanceLimit
 
   constructor(state: LeaderState) {
     const { capacity } = state.settings
@@ -34,6 +36,7 @@ export class Autoscaler {
     this.#history = new ScalingHistory(state)
     this.#shares = capacity && new FairShares(state, capacity)
     this.#platformShares = new PlatformShares(state)
+    this.#limit = new InstanceLimit(state)
   }
 
   /** Sets and returns the number of instances with which a service is created. */
@@ -80,6 +83,7 @@ export class Autoscaler {
    */
   decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis, floor: number): Millis {
     const { scaler, lastDecision: last } = service
+    this.#limit.shortenDrains(service, nowMs)
     if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
     const notBeforeMs = this.earliestDecisionMs(service, last, nowMs)
     if (nowMs < notBeforeMs) return notBeforeMs
@@ -97,10 +101,17 @@ export class Autoscaler {
       return Number.POSITIVE_INFINITY
     const wish = scaler.decide(spec, snapshot, traffic, nowMs)
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
-    const decision = this.#withinShare(service, isColdStart ? COLD_START : wish, expired.size > 0)
+    const limit = this.#limit.limitOf(service)
+    const allowed =
+      wish.scaleTo > limit ? decisionOf(snapshot.requested, limit, describeLimit(limit, expired.size)) : wish
+    const decision = this.#withinShare(service, isColdStart ? COLD_START : allowed, expired.size > 0)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
-    if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired })
+    if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
     const retryMs = nowMs + settings.decisionIntervalMs
+    if (expired.size > 0 && wish.scaleTo > limit && decision.scaleTo === limit && decision.amount === 0) {
+      this.#limit.stopExpired(service, expired, wish.scaleTo - limit, nowMs)
+      return retryMs
+    }
     if (scaler.policyName === 'waiter')
       return decision.amount === 0 ? Math.max(retryMs, scaler.nextDecisionMs) : retryMs
     const nextMs = Math.min(
@@ -156,6 +167,10 @@ export class Autoscaler {
 
 const NO_INSTANCE = 'A request has arrived, and no instance runs'
 const COLD_START = decisionOf(0, 1, `${NO_INSTANCE}: start 1.`)
+
+function describeLimit(limit: number, expired: number): string {
+  return `The maximum is ${limit}${expired > 0 ? ', so expired instances stop before their replacements start' : ''}.`
+}
 
 function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {
   return loads.outstanding > 0 || nowMs < scaler.expectsRequestUntilMs

@@ -16,12 +16,19 @@ import { countPlaced, noRoomOf } from './share-inputs.ts'
 /** The retry delay after a failed scheduler call. */
 export const RETRY_MS = 1_000
 
+interface Situation {
+  readonly snapshot: ScaleSnapshot
+  readonly expired: ReadonlySet<InstanceId>
+  /** The highest number of instances that the service may have, including those that are being removed. */
+  readonly limit: number
+}
+
 /** Carries out as much of a scaling decision as the limits allow now. */
 export function carryOut(
   state: LeaderState,
   service: ManagedService,
   decision: ScaleDecision,
-  { snapshot, expired }: { readonly snapshot: ScaleSnapshot; readonly expired: ReadonlySet<InstanceId> },
+  { snapshot, expired, limit }: Situation,
 ): void {
   const { settings, clock, startedAtMs } = state
   const nowMs = clock.nowMs()
@@ -43,13 +50,18 @@ export function carryOut(
     memMb: effective.mem,
     limits: settings.limits,
   })
-  if (action.kind === 'scale-up') scaleUp(state, service, action.to, action.reason)
+  if (action.kind === 'scale-up') scaleUp(state, service, action, limit)
   else if (action.kind === 'lower-request') lowerRequest(state, service, action.to, action.reason)
   else if (action.kind === 'kill') remove(state, service, candidates, action)
 }
 
 /** Cancels pending removals first, then starts new instances. */
-function scaleUp(state: LeaderState, service: ManagedService, to: number, reason: string): void {
+function scaleUp(
+  state: LeaderState,
+  service: ManagedService,
+  { to, reason }: { readonly to: number; readonly reason: string },
+  limit: number,
+): void {
   const { scheduler, fence, log } = state
   const wanted = to + service.pendingRemovals
   let spared = 0
@@ -58,8 +70,8 @@ function scaleUp(state: LeaderState, service: ManagedService, to: number, reason
     service.endRemoval(instanceId)
     spared += 1
   }
-  log.info({ serviceId: service.id, to, spared, reason }, 'scaling up')
-  const target = Math.max(service.requested, wanted - spared)
+  const target = Math.max(service.requested, Math.min(limit, wanted - spared))
+  if (spared > 0 || target > service.requested) log.info({ serviceId: service.id, to, spared, reason }, 'scaling up')
   if (target === service.requested) return
   changeRequested(state, service, 'scale', async () => {
     await scheduler.scale(service.id, target, fence)

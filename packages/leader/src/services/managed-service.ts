@@ -131,6 +131,8 @@ export class ManagedService {
    * matters only if it exceeds the number of running instances.
    */
   placed = 0
+  /** The number of instances that may still have processes although they have failed or were told to stop. */
+  stopping = 0
   #isGettingRoom = false
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
@@ -466,12 +468,13 @@ export class ManagedService {
 
   /** Applies the instance counts that the scheduler reports. */
   setRequested(state: Omit<ServiceRecord, 'definition' | 'instances'>): void {
-    const { requested, startTrouble, startError, noRoom, placed = 0 } = state
+    const { requested, startTrouble, startError, noRoom, placed = 0, stopping = 0 } = state
     this.requested = requested
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
     this.noRoom = noRoom
     this.placed = placed
+    this.stopping = stopping
     this.#changeFigures()
   }
 

@@ -5,10 +5,10 @@ export interface Removal {
   readonly reason: string
   readonly sinceMs: Millis
   isStopping: boolean
-  /** A user asked to stop this instance, so rising load does not cancel the removal. */
+  /** A user asked to stop this instance, or it must make way for its replacement, so rising load does not cancel the removal. */
   readonly isFinal?: boolean
   /** The deadline for in-flight requests. If absent, the configured drain timeout applies. */
-  readonly drainUntilMs?: Millis
+  drainUntilMs?: Millis
   /** True once routers were told to close the instance's WebSockets, because its drain time is nearly over. */
   isClosing?: boolean
   /**

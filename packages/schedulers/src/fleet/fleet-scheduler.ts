@@ -13,9 +13,11 @@ import type {
   Scheduler,
   SchedulerEvent,
 } from '../scheduler.ts'
+import { serviceIdOf } from '../scheduler-mirror.ts'
 import { schedulerClock } from '../clock.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { FailedStarts } from './failed-starts.ts'
+import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
 import { FleetView } from './fleet-view.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS, type HostContact } from './host-contact.ts'
 import { type FleetHost, HostFollower } from './host-follower.ts'
@@ -64,6 +66,7 @@ export class FleetScheduler implements Scheduler {
   readonly #view: FleetView
   readonly #reports: AwaitedReports
   readonly #placement: Placement
+  readonly #limit: FleetLimit
   readonly #mover: ServiceMover
   /** Serializes the calls that change a service's count. */
   readonly #turns = new Map<ServiceId, Promise<void>>()
@@ -92,7 +95,7 @@ export class FleetScheduler implements Scheduler {
       log: this.#log,
     }
     this.#placement = new Placement(shared)
-    this.#mover = new ServiceMover({
+    const parts: FleetLimitOptions = {
       ...shared,
       view: this.#view,
       placement: this.#placement,
@@ -100,7 +103,9 @@ export class FleetScheduler implements Scheduler {
         const fence = this.#fence
         if (fence !== undefined) await this.#inTurn(id, fence, () => work(fence))
       },
-    })
+    }
+    this.#limit = new FleetLimit(parts)
+    this.#mover = new ServiceMover({ ...parts, limit: this.#limit })
   }
 
   /** Sets the hosts of the cluster. A host that is no longer listed is removed permanently, with its instances. */
@@ -147,7 +152,7 @@ export class FleetScheduler implements Scheduler {
       if (this.#view.counts(definition.id)) return
       for (const ids of this.#forgotten.values()) ids.delete(definition.id)
       this.#view.define(definition)
-      await this.#placement.start(definition, count, fence)
+      await this.#limit.start(definition, count, fence)
     })
   }
 
@@ -157,7 +162,7 @@ export class FleetScheduler implements Scheduler {
       if (service === undefined)
         throw schedulerError('WTR_NO_SUCH_SERVICE', `No host of the scheduler ${this.name} knows the service ${id}.`)
       const missing = to - service.requested
-      if (missing > 0) await this.#placement.start(service.definition, missing, fence)
+      if (missing > 0) await this.#limit.start(service.definition, missing, fence)
     })
   }
 
@@ -168,7 +173,12 @@ export class FleetScheduler implements Scheduler {
   async lower(id: ServiceId, to: number, fence: Fence): Promise<boolean> {
     let isLowered = false
     await this.#inTurn(id, fence, async () => {
-      let surplus = (this.#view.describe(id)?.requested ?? 0) - to
+      const service = this.#view.describe(id)
+      if (service === undefined || service.requested <= to) return
+      const postponed = this.#view.postponed(id)
+      let surplus = Math.max(0, service.requested - to - postponed)
+      this.#view.setPostponed(service.definition, Math.max(0, postponed - (service.requested - to)))
+      isLowered = postponed > 0
       for (const follower of this.#holdersOf(id)) {
         const count = Math.min(surplus, countMissing(follower, id))
         const lowered =
@@ -251,6 +261,7 @@ export class FleetScheduler implements Scheduler {
   stop(): void {
     this.#isStopped = true
     this.#cancelFirstWordTimer?.()
+    this.#limit.stop()
     this.#mover.stop()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
@@ -280,6 +291,7 @@ export class FleetScheduler implements Scheduler {
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
     if (this.#isReady) this.#view.hostLeft(follower, this.#clock.wallMs())
+    this.#reviewLimits()
     this.#reports.wake()
   }
 
@@ -299,6 +311,8 @@ export class FleetScheduler implements Scheduler {
         this.#view.publishInstance(follower, event.instance)
         this.#mover.noteInstance(follower, event.instance)
     }
+    if (event.kind === 'listing') this.#reviewLimits()
+    else this.#limit.noteChange(serviceIdOf(event))
     this.#reports.wake()
   }
 
@@ -352,7 +366,12 @@ export class FleetScheduler implements Scheduler {
   #onContact(follower: HostFollower): void {
     if (this.#isReady && follower.contact !== 'up') this.#view.publishHost(follower)
     this.#judgeDraining()
+    this.#reviewLimits()
     this.#reports.wake()
+  }
+
+  #reviewLimits(): void {
+    for (const id of this.#view.postponedIds) this.#limit.noteChange(id)
   }
 
   #beginIfComplete(): void {

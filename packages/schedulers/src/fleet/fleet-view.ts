@@ -20,6 +20,11 @@ export class FleetView {
    * instead of the temporarily changing sum over the hosts.
    */
   readonly #counts = new Map<ServiceId, number>()
+  /**
+   * The number of requested instances that no host was asked for yet, because stopping instances still fill
+   * `max-instances`. A new leader does not see them, and scales the service up again.
+   */
+  readonly #postponed = new Map<ServiceId, number>()
 
   constructor(followers: ReadonlyMap<string, HostFollower>) {
     this.#followers = followers
@@ -35,7 +40,7 @@ export class FleetView {
 
   /** Whether a host runs the service or was asked to. Hosts that were declared dead are ignored. */
   counts(id: ServiceId): boolean {
-    if (this.#orphans.has(id) || this.#counts.has(id)) return true
+    if (this.#isKept(id)) return true
     return [...this.#followers.values()].some(({ mirror, contact }) => contact !== 'given-up' && mirror.has(id))
   }
 
@@ -47,8 +52,27 @@ export class FleetView {
     return this.#definitions.get(id)
   }
 
+  get postponedIds(): Iterable<ServiceId> {
+    return this.#postponed.keys()
+  }
+
+  postponed(id: ServiceId): number {
+    return this.#postponed.get(id) ?? 0
+  }
+
+  setPostponed(definition: ServiceDefinition, count: number): void {
+    const { id } = definition
+    if (count === this.postponed(id)) return
+    if (!this.#definitions.has(id)) this.define(definition)
+    if (count > 0) this.#postponed.set(id, count)
+    else this.#postponed.delete(id)
+    if (!this.counts(id)) this.#orphans.set(id, definition)
+    this.publishService(id)
+  }
+
   /** Removes a deleted service. */
   forget(id: ServiceId): void {
+    this.#postponed.delete(id)
     this.#orphans.delete(id)
     this.#definitions.delete(id)
     this.publishService(id)
@@ -57,8 +81,9 @@ export class FleetView {
   /** Returns the service's state across all hosts, or undefined if the service is unknown. */
   describe(id: ServiceId): ServiceRecord | undefined {
     let definition = this.#definitions.get(id) ?? this.#orphans.get(id)
-    let isKnown = this.#orphans.has(id) || this.#counts.has(id)
-    let requested = 0
+    let isKnown = this.#isKept(id)
+    let requested = this.postponed(id)
+    let stopping = 0
     let startTrouble: string | null = null
     let noRoom: NoRoom | undefined
     const instances: InstanceRecord[] = []
@@ -70,6 +95,7 @@ export class FleetView {
       for (const record of part.instances) instances.push(this.#decorate(follower, record))
       if (follower.contact === 'given-up') continue
       requested += part.requested
+      stopping += follower.mirror.stopping(id)
       startTrouble ??= part.startTrouble ?? null
       noRoom ??= part.noRoom
     }
@@ -79,6 +105,7 @@ export class FleetView {
       requested: this.#counts.get(id) ?? requested,
       startTrouble,
       ...(noRoom && { noRoom }),
+      ...(stopping > 0 && { stopping }),
       instances,
     }
   }
@@ -118,6 +145,9 @@ export class FleetView {
 
   publishInstance(follower: HostFollower, record: InstanceRecord): void {
     this.#hub.publish({ kind: 'instance', instance: this.#decorate(follower, record) })
+    // A host of an earlier release sends no other event when the number of its stopping instances falls.
+    if (record.endedAtMs !== null && follower.mirror.find(record.serviceId)?.stopping === undefined)
+      this.publishService(record.serviceId)
   }
 
   /** Republishes all services and instances of a host whose reachability has changed. */
@@ -151,12 +181,17 @@ export class FleetView {
     }
   }
 
+  /** Whether the service stays listed even if no host has it. */
+  #isKept(id: ServiceId): boolean {
+    return this.#orphans.has(id) || this.#counts.has(id) || this.#postponed.has(id)
+  }
+
   #isOnAHost(id: ServiceId): boolean {
     return [...this.#followers.values()].some(({ mirror }) => mirror.has(id))
   }
 
   #list(): readonly ServiceRecord[] {
-    const ids = new Set(this.#orphans.keys())
+    const ids = new Set([...this.#orphans.keys(), ...this.#postponed.keys()])
     for (const { mirror } of this.#followers.values()) for (const id of mirror.serviceIds) ids.add(id)
     return [...ids].flatMap(id => this.describe(id) ?? [])
   }

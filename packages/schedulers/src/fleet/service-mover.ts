@@ -1,8 +1,8 @@
 import type { CancelTimer, ServiceId } from '@waiter/base'
 import type { Fence, InstanceRecord, ServiceRecord } from '../scheduler.ts'
-import type { FleetView } from './fleet-view.ts'
+import type { FleetLimit, FleetLimitOptions } from './fleet-limit.ts'
 import type { HostFollower } from './host-follower.ts'
-import { countMissing, type Placement, type PlacementOptions } from './placement.ts'
+import { countMissing } from './placement.ts'
 
 /** A service that has never become healthy on a host is moved to another after this many consecutive failures. */
 const FAILURES_BEFORE_MOVE = 2
@@ -12,14 +12,8 @@ const FAILURES_BEFORE_MOVE = 2
  */
 const PASS_ON_MS = 1_000
 
-export interface ServiceMoverOptions extends PlacementOptions {
-  readonly view: FleetView
-  readonly placement: Placement
-  /**
-   * Runs `work` once the pending changes to the service have finished. It skips `work` until the leader has issued its
-   * first command, because the leader's term (`fence`) is unknown before that.
-   */
-  inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void>
+export interface ServiceMoverOptions extends FleetLimitOptions {
+  readonly limit: FleetLimit
 }
 
 /** Moves instances that fail to start on one host to another host. The service's requested count stays the same. */
@@ -84,7 +78,7 @@ export class ServiceMover {
       const count = isUp
         ? await this.#options.placement.lowerAt(from, id, countMissing(from, id), fence)
         : await this.#clear(from, service, fence)
-      if (count > 0) await this.#options.placement.start(service.definition, count, fence)
+      if (count > 0) await this.#options.limit.start(service.definition, count, fence)
     })
   }
 
@@ -100,9 +94,12 @@ export class ServiceMover {
     await this.#options.view.whileCounting(id, async () => {
       const count = await this.#options.placement.lowerAt(from, id, countMissing(from, id), fence)
       if (count === 0) return
+      const { limit } = this.#options
+      if (limit.countStartable(service.definition, count) < count)
+        return await limit.start(service.definition, count, fence)
       await this.#options.placement.startAt(to, service.definition, count, fence).catch(async () => {
         this.#options.failedStarts.note(id, to.host.hostId, this.#options.clock.nowMs())
-        await this.#options.placement.start(service.definition, count, fence)
+        await limit.start(service.definition, count, fence)
       })
     })
   }

@@ -7,7 +7,7 @@
  */
 import assert from 'node:assert/strict'
 import { type ServiceId, WaiterError } from '@waiter/base'
-import type { Fence, Scheduler } from '@waiter/schedulers'
+import type { Fence, InstanceRecord, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { SchedulerView } from './scheduler-view.ts'
 
@@ -362,6 +362,32 @@ const CASES: Readonly<Record<string, (input: CaseInput) => Promise<void>>> = {
     await view.until('the answer is known', () => view.inState('strict', 'starting')[0]?.healthCheckStatus === 404)
   },
 
+  'C23 a stopping instance counts towards max-instances': async ({ scheduler, view, define }) => {
+    await scheduler.create(limitToOne(define('s', 'stubborn')), 1, FENCE)
+    const [old] = await view.untilHealthy('s', 1)
+    assert.ok(old)
+    const beganMs = performance.now()
+    const killing = scheduler.kill({ ...old, graceMs: STOP_MS, reason: 'idle' }, FENCE)
+    await view.until('the lower count', () => view.services.get('s')?.requested === 0)
+    await scheduler.scale('s', 1, FENCE)
+    await view.until('the higher count', () => view.services.get('s')?.requested === 1)
+    await untilSuccessor(view, old, beganMs)
+    await killing
+    await view.until('none is stopping', () => view.services.get('s')?.stopping === undefined)
+    assert.equal(view.services.get('s')?.requested, 1)
+  },
+
+  'C24 the instances of a deleted service count when it is created again': async ({ scheduler, view, define }) => {
+    const definition = limitToOne(define('s', 'stubborn'))
+    await scheduler.create(definition, 1, FENCE)
+    const [old] = await view.untilHealthy('s', 1)
+    assert.ok(old)
+    const beganMs = performance.now()
+    const orders = Promise.all([scheduler.delete('s', FENCE), scheduler.create(definition, 1, FENCE)])
+    await untilSuccessor(view, old, beganMs)
+    await orders
+  },
+
   'C18 instances and counts survive a restart of Waiter, and so does the fence': async ({
     subject,
     scheduler,
@@ -392,6 +418,19 @@ const GRACE_SECS = 2
 function checkOften(definition: ServiceDefinition): ServiceDefinition {
   const changes = { 'health-check-interval-secs': 0.1, 'grace-period-secs': GRACE_SECS }
   return { ...definition, effective: { ...definition.effective, ...changes } }
+}
+
+/** The time for which a `stubborn` instance outlives SIGTERM at least. */
+const STOP_MS = 500
+
+function limitToOne(definition: ServiceDefinition): ServiceDefinition {
+  return { ...definition, effective: { ...definition.effective, 'max-instances': 1 } }
+}
+
+/** Waits for the instance after a `stubborn` one, and checks that it did not start while that one could still run. */
+async function untilSuccessor(view: SchedulerView, old: InstanceRecord, stoppedAtMs: number): Promise<void> {
+  await view.until('another instance', () => view.instances('s').some(it => it.instanceId !== old.instanceId))
+  assert.ok(performance.now() - stoppedAtMs >= STOP_MS - 1, 'the next instance waited for the end of the old one')
 }
 
 function hasCode(code: string): (error: unknown) => boolean {

@@ -1,9 +1,20 @@
 import { BoundedMap, type Clock, type Logger, type Millis, type ServiceId } from '@waiter/base'
+import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import type { ServiceDefinition } from '@waiter/services'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
 import { findNoRoom } from './find-no-room.ts'
-import { countRequested, createService, findTrouble, isPlaced, type KubeService, stayingPods } from './kube-service.ts'
+import {
+  countRequested,
+  createService,
+  findTrouble,
+  isPlaced,
+  isRemoved,
+  type KubeService,
+  owns,
+  stayingPods,
+} from './kube-service.ts'
 import { readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
@@ -15,11 +26,19 @@ import { isLackOfRoom, toStartError } from './trouble.ts'
  */
 const TOMBSTONES_MAX = 10_000
 
+/**
+ * A pod that is still terminating this long after its grace period is on a node that cannot be reached. It stops
+ * counting towards `max-instances`.
+ */
+const TERMINATING_MS_MAX = 60_000
+
 export interface ClusterCacheOptions extends InstanceContext {
   readonly policy: AdoptionPolicy
   readonly capacityWaitMs: number
   readonly clock: Clock
   readonly log: Logger
+  /** Called after a service was reported. */
+  onReport(service: KubeService): void
 }
 
 /**
@@ -90,6 +109,7 @@ export class ClusterCache {
     if (service === undefined) return
     this.#serviceOfUid.delete(uid)
     service.set = undefined
+    service.postponed.cancelAbove(0)
     this.#sync(service)
   }
 
@@ -157,6 +177,7 @@ export class ClusterCache {
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
+      service.stopping = this.countStopping(service, definition)
       inventory.setService({
         definition,
         requested: countRequested(service),
@@ -164,9 +185,25 @@ export class ClusterCache {
         startTrouble: trouble?.message ?? null,
         startError: trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null,
         ...(noRoom && { noRoom }),
+        ...(service.stopping > 0 && { stopping: service.stopping }),
       })
+      this.#options.onReport(service)
     }
     inventory.wake()
+  }
+
+  /** Counts the pods that are stopping or must be stopped, including those of the service's former ReplicaSets. */
+  countStopping(service: KubeService, { effective }: ServiceDefinition): number {
+    const overdueMs = this.#options.clock.nowMs() - computeStopGraceMs(effective) - TERMINATING_MS_MAX
+    let count = 0
+    for (const { facts, instance, seenAtMs } of service.pods.values()) {
+      if (facts.node === null || facts.isFinished || facts.isNodeLost) continue
+      const isDoomed = owns(service, facts)
+        ? isRemoved(service, facts) || instance?.hasEnded
+        : this.#tombstones.get(facts.ownerUid ?? '') !== undefined
+      if ((facts.isTerminating || isDoomed) && seenAtMs > overdueMs) count += 1
+    }
+    return count
   }
 
   #sync(service: KubeService): void {

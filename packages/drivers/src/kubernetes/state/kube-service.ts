@@ -1,5 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { RemoteInstance } from '@waiter/schedulers/driver'
+import { PostponedStarts, type RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PodFacts } from './read-pod.ts'
 import type { SetFacts } from './read-replica-set.ts'
@@ -38,22 +38,28 @@ export interface KubeService {
   readonly pods: Map<string, PodEntry>
   /** The `uid` of each pod that the leader has asked to remove, until the replica count is lowered. */
   readonly pendingRemovals: Set<string>
+  readonly postponed: PostponedStarts
+  /** The number of pods that are stopping or must be stopped, as of the last report. */
+  stopping: number
   lacksRoomSinceMs: Millis | undefined
   /** When the controller was last made to retry pods that a quota had refused. */
   retriedAtMs: Millis
 }
 
 export function createService(id: ServiceId): KubeService {
-  return {
+  const service: KubeService = {
     id,
     set: undefined,
     setSeenAtMs: 0,
     definition: undefined,
     pods: new Map(),
     pendingRemovals: new Set(),
+    postponed: new PostponedStarts(() => service.set?.replicas ?? 0),
+    stopping: 0,
     lacksRoomSinceMs: undefined,
     retriedAtMs: 0,
   }
+  return service
 }
 
 /** Anybody who can create pods can copy labels and annotations, so only pods of the service's ReplicaSet count. */
@@ -97,12 +103,13 @@ export function isServing(entry: PodEntry): boolean {
 }
 
 /**
- * Returns the replica count minus the pods whose removal is in progress. The leader lowers its own count as soon as it
+ * Returns the replica count plus the postponed pods, minus the pods whose removal is in progress.
+ * The leader lowers its own count as soon as it
  * requests a removal, so reporting the ReplicaSet's unchanged count would wrongly raise it again.
  */
-export function countRequested({ set, pendingRemovals }: KubeService): number {
+export function countRequested({ set, postponed, pendingRemovals }: KubeService): number {
   if (set === undefined) return 0
-  return Math.max(0, set.replicas - [...pendingRemovals].filter(uid => !set.removed.has(uid)).length)
+  return Math.max(0, postponed.requested - [...pendingRemovals].filter(uid => !set.removed.has(uid)).length)
 }
 
 /** Finds out why pods do not start. `isBlocked` is true if no pod is making progress. */

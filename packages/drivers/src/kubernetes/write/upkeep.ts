@@ -10,6 +10,7 @@ import { activePods, isRemoved, type KubeService, type PodEntry } from '../state
 import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
 import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
+import { exceedsLimit } from './pod-limit.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets } from './replica-sets.ts'
 
@@ -68,7 +69,9 @@ export class Upkeep {
     let failures = 0
     while (!signal.aborted) {
       this.#wake = new AbortController()
-      for (const service of cache.services.values()) if (service.lacksRoomSinceMs !== undefined) cache.report(service)
+      for (const service of cache.services.values())
+        if (service.lacksRoomSinceMs !== undefined || service.stopping > 0 || !service.postponed.isEmpty)
+          cache.report(service)
       const error = watch.outage === null ? await runAll(this.#listTasks()) : undefined
       failures = error === undefined ? 0 : failures + 1
       if (failures === 1 && !signal.aborted)
@@ -111,7 +114,8 @@ export class Upkeep {
   #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {
     const { pods, confirmTerm } = this.#options
     // Delete the pod if the controller skipped it in a scale-down, or if its instance has failed its health checks.
-    const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded
+    // At `max-instances`, `PodLimit` removes a failed pod instead, so that the controller does not replace it yet.
+    const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded && !exceedsLimit(service)
     if (mustGo) return () => confirmTerm().then(() => pods.delete(facts))
     if (instance === undefined) return undefined
     // Record the health on the pod, so that the next leader can route to the instance before checking it.

@@ -1,7 +1,7 @@
 import type { Clock } from '@waiter/base'
 import type { Offer } from '../api/messages.ts'
 import type { Subscription } from '../api/subscription.ts'
-import { countActive, type Service, type ServiceTable } from '../state/service-table.ts'
+import type { Service, ServiceTable } from '../state/service-table.ts'
 import type { Reconciler } from '../tasks/reconciler.ts'
 import { createTaskInfo, type TaskSettings } from '../tasks/task-info.ts'
 import { createStoredTask } from '../tasks/task-records.ts'
@@ -79,7 +79,9 @@ export class OfferLoop {
     const offers = [...this.#offers.values()]
     this.#offers.clear()
     const postponed = this.#askAboutReturnedTasks(offers)
-    const demands = services.waiting().flatMap(service => (postponed.has(service) ? [] : toDemand(service)))
+    const demands = services
+      .waiting()
+      .flatMap(service => (postponed.has(service) ? [] : toDemand(service, services.countMissing(service))))
     const usable = offers.filter(offer => !isMaintenanceDue(offer.unavailability, clock.wallMs()))
     const placements = placeTasks(usable, demands, Math.random)
     const calls = placements.map(placement => this.#launch(placement))
@@ -149,7 +151,7 @@ export class OfferLoop {
   }
 }
 
-function toDemand(service: Service): Demand<Service> {
+function toDemand(service: Service, missing: number): Demand<Service> {
   const agentIds = Array.from(service.tasks, ({ stored }) => stored.agentId)
-  return { service, needs: service.definition.effective, missing: service.requested - countActive(service), agentIds }
+  return { service, needs: service.definition.effective, missing, agentIds }
 }

@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock, Millis, ServiceId } from '@waiter/base'
 import type { PlatformResource, ServiceRecord } from '@waiter/schedulers'
-import type { Inventory, RemoteInstance } from '@waiter/schedulers/driver'
+import { countAllowed, type Inventory, type RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { StoredService, StoredTask } from './framework-store.ts'
 
@@ -50,6 +50,8 @@ export class ServiceTable {
   /** The time at which each service began to wait, oldest first. */
   readonly #waiting = new Map<Service, Millis>()
   readonly #alarms = new Map<Service, CancelTimer>()
+  /** The ids of the tasks whose kill Mesos has not confirmed yet. Their service may have been deleted. */
+  readonly #killing = new Map<ServiceId, Set<string>>()
   readonly #inventory: Inventory
   readonly #clock: Clock
   readonly #onChange: () => void
@@ -80,12 +82,34 @@ export class ServiceTable {
     this.#inventory.removeService(service.definition.id)
   }
 
+  /** Records that a task is being killed, or that Mesos has reported it as ended or unreachable. */
+  setKilling(taskId: string, isKilling: boolean): void {
+    const id = taskId.slice(0, taskId.lastIndexOf('.'))
+    const taskIds = this.#killing.get(id) ?? new Set()
+    if (isKilling) this.#killing.set(id, taskIds.add(taskId))
+    else if (taskIds.delete(taskId) && taskIds.size === 0) this.#killing.delete(id)
+    const service = this.#services.get(id)
+    if (service !== undefined) this.refresh(service)
+  }
+
+  /** Counts the tasks to launch. Tasks that are still stopping count towards `max-instances`. */
+  countMissing(service: Service): number {
+    return countAllowed({ ...service, stopping: this.#countStopping(service) }) - countActive(service)
+  }
+
+  #countStopping({ definition, tasks }: Service): number {
+    const taskIds = new Set(this.#killing.get(definition.id))
+    for (const { stopReason, stored } of tasks)
+      if (stopReason !== undefined && !stored.isUnreachable) taskIds.add(stored.id)
+    return taskIds.size
+  }
+
   /** Must be called after each change of a service or its tasks. */
   refresh(service: Service): void {
     const { definition, requested, startsFromMs, startError } = service
     if (this.#services.get(definition.id) !== service) return
     const nowMs = this.#clock.nowMs()
-    const isShort = countActive(service) < requested
+    const isShort = this.countMissing(service) > 0
     const isWaiting = isShort && nowMs >= startsFromMs
     const sinceMs = this.#waiting.get(service) ?? nowMs
     if (isWaiting) this.#waiting.set(service, sinceMs)
@@ -100,7 +124,9 @@ export class ServiceTable {
       )
     const trouble =
       isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
-    this.#inventory.setService({ definition, requested, placed: countActive(service), ...trouble, startError })
+    const stopping = this.#countStopping(service)
+    const counts = { requested, placed: countActive(service), ...(stopping > 0 && { stopping }) }
+    this.#inventory.setService({ definition, ...counts, ...trouble, startError })
     this.#onChange()
   }
 

@@ -91,7 +91,7 @@ export class TaskTracker {
     const { id } = task.stored
     task.instance?.detach()
     await store.removeTask(id)
-    if (this.tasks.has(id)) this.#kill(nameOf(task.stored))
+    if (this.tasks.has(id)) this.#kill(nameOf(task.stored), task.stored.isUnreachable)
     await inventory.until(
       () => !this.tasks.has(id),
       computeStopGraceMs(task.service.definition.effective) + CONFIRMATION_MS_MAX,
@@ -111,7 +111,7 @@ export class TaskTracker {
     // running.
     if (task?.instance !== undefined && (state === 'TASK_ERROR' || status.reason === 'REASON_INVALID_OFFERS')) return
     const isAlive = isKillable(phaseOf(state))
-    if (!isAlive) this.pendingKills.delete(task_id.value)
+    if (!isAlive && this.pendingKills.delete(task_id.value)) this.#options.services.setKilling(task_id.value, false)
     if (task === undefined) {
       if (isAlive) this.#kill({ task_id, agent_id })
     } else if (task.stopReason === undefined) this.#advance(task, status)
@@ -187,8 +187,8 @@ export class TaskTracker {
 
   #giveUp(task: Task): void {
     this.#backOff(task)
+    this.#kill(nameOf(task.stored), task.stored.isUnreachable)
     this.#forget(task)
-    this.#kill(nameOf(task.stored))
   }
 
   /** Retries a lost launch, for example after a rescinded offer. This does not count as a failure of the service. */
@@ -237,9 +237,10 @@ export class TaskTracker {
     inventory.wake()
   }
 
-  #kill(name: TaskName): void {
+  #kill(name: TaskName, isUnreachable = false): void {
     if (this.pendingKills.has(name.task_id.value)) return
     this.pendingKills.set(name.task_id.value, name)
+    if (!isUnreachable) this.#options.services.setKilling(name.task_id.value, true)
     this.#options.sendKill(name)
   }
 

@@ -11,7 +11,7 @@ import {
   type ServiceRecord,
   schedulerClock,
 } from '@waiter/schedulers'
-import { keepNewestEnded } from '@waiter/schedulers/driver'
+import { computeStopGraceMs, countAllowed, keepNewestEnded } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { createInstanceRecord } from './instance-record.ts'
 
@@ -60,6 +60,8 @@ export class MemoryMachine {
   readonly #restartMs: number
   /** The services whose instances are waiting for capacity, longest wait first. */
   readonly #refused = new Map<ServiceId, NoRoom>()
+  /** For each service, the number of instances that are listed as killed, but whose time to stop has not passed yet. */
+  readonly #stopping = new Map<ServiceId, number>()
   readonly #listeners = new Set<(event: SchedulerEvent) => void>()
   #started = 0
   #term: Term = 0
@@ -87,7 +89,7 @@ export class MemoryMachine {
     return [...this.services.values()].map(({ definition, requested, running, ended }) => ({
       definition,
       requested,
-      ...this.#refusalOf(definition.id),
+      ...this.#detailsOf(definition.id),
       instances: [...running.values(), ...ended],
     }))
   }
@@ -156,11 +158,13 @@ export class MemoryMachine {
   }
 
   /** Deletes a service, and returns how long its instances take to stop. */
-  delete(id: ServiceId, graceMs = 0): number {
+  delete(id: ServiceId): number {
     const service = this.services.get(id)
     if (service === undefined) return 0
+    const graceMs = computeStopGraceMs(service.definition.effective)
     let tookMs = 0
     this.#refused.delete(id)
+    service.requested = 0
     for (const instance of [...service.running.values()])
       tookMs = Math.max(tookMs, this.#stop(service, instance, graceMs, 'Service deleted'))
     this.services.delete(id)
@@ -221,7 +225,8 @@ export class MemoryMachine {
     const service = this.services.get(id)
     if (service === undefined) return
     this.#publishService(service)
-    for (let missing = service.requested - service.running.size; missing > 0; missing--) {
+    const allowed = countAllowed({ ...service, ...this.#detailsOf(id) })
+    for (let missing = allowed - service.running.size; missing > 0; missing--) {
       const noRoom = this.program.refuses?.(service.definition)
       if (noRoom !== undefined) {
         this.#refused.set(id, noRoom)
@@ -233,9 +238,15 @@ export class MemoryMachine {
     if (this.#refused.delete(id)) this.#publishService(service)
   }
 
-  #refusalOf(id: ServiceId): Pick<ServiceRecord, 'noRoom'> | undefined {
+  /** Counts the instances that are listed as killed, but still take their time to stop. */
+  countStopping(id: ServiceId): number {
+    return this.#stopping.get(id) ?? 0
+  }
+
+  #detailsOf(id: ServiceId): Pick<ServiceRecord, 'noRoom' | 'stopping'> {
     const noRoom = this.#refused.get(id)
-    return noRoom && { noRoom }
+    const stopping = this.countStopping(id)
+    return { ...(noRoom && { noRoom }), ...(stopping > 0 && { stopping }) }
   }
 
   #start({ definition: { id } }: MemoryService): void {
@@ -247,8 +258,18 @@ export class MemoryMachine {
     this.program.started?.(instance)
   }
 
-  #stop({ definition }: MemoryService, instance: InstanceRecord, graceMs: number, message: string): number {
-    const tookMs = this.program.stopMs?.(definition, graceMs) ?? 0
+  #stop(service: MemoryService, instance: InstanceRecord, graceMs: number, message: string): number {
+    const { id } = service.definition
+    const tookMs = this.program.stopMs?.(service.definition, graceMs) ?? 0
+    if (tookMs > 0) {
+      this.#stopping.set(id, this.countStopping(id) + 1)
+      this.#after(tookMs, () => {
+        this.#stopping.set(id, this.countStopping(id) - 1)
+        if (this.countStopping(id) === 0) this.#stopping.delete(id)
+        this.reconcile(id)
+      })
+      this.#publishService(service)
+    }
     this.become(instance, 'killed', { message })
     return tookMs
   }
@@ -259,6 +280,6 @@ export class MemoryMachine {
   }
 
   #publishService({ definition, requested }: MemoryService): void {
-    this.publish({ kind: 'service', definition, requested, ...this.#refusalOf(definition.id) })
+    this.publish({ kind: 'service', definition, requested, ...this.#detailsOf(definition.id) })
   }
 }

@@ -1,0 +1,80 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import { chooseSurplus, LINGERING_REQUEST_MS } from '@waiter/scaling'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { Removal } from '../services/service-ending.ts'
+import { victimCandidatesOf } from '../services/victim-candidates.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** How long streams may stay open on an instance whose successor cannot start before it has stopped. */
+const STREAMS_MS = 30_000
+/** The same time while requests wait for a slot. */
+const AWAITED_STREAMS_MS = 5_000
+/**
+ * The longest time that other requests may run on such an instance while requests wait for a slot. It leaves a minute
+ * of the default queue time-out for the start of the successor.
+ */
+const AWAITED_REQUESTS_MS_MAX = 240_000
+
+/**
+ * Replaces the instances of services that are at their instance limit: the old instance stops first, and requests wait
+ * for the new one. The scheduler delays the new instance until the old one has ended.
+ */
+export class InstanceLimit {
+  readonly #state: LeaderState
+  /** Since when each removal has delayed a start, and since when requests have waited for that start. */
+  readonly #blocking = new WeakMap<Removal, { readonly sinceMs: Millis; awaitedSinceMs: Millis | undefined }>()
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** Returns the highest number of instances that the service may have. */
+  limitOf({ definition }: ManagedService): number {
+    return definition.effective['max-instances']
+  }
+
+  /**
+   * Starts removing up to `count` expired instances, whose replacements do not fit within the limit. Healthy ones are
+   * removed only after earlier replacements have become healthy, and one keeps serving if there are several.
+   */
+  stopExpired(service: ManagedService, expired: ReadonlySet<InstanceId>, count: number, nowMs: Millis): void {
+    const { settings, startedAtMs, log } = this.#state
+    if (service.pendingRemovals > 0 || nowMs < startedAtMs + settings.settleMs) return
+    const candidates = victimCandidatesOf(service, expired, nowMs).filter(({ isExpired }) => isExpired)
+    const victims = candidates.filter(({ health }) => health !== 'healthy').map(({ instanceId }) => instanceId)
+    if (victims.length === 0 && service.healthyCount >= service.requested)
+      victims.push(
+        ...chooseSurplus({
+          instances: candidates,
+          count: Math.min(count, Math.max(1, service.healthyCount - 1)),
+          loadBalancing: service.definition.effective['load-balancing'],
+          nowMs,
+          lingeringRequestMs: LINGERING_REQUEST_MS,
+        }),
+      )
+    if (victims.length === 0) return
+    const reason = `It is being replaced, and stops first because the service may have only ${service.requested}.`
+    log.info({ serviceId: service.id, victims, reason }, 'scaling down')
+    for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, isFinal: true })
+  }
+
+  /** Shortens the drain of instances whose successors cannot start yet, because a stream may never end by itself. */
+  shortenDrains(service: ManagedService, nowMs: Millis): void {
+    const { loads, lastDecision, removals } = service
+    if (removals.size === 0 || (lastDecision?.to ?? 0) + service.pendingRemovals <= this.limitOf(service)) return
+    for (const removal of removals.values()) {
+      if (removal.isStopping || !removal.isFinal) continue
+      const times = this.#blocking.get(removal) ?? { sinceMs: nowMs, awaitedSinceMs: undefined }
+      this.#blocking.set(removal, times)
+      if (loads.waiting > 0) {
+        times.awaitedSinceMs ??= nowMs
+        const patienceMs = Math.min(AWAITED_REQUESTS_MS_MAX, Math.max(LINGERING_REQUEST_MS, 2 * loads.slowestSuccessMs))
+        removal.drainUntilMs ??= Math.min(nowMs + patienceMs, removal.sinceMs + this.#state.settings.drainTimeoutMs)
+      }
+      const awaitedMs = nowMs - (times.awaitedSinceMs ?? nowMs)
+      if (removal.isClosing || (nowMs - times.sinceMs < STREAMS_MS && awaitedMs < AWAITED_STREAMS_MS)) continue
+      removal.isClosing = true
+      this.#state.publish(service)
+    }
+  }
+}

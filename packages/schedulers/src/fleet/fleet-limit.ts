@@ -1,0 +1,81 @@
+import type { CancelTimer, ServiceId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import { countAllowed } from '../instance-limit.ts'
+import type { Fence } from '../scheduler.ts'
+import type { FleetView } from './fleet-view.ts'
+import type { Placement, PlacementOptions } from './placement.ts'
+
+/** The delay before postponed instances are requested again after all hosts have refused them. */
+const RETRY_MS = 1_000
+
+export interface FleetLimitOptions extends PlacementOptions {
+  readonly view: FleetView
+  readonly placement: Placement
+  /**
+   * Runs `work` once the pending changes to the service have finished. It skips `work` until the leader has issued its
+   * first command, because the leader's term (`fence`) is unknown before that.
+   */
+  inTurn(id: ServiceId, work: (fence: Fence) => Promise<void>): Promise<void>
+}
+
+/**
+ * Keeps each service within `max-instances` over all hosts. Instances that would exceed it are postponed until stopping
+ * ones have ended, or until their host is declared dead.
+ */
+export class FleetLimit {
+  readonly #options: FleetLimitOptions
+  readonly #retries = new Map<ServiceId, CancelTimer>()
+  #isStopped = false
+
+  constructor(options: FleetLimitOptions) {
+    this.#options = options
+  }
+
+  /** Requests `count` more instances, now or when there is room. The caller must have the service's turn. */
+  async start(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    const { view, placement } = this.#options
+    const wanted = view.postponed(definition.id) + count
+    const startable = this.countStartable(definition, wanted)
+    // A service without instances must still be stored on a host.
+    if (startable > 0 || wanted === 0) await placement.start(definition, startable, fence)
+    view.setPostponed(definition, wanted - startable)
+    // An instance may have ended while the hosts were being called.
+    if (startable > 0) this.noteChange(definition.id)
+  }
+
+  /** Returns how many of `count` further instances fit within the limit now. */
+  countStartable(definition: ServiceDefinition, count: number): number {
+    let given = 0
+    let stopping = 0
+    for (const { contact, mirror } of this.#options.followers.values()) {
+      if (contact === 'given-up') continue
+      given += mirror.requested(definition.id)
+      stopping += mirror.stopping(definition.id)
+    }
+    return Math.max(0, countAllowed({ definition, requested: given + count, stopping }) - given)
+  }
+
+  /** Starts the postponed instances of a service if a change has made room for them. */
+  noteChange(id: ServiceId): void {
+    const { view, inTurn, clock, log } = this.#options
+    if (view.postponed(id) === 0 || this.#retries.has(id) || this.#isStopped) return
+    inTurn(id, async fence => {
+      const definition = view.definedAs(id)
+      if (definition === undefined || this.countStartable(definition, view.postponed(id)) === 0) return
+      await view.whileCounting(id, () => this.start(definition, 0, fence))
+    }).catch(error => {
+      if (this.#isStopped || this.#retries.has(id)) return
+      log.warn({ err: error, serviceId: id }, 'cannot start instances that waited for max-instances; retrying')
+      const retry = (): void => {
+        this.#retries.delete(id)
+        this.noteChange(id)
+      }
+      this.#retries.set(id, clock.schedule(RETRY_MS, retry))
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const cancel of this.#retries.values()) cancel()
+  }
+}
