@@ -31,6 +31,7 @@ import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
 import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
+import { addTokenLockRoutes } from './tokens/token-lock.ts'
 import { addTokenRoutes } from './tokens/tokens.ts'
 import { addAuthRoutes } from './users/auth.ts'
 import { addConsentRoutes } from './users/consent.ts'
@@ -141,6 +142,7 @@ function addEndpoints(
   addAuthRoutes(endpoints, parts)
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)
+  addTokenLockRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.
   addInstanceWatchRoutes(endpoints, parts, watch)

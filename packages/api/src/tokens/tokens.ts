@@ -18,6 +18,7 @@ import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
 import { descriptionSchema } from '../schemas/service.ts'
+import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
@@ -120,6 +121,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const body = await readJsonObject(call.env.exchange, limits)
       const token = chooseTokenNameForPost(body, await withHostToken(call))
       if (!token.ok) throw tokenFailure(token.error)
+      await requireKnownKeys(parts, token.value, body)
       const decision = await tokenService.post({
         token: token.value,
         body,

@@ -1,0 +1,46 @@
+import { WaiterError } from '@waiter/base'
+import { LOCK_PREFIX, type LockRecord, releaseLock } from '@waiter/services'
+import { z } from 'zod'
+import { type ApiParts, requireAdministrator } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, text } from '../contract/query.ts'
+
+/** Registers `/token-release`. */
+export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/token-release',
+      summary: 'Confirm that the instance of a `single-instance` token on an unreachable host has ended',
+      description: 'The token may then start on another host. If the instance still runs, there are two.',
+      tag: 'tokens',
+      access: 'administrator',
+      query: { token: text('The token.') },
+      answers: {
+        200: {
+          description: 'The token does not wait for these hosts any more.',
+          json: z.strictObject({ token: z.string(), hosts: z.array(z.string()) }),
+        },
+      },
+    },
+    async ({ call, query: { token } }) => {
+      requireAdministrator(call, parts)
+      if (!token) throw badRequest('The query parameter token must name a token')
+      const { store, log } = parts.options
+      const entry = await store.get(LOCK_PREFIX + token)
+      const record = entry && (JSON.parse(entry.value) as LockRecord)
+      const hosts = record?.['awaited-hosts'] ?? []
+      if (entry === undefined || record === undefined || hosts.length === 0)
+        throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to release`)
+      const outcome = await store.compareAndSet(LOCK_PREFIX + token, entry.version, JSON.stringify(releaseLock(record)))
+      if (outcome.kind !== 'written')
+        throw refusal(token, `The hosts that ${token} waits for have just changed. See: waiter status ${token}`)
+      log.warn({ token, hosts, user: call.env.requester }, 'an administrator released the lock of a token')
+      return call.json({ token, hosts: [...hosts] })
+    },
+  )
+}
+
+function refusal(token: string, message: string): WaiterError {
+  return new WaiterError(message, { code: 'WTR_TOKEN_REFUSED', status: 409, details: { token } })
+}
