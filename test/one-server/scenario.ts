@@ -126,7 +126,7 @@ t.test('an upgrade loses no request and keeps the instance', { timeout }, async 
   const held = visit({ path: '/hold' })
   await eventually(async () => (await visit({ path: '/holds' })).text === 'true' || undefined, 'a long request')
   const answers = await countAnswersDuring(visitors, async () => {
-    const retires = () => readFileSync('/run/journal', 'utf8').includes('the old routers finish') || undefined
+    const retires = () => readFileSync('/run/journal', 'utf8').includes('draining the old routers') || undefined
     await Promise.all([
       shell('/opt/next/bin/waiter setup --yes'),
       eventually(retires, 'the switch', { everyMs: 200, timeoutMs: timeout }).then(() => visit({ path: '/release' })),
