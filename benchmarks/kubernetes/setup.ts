@@ -21,7 +21,12 @@ export interface Setup {
 
 export function startWaiterOn(cluster: FakeCluster, settings: object = {}): Promise<StartedWaiter> {
   const kubernetes = { kubeconfig: cluster.kubeconfigPath, ...settings }
-  return startWaiter({ config: { 'scheduler-config': { kind: 'kubernetes', kubernetes } } })
+  const config = {
+    'scheduler-config': { kind: 'kubernetes', kubernetes },
+    // The default policy would scale idle services to zero during a measurement.
+    'service-description-defaults': { 'scaling-policy': 'waiter' },
+  }
+  return startWaiter({ config })
 }
 
 /** Sends a request to the service with this name and these parameters. */
