@@ -42,7 +42,7 @@ const FLOORS = {
     'stop-serving',
     'pipeline',
     'router-options',
-    'cluster',
+    'cluster|callers',
     'gates|request',
     'async|versions|gossip',
     'services',

@@ -58,7 +58,7 @@ export type {
   SuccessionRequest,
   SuccessionState,
 } from './link/leader-link.ts'
-export type { LeaderQuestions } from './link/leader-questions.ts'
+export type { CallSuspect, LeaderQuestions } from './link/leader-questions.ts'
 export type { PeerChange } from './link/peer-change.ts'
 export {
   fromInstancesChange,

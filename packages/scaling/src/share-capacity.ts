@@ -24,17 +24,28 @@ export interface Claim {
   readonly priority: number
   readonly wanted: number
   readonly held: number
-  /** True if the service has had no recent request. */
+  /** True if the service has no request and expects none soon. */
   readonly isIdle: boolean
+  /** How many instances the service's recent requests fill. Further ones are spare. By default none is spare. */
+  readonly busy?: number
+  /** True if the service's first instance is granted before all others, because its turn is not over. */
+  readonly isInTurn?: boolean
+  /** True if the first instance does not count against the quota, because it starts beside the version it replaces. */
+  readonly hasSurge?: boolean
 }
 
-/** One of the instances that a service asks capacity for. Instances with a lower `share` are granted first. */
+/** One of the instances that a service asks capacity for. A lower `tier`, then a lower `share`, is granted first. */
 interface Step {
   readonly claim: Claim
+  readonly tier: number
+  /** The position of the claim in the input, which breaks the last ties. */
+  readonly position: number
+  readonly isSurge: boolean
   readonly isHeld: boolean
   share: number
 }
 
+const TIERS = { inTurn: 0, busy: 1, spare: 2, idle: 3 } as const
 const NO_QUOTA: Quota = { cpus: Number.POSITIVE_INFINITY, memMb: Number.POSITIVE_INFINITY, weight: 1 }
 /** The tolerance for floating-point errors in sums of fractions such as 0.1 CPUs. */
 export const AMOUNT_TOLERANCE = 1e-9
@@ -70,11 +81,11 @@ function timesIn(free: number, size: number): number {
 }
 
 /**
- * Computes how many instances each claim gets (rules C1 to C5), by weighted dominant resource fairness on two levels:
+ * Computes how many instances each claim gets (rules C1 to C7), by weighted dominant resource fairness on two levels:
  * the next instance goes to the user with the smallest share, and then to that user's service with the smallest share.
  */
 export function shareCapacity(claims: readonly Claim[], config: CapacityConfig): ReadonlyMap<Claim, number> {
-  const steps = [...Map.groupBy(claims, claim => claim.user)].flatMap(([user, own]) =>
+  const steps = [...Map.groupBy(claims.entries(), ([, claim]) => claim.user)].flatMap(([user, own]) =>
     listSteps(own, quotaOf(user, config), config.capacity),
   )
   const granted = new Map(claims.map(claim => [claim, 0]))
@@ -88,14 +99,17 @@ export function shareCapacity(claims: readonly Claim[], config: CapacityConfig):
 }
 
 /** Lists the instances that one user would get in an empty cluster, each with the user's share before it is granted. */
-function listSteps(claims: readonly Claim[], quota: Quota, capacity: Resources): readonly Step[] {
+function listSteps(claims: readonly (readonly [number, Claim])[], quota: Quota, capacity: Resources): readonly Step[] {
   const limit = { cpus: Math.min(quota.cpus, capacity.cpus), memMb: Math.min(quota.memMb, capacity.memMb) }
   const budget = new Budget(limit)
-  const wanted = claims.flatMap(claim =>
+  const wanted = claims.flatMap(([position, claim]) =>
     Array.from(
-      { length: Math.min(claim.wanted, budget.roomFor(claim.size)) },
+      { length: Math.min(claim.wanted, budget.roomFor(claim.size) + (claim.hasSurge ? 1 : 0)) },
       (_, index): Step => ({
         claim,
+        tier: tierOf(claim, index),
+        position,
+        isSurge: index === 0 && claim.hasSurge === true,
         isHeld: index < claim.held,
         // Each service's first instance comes before all further instances, in order of priority.
         share: index === 0 ? -claim.priority : (index * dominantShare(claim.size, limit)) / claim.priority,
@@ -104,9 +118,9 @@ function listSteps(claims: readonly Claim[], quota: Quota, capacity: Resources):
   )
   const steps: Step[] = []
   for (const step of wanted.sort(compareSteps)) {
-    if (budget.roomFor(step.claim.size) < 1) continue
+    if (!step.isSurge && budget.roomFor(step.claim.size) < 1) continue
     step.share = steps.length === 0 ? -quota.weight : dominantShare(budget.used, capacity) / quota.weight
-    budget.add(step.claim.size, 1)
+    if (!step.isSurge) budget.add(step.claim.size, 1)
     steps.push(step)
   }
   return steps
@@ -116,7 +130,15 @@ function dominantShare(used: Resources, total: Resources): number {
   return Math.max(used.cpus / total.cpus, used.memMb / total.memMb)
 }
 
-/** Orders active services before idle ones, then by share. Ties go to instances that are already running. */
+function tierOf({ isInTurn, isIdle, busy = Number.POSITIVE_INFINITY }: Claim, index: number): number {
+  if (index === 0 && isInTurn) return TIERS.inTurn
+  if (isIdle) return TIERS.idle
+  return index < Math.max(1, busy) ? TIERS.busy : TIERS.spare
+}
+
+/** Orders by tier, then by share. Running instances win ties, and never stop for an idle service. */
 function compareSteps(a: Step, b: Step): number {
-  return Number(a.claim.isIdle) - Number(b.claim.isIdle) || a.share - b.share || Number(b.isHeld) - Number(a.isHeld)
+  const heldFirst = Number(b.isHeld) - Number(a.isHeld)
+  const byShare = a.tier === TIERS.idle ? heldFirst || a.share - b.share : a.share - b.share || heldFirst
+  return a.tier - b.tier || byShare || a.position - b.position
 }

@@ -1,5 +1,14 @@
 import type { AnswerQuestion } from '@waiter/protocol'
-import type { AsyncRequests, Drain, GoalState, Questions, RouterGossip, ServiceTable, UsageRow } from '@waiter/router'
+import {
+  type AsyncRequests,
+  type Drain,
+  findCallers,
+  type GoalState,
+  type Questions,
+  type RouterGossip,
+  type ServiceTable,
+  type UsageRow,
+} from '@waiter/router'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 
@@ -64,6 +73,7 @@ export function createAnswers({
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
     'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
+    callers: async ({ serviceId, suspects }) => await findCallers(table.get(serviceId), suspects),
     drain: async argument => {
       if (argument.nodeId !== nodeId) return false
       drain.begin(argument)

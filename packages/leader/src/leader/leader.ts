@@ -60,7 +60,11 @@ export class Leader {
   readonly listed: Promise<void>
 
   constructor(options: LeaderOptions) {
-    const state = new LeaderState(options, (service, nowMs) => this.#lifecycle.review(service, nowMs))
+    const state = new LeaderState(
+      options,
+      (service, nowMs) => this.#lifecycle.review(service, nowMs),
+      (...query) => this.#questions.ask(...query),
+    )
     this.#state = state
     this.#questions = new RouterQuestions(options.clock)
     this.#subscriptions = new Subscriptions(state)

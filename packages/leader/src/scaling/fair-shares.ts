@@ -1,35 +1,34 @@
-import { Budget, type CapacityConfig, type Claim, quotaOf, shareCapacity } from '@waiter/scaling'
+import type { Millis } from '@waiter/base'
+import { type CapacityConfig, CapacityUsage, shareInTurns } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { countRunning, type Grant, isIdle, priorityOf, rebalanceMsFor } from './share-inputs.ts'
+import { CallFinder } from './call-finder.ts'
+import { ShareAccount } from './share-account.ts'
+import { countRunning, type Grant, rebalanceMsFor, urgentRebalanceMsFor } from './share-inputs.ts'
 
-type Account = { -readonly [Key in keyof Claim]: Claim[Key] } & {
-  readonly quota: UserBudget
-  /** The service's instance limit, or `Infinity` if the last computation granted all requested instances. */
-  share: number
-}
-
-interface UserBudget {
-  readonly budget: Budget
-  services: number
-}
+/** WebSockets do not end by themselves, so they are closed when a service's last instance has drained for this long. */
+const CLOSE_STREAMS_AFTER_MS = 10_000
 
 /**
- * Keeps services within the cluster's capacity and their users' quotas. Free capacity is granted immediately. Fair
- * shares are computed only when capacity runs out, and services above their share must then scale down.
+ * Keeps services within the cluster's capacity and their users' quotas. Free capacity is granted immediately. Shares
+ * are computed only when capacity runs out, and services above their share must then scale down.
  */
 export class FairShares {
   readonly #state: LeaderState
   readonly #config: CapacityConfig
-  readonly #cluster: Budget
-  readonly #users = new Map<string, UserBudget>()
-  readonly #accounts = new Map<ManagedService, Account>()
-  #isRebalanceDue = false
+  readonly #usage: CapacityUsage
+  readonly #calls: CallFinder
+  readonly #accounts = new Map<ManagedService, ShareAccount>()
+  #rebalancedAtMs: Millis = Number.NEGATIVE_INFINITY
+  /** When the shares are computed next, or `Infinity` while there is no shortage. */
+  #rebalanceAtMs: Millis = Number.POSITIVE_INFINITY
+  #isAnyWaiting = false
 
   constructor(state: LeaderState, config: CapacityConfig) {
     this.#state = state
     this.#config = config
-    this.#cluster = new Budget(config.capacity)
+    this.#usage = new CapacityUsage(config)
+    this.#calls = new CallFinder(state, () => this.#rebalanceSoon())
   }
 
   /**
@@ -38,18 +37,26 @@ export class FairShares {
    * @param isReplacing allows one instance above the share, because an expired instance could not be replaced otherwise
    */
   grant(service: ManagedService, wanted: number, isReplacing = false): Grant {
-    const account = this.#accounts.get(service) ?? this.#open(service)
-    const { size, quota, share } = account
+    const account = this.#accounts.get(service) ?? new ShareAccount(service)
+    this.#accounts.set(service, account)
+    const { share, activity } = account
+    const { waitingSinceMs, hasWork: hadWork } = activity
+    const countBefore = this.#usage.countOf(account)
     account.wanted = wanted
-    this.#hold(account, Math.max(service.requested, countRunning(service)))
-    const inCluster = this.#cluster.roomFor(size)
-    const inQuota = quota.budget.roomFor(size)
+    account.observe(this.#state.clock.nowMs())
+    const count = Math.max(service.requested, countRunning(service))
+    this.#usage.set(account, count)
+    const { inCluster, inQuota } = this.#usage.roomFor(account)
     const room = Math.min(inCluster, inQuota)
     const isSurge =
       isReplacing && share > 0 && service.healthyCount <= share && service.requested - service.pendingRemovals >= share
-    const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, service.requested + Math.max(0, room)))
-    this.#hold(account, Math.max(account.held, granted))
-    if (granted < wanted || room < 0) this.#rebalanceLater()
+    const fitting = Math.max(service.requested + Math.max(0, room), account.borrows ? 1 : 0)
+    const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, fitting))
+    this.#usage.set(account, Math.max(count, granted))
+    const isNewlyWaiting = granted === 0 && activity.waitingSinceMs !== undefined && waitingSinceMs === undefined
+    const hasMadeWay = count < countBefore || (hadWork && !activity.hasWork)
+    if (isNewlyWaiting || (hasMadeWay && this.#isAnyWaiting)) this.#rebalanceSoon()
+    else if (granted < wanted || room < 0) this.#rebalanceAfter(rebalanceMsFor(this.#accounts.size))
     return {
       count: granted,
       shortage: granted < wanted ? describeShortage(account, granted, inQuota <= inCluster) : null,
@@ -59,64 +66,69 @@ export class FairShares {
   forget(service: ManagedService): void {
     const account = this.#accounts.get(service)
     if (account === undefined) return
-    this.#hold(account, 0)
+    this.#usage.set(account, 0)
     this.#accounts.delete(service)
-    account.quota.services -= 1
-    if (account.quota.services === 0) this.#users.delete(account.user)
+    if (this.#isAnyWaiting) this.#rebalanceSoon()
   }
 
-  #open(service: ManagedService): Account {
-    const { cpus, mem, 'run-as-user': user } = service.definition.effective
-    const quota = this.#users.get(user) ?? { budget: new Budget(quotaOf(user, this.#config)), services: 0 }
-    quota.services += 1
-    this.#users.set(user, quota)
-    const size = { cpus, memMb: mem }
-    const account = {
-      user,
-      size,
-      quota,
-      priority: 1,
-      wanted: 0,
-      held: 0,
-      isIdle: false,
-      share: Number.POSITIVE_INFINITY,
-    }
-    this.#accounts.set(service, account)
-    return account
+  /** Computes the shares without the usual delay, because a request is waiting for them. */
+  #rebalanceSoon(): void {
+    const atMs = this.#rebalancedAtMs + urgentRebalanceMsFor(this.#accounts.size)
+    this.#rebalanceAfter(Math.max(0, atMs - this.#state.clock.nowMs()))
   }
 
-  #hold(account: Account, count: number): void {
-    this.#cluster.add(account.size, count - account.held)
-    account.quota.budget.add(account.size, count - account.held)
-    account.held = count
-  }
-
-  #rebalanceLater(): void {
-    if (this.#isRebalanceDue) return
-    this.#isRebalanceDue = true
-    this.#state.later(rebalanceMsFor(this.#accounts.size), () => this.#rebalance())
+  #rebalanceAfter(delayMs: number): void {
+    const atMs = this.#state.clock.nowMs() + delayMs
+    if (atMs >= this.#rebalanceAtMs) return
+    this.#rebalanceAtMs = atMs
+    this.#state.later(delayMs, () => {
+      if (this.#rebalanceAtMs === atMs) this.#rebalance()
+    })
   }
 
   #rebalance(): void {
-    this.#isRebalanceDue = false
     const nowMs = this.#state.clock.nowMs()
-    for (const [service, account] of this.#accounts) {
-      account.priority = priorityOf(service)
-      account.isIdle = isIdle(service, nowMs)
-      for (const removal of service.removals.values()) removal.isPatient = false
-      if (service.deletion !== undefined) account.wanted = 0
+    this.#rebalanceAtMs = Number.POSITIVE_INFINITY
+    this.#rebalancedAtMs = nowMs
+    const accounts = [...this.#accounts.values()]
+    ShareAccount.updateClaims(this.#accounts, this.#config, nowMs)
+    this.#calls.update(this.#accounts, nowMs)
+    this.#isAnyWaiting = accounts.some(({ waitingSinceMs }) => waitingSinceMs !== undefined)
+    for (const [account, { count, borrows }] of shareInTurns(accounts, this.#config, nowMs)) {
+      const { service } = account
+      if (borrows && !account.borrows) this.#logBorrowing(account)
+      account.borrows = borrows
+      account.share = count < account.wanted ? count : Number.POSITIVE_INFINITY
+      // Count a borrowed instance at once, so that no other service starts in the room that was found for it.
+      this.#usage.set(account, Math.max(this.#usage.countOf(account), borrows ? 1 : 0))
+      this.#hurryRemovals(service, count, nowMs)
+      if (count !== account.held) this.#state.touch(service)
+      const { inCluster, inQuota } = this.#usage.roomFor(account)
+      const isOverLimit = account.running > 0 && Math.min(inCluster, inQuota) < 0
+      if (service.shortage !== null || account.hasSurge || isOverLimit)
+        this.#rebalanceAfter(rebalanceMsFor(accounts.length))
     }
-    const shares = shareCapacity([...this.#accounts.values()], this.#config)
-    for (const [service, account] of this.#accounts) {
-      const share = shares.get(account) ?? 0
-      account.share = share < account.wanted ? share : Number.POSITIVE_INFINITY
-      if (share !== service.requested - service.pendingRemovals) this.#state.touch(service)
-      if (service.shortage !== null) this.#rebalanceLater()
+  }
+
+  #hurryRemovals(service: ManagedService, share: number, nowMs: Millis): void {
+    for (const removal of service.removals.values()) {
+      removal.isPatient = false
+      const isLate = share === 0 && service.shortage !== null && nowMs >= removal.sinceMs + CLOSE_STREAMS_AFTER_MS
+      if (!isLate || removal.isClosing) continue
+      removal.isClosing = true
+      this.#state.publish(service)
     }
+  }
+
+  #logBorrowing({ service, callers }: ShareAccount): void {
+    this.#state.log.warn(
+      { serviceId: service.id, callers: callers.map(caller => caller.service.id) },
+      'starting an instance beyond the capacity or quota, because the services that hold the room are waiting for it',
+    )
   }
 }
 
-function describeShortage({ user, wanted }: Account, granted: number, isQuota: boolean): string {
+function describeShortage({ user, wanted }: ShareAccount, granted: number, isQuota: boolean): string {
   const cause = isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
   return `${cause}: the service gets ${granted} of ${wanted} instances.`
 }

@@ -6,8 +6,9 @@ import { isEnded } from '../services/tracked-instance.ts'
 
 /** The interval for recomputing shares during a shortage. It grows with the number of services to limit CPU use. */
 const REBALANCE_MS = 250
+const URGENT_REBALANCE_MS = 20
 const REBALANCE_MS_PER_SERVICE = 0.2
-/** A service that has had no request for this long yields its capacity to all other services. */
+/** On a full platform, a service that has had no request for this long yields its room to all other services. */
 const IDLE_AFTER_MS = 10_000
 
 /** How many instances a service may have now. */
@@ -19,6 +20,11 @@ export interface Grant {
 
 export function rebalanceMsFor(services: number): number {
   return REBALANCE_MS + REBALANCE_MS_PER_SERVICE * services
+}
+
+/** The shortest interval between two computations of shares, which applies while a request waits for the result. */
+export function urgentRebalanceMsFor(services: number): number {
+  return URGENT_REBALANCE_MS + REBALANCE_MS_PER_SERVICE * services
 }
 
 export function priorityOf({ definition }: ManagedService): number {

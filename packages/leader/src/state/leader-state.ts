@@ -22,6 +22,13 @@ export interface ServiceCommands {
   forget(service: ManagedService): void
 }
 
+/** Sends a query to routers. Resolves to the responses that arrive in time, as unparsed JSON. */
+export type AskRouters = (
+  sessions: Iterable<RouterSession>,
+  question: { readonly topic: string; readonly argumentJson: string },
+  timeoutMs: number,
+) => Promise<{ readonly answers: readonly { readonly answerJson: string }[] }>
+
 /** The state that all parts of a leader share. It lasts for one term. */
 export class LeaderState {
   readonly options: LeaderOptions
@@ -37,10 +44,16 @@ export class LeaderState {
   readonly sessions: Map<RouterId, RouterSession> = new Map()
   readonly reviews: ReviewQueue<ManagedService>
   readonly watchers: InstanceWatchers
+  readonly askRouters: AskRouters
   #isStopped = false
 
   /** @param review reviews one service, and returns when its next review is due */
-  constructor(options: LeaderOptions, review: (service: ManagedService, nowMs: Millis) => Millis) {
+  constructor(
+    options: LeaderOptions,
+    review: (service: ManagedService, nowMs: Millis) => Millis,
+    askRouters: AskRouters,
+  ) {
+    this.askRouters = askRouters
     this.options = options
     this.scheduler = options.scheduler
     this.fence = { term: options.term }

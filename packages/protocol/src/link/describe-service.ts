@@ -41,7 +41,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
   const { healthy, requested, problem } = summary
   // Leave out requests that got no slot, because they say nothing about the instances that are healthy now.
   const isErring = healthy > 0 && errorShareOf(recent, recent?.refused) >= ERROR_SHARE_FAILING
-  const state = isErring ? 'failing' : stateOf(healthy, requested, problem !== null)
+  const state = isErring ? 'failing' : stateOf(healthy, requested + Number(waitsForRoom(facts)), problem !== null)
   const trouble = findTrouble(facts)
   const usual = (state === 'starting' && summary.startProgress) || USUAL_REASONS[state] || facts.scalingReason
   return {
@@ -62,6 +62,11 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     lastRequestMs: summary.lastRequestMs,
     successions: summary.successions.map(({ version, kind, reason }) => ({ version, kind, reason })),
   }
+}
+
+/** Returns true if a request or an update needs an instance, and a limit such as a quota withholds it. */
+function waitsForRoom({ summary, waiting }: ServiceFacts): boolean {
+  return Boolean(summary.startTrouble) && (waiting > 0 || summary.successions.some(({ kind }) => kind === 'pending'))
 }
 
 function errorShareOf(recent: RecentTraffic | null, ignored = 0): number {

@@ -1,5 +1,19 @@
+/** A service that has running requests, and may therefore be waiting for a response of another service. */
+export interface CallSuspect {
+  readonly serviceId: string
+  /** The addresses of its instances. */
+  readonly hosts: readonly string[]
+  /** The working directories of its instances. */
+  readonly directories: readonly string[]
+}
+
 /** The queries that the leader itself sends to routers, by topic. */
 export interface LeaderQuestions {
   /** Returns true if this router can reach another one by gossip. The leader asks before it declares that one dead. */
   'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
+  /** Returns the ids of the suspects that have sent a request which waits for the service. Routers of 0.2.0 return null. */
+  callers: {
+    readonly argument: { readonly serviceId: string; readonly suspects: readonly CallSuspect[] }
+    readonly answer: readonly string[]
+  }
 }

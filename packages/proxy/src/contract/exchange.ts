@@ -148,6 +148,8 @@ export interface Exchange {
   readonly head: RequestHead
   /** The remote address of the socket. */
   readonly remoteAddress: string
+  /** Returns the remote port of the socket, or 0 if it is unknown. */
+  readRemotePort?(): number
   readonly localPort: number
   /** Whether the client's connection to the proxy is encrypted. */
   readonly isSecure: boolean

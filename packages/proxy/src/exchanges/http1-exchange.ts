@@ -47,6 +47,10 @@ export class Http1Exchange implements Exchange, ExchangeSide, RelayOwner {
     return this.client.remoteAddress
   }
 
+  readRemotePort(): number {
+    return this.client.readRemotePort()
+  }
+
   get localPort(): number {
     return this.client.localPort
   }

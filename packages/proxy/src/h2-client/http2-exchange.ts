@@ -17,7 +17,7 @@ export interface Http2Peer {
   readonly remoteAddress: string
   readonly localPort: number
   readonly isSecure: boolean
-  readonly socket: { readonly hasVanished: boolean }
+  readonly socket: { readonly hasVanished: boolean; readRemotePort(): number }
 }
 
 /** The exchange of an HTTP/2 client: one stream. */
@@ -43,6 +43,10 @@ export class Http2Exchange implements Exchange, RelayOwner, ClientStreamOwner {
 
   get remoteAddress(): string {
     return this.#peer.remoteAddress
+  }
+
+  readRemotePort(): number {
+    return this.#peer.socket.readRemotePort()
   }
 
   get localPort(): number {

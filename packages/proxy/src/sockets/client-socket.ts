@@ -79,6 +79,10 @@ export class ClientSocket {
     return this.#isPaused
   }
 
+  readRemotePort(): number {
+    return this.#socket.remotePort ?? 0
+  }
+
   /** Returns the socket's inode number, which identifies it in `/proc/net/tcp`. Returns undefined once it is closed. */
   readInode(): number | undefined {
     const fd = (this.#socket as unknown as { readonly _handle: { readonly fd?: number } | null })._handle?.fd ?? -1

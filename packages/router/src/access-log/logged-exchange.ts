@@ -34,6 +34,10 @@ export class LoggedExchange implements Exchange {
     return this.#inner.remoteAddress
   }
 
+  readRemotePort(): number {
+    return this.#inner.readRemotePort?.() ?? 0
+  }
+
   get localPort(): number {
     return this.#inner.localPort
   }

@@ -13,7 +13,7 @@ export const NEVER = -1
  */
 export abstract class LoggedRequest extends QueuedRequest {
   readonly parts: ProxiedRequestParts
-  protected readonly environment: RequestEnvironment
+  readonly environment: RequestEnvironment
   protected grantedAtMs: number = NEVER
   protected answeredAtMs: number = NEVER
   protected status: number | undefined

@@ -1,0 +1,127 @@
+import type { Millis } from '@waiter/base'
+import { Budget, type CapacityConfig, quotaOf, ServiceActivity, type TurnClaim } from '@waiter/scaling'
+import type { ManagedService } from '../services/managed-service.ts'
+import { countRunning, priorityOf } from './share-inputs.ts'
+
+const MS_PER_SECOND = 1_000
+
+/** One service's claim on the configured capacity, and the share that it was last given. */
+export class ShareAccount implements TurnClaim {
+  readonly service: ManagedService
+  readonly activity: ServiceActivity = new ServiceActivity()
+  readonly user: string
+  readonly size: TurnClaim['size']
+  priority = 1
+  wanted = 0
+  held = 0
+  running = 0
+  working = 0
+  busy = 0
+  isIdle = false
+  isInTurn = false
+  hasSurge = false
+  waitingSinceMs: Millis | undefined
+  askedAtMs: Millis = 0
+  usedAtMs: Millis = 0
+  replaces: ShareAccount | undefined
+  callers: readonly ShareAccount[] = []
+  isCallRecent = false
+  /** The service's instance limit, or `Infinity` if the last computation granted all requested instances. */
+  share: number = Number.POSITIVE_INFINITY
+  /** True if the service may start one instance although a limit is reached. */
+  borrows = false
+  /** True while a newer version gets all of the token's requests. */
+  #isReplaced = false
+  /** True while the service shares a token's requests with a newer version, which can also serve them alone. */
+  #isSplitPartner = false
+
+  constructor(service: ManagedService) {
+    const { cpus, mem, 'run-as-user': user } = service.definition.effective
+    this.service = service
+    this.user = user
+    this.size = { cpus, memMb: mem }
+  }
+
+  /** Brings all claims up to date, except their `callers`. */
+  static updateClaims(
+    accounts: ReadonlyMap<ManagedService, ShareAccount>,
+    config: CapacityConfig,
+    nowMs: Millis,
+  ): void {
+    for (const account of accounts.values()) {
+      account.#isReplaced = false
+      account.#isSplitPartner = false
+    }
+    const surged = new Set<ShareAccount>()
+    for (const account of accounts.values()) account.#updateRollouts(accounts, surged, config)
+    let rivalStartMs = Number.POSITIVE_INFINITY
+    for (const account of accounts.values()) {
+      const { activity } = account
+      account.observe(nowMs)
+      if (activity.waitingSinceMs !== undefined) rivalStartMs = Math.min(rivalStartMs, activity.startMs)
+    }
+    for (const account of accounts.values()) account.#updateClaim(rivalStartMs, nowMs)
+  }
+
+  /** Samples the service's requests and instances. */
+  observe(nowMs: Millis): void {
+    const { service } = this
+    const { scaler, loads } = service
+    const { outstanding, waiting, total } = service.usage()
+    const isAnnounced = nowMs < scaler.expectsRequestUntilMs && !this.#isSplitPartner
+    const sample = {
+      // An instance from which clients may still fetch the result of an asynchronous request has something to do.
+      outstanding: outstanding > 0 ? outstanding : loads.asyncInstances(nowMs).size,
+      total,
+      isAskedFor: waiting > 0 || isAnnounced || scaler.isTakingOver,
+      held: Math.max(0, service.requested - service.pendingRemovals),
+      healthy: service.healthyCount,
+      startMs: scaler.lastStartSeconds === undefined ? undefined : scaler.lastStartSeconds * MS_PER_SECOND,
+    }
+    this.held = sample.held
+    this.activity.observe(sample, nowMs)
+  }
+
+  /** @param surged the old versions that already have a successor above the quota; each may have only one */
+  #updateRollouts(
+    accounts: ReadonlyMap<ManagedService, ShareAccount>,
+    surged: Set<ShareAccount>,
+    config: CapacityConfig,
+  ): void {
+    this.hasSurge = false
+    this.replaces = undefined
+    for (const { predecessor, request, isPending, isWithdrawn } of this.service.successions.values()) {
+      const old = accounts.get(predecessor)
+      if (old === undefined || isWithdrawn) continue
+      const isSplit = request.share < 1
+      if (isSplit) old.#isSplitPartner = true
+      else if (!isPending) old.#isReplaced = true
+      // Stop the old version for the new one only if it would come back when the new one turns out to be bad.
+      if (isPending && !isSplit && request.withdrawIfBad) this.replaces = old
+      const isBeside = (isPending || isSplit) && old.user === this.user && countRunning(predecessor) > 0
+      if (!isBeside || surged.has(old) || new Budget(quotaOf(this.user, config)).roomFor(this.size) < 1) continue
+      surged.add(old)
+      this.hasSurge = true
+    }
+  }
+
+  #updateClaim(rivalStartMs: number, nowMs: Millis): void {
+    const { service, activity } = this
+    const { outstanding, waiting } = service.usage()
+    const slots = service.definition.effective['concurrency-level']
+    const needed = service.scaler.isTakingOver ? this.wanted : Number(activity.hasWork)
+    const isRetired = (this.#isReplaced || service.isWithdrawn) && outstanding === 0
+    if (service.deletion !== undefined) this.wanted = 0
+    if (waiting > 0) this.replaces = undefined
+    const needsFreeRoom = service.scaler.isTakingOver && waiting === 0 && this.replaces === undefined
+    this.priority = priorityOf(service)
+    this.running = Math.max(service.requested, countRunning(service))
+    this.working = isRetired ? 0 : Math.max(needed, Math.ceil(outstanding / slots))
+    this.busy = Math.max(this.working, Math.ceil(activity.peak / slots))
+    this.isIdle = isRetired || activity.isIdle(nowMs)
+    this.isInTurn = !isRetired && service.problem === null && activity.isInTurn(rivalStartMs, nowMs)
+    this.waitingSinceMs = isRetired || needsFreeRoom ? undefined : activity.waitingSinceMs
+    this.askedAtMs = activity.askedAtMs
+    this.usedAtMs = isRetired ? Number.NEGATIVE_INFINITY : activity.usedAtMs
+  }
+}
