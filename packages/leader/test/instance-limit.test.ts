@@ -1,4 +1,4 @@
-import type { ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition, ServiceDescription } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { service } from './support/leader-world.ts'
 import { begin, type World } from './support/scaling-world.ts'
@@ -110,3 +110,45 @@ for (const kind of ['expire', 'soft-kill'] as const) {
     t.strictSame(ids(), old)
   })
 }
+
+/** Starts a leader whose hosts have 10,000 MiB of memory in all. */
+async function beginWithMemory(t: Test): Promise<World> {
+  const w = await begin(t)
+  Object.assign(w.scheduler, {
+    countFitting: ({ effective }: ServiceDefinition) => Math.max(1, Math.floor(10_000 / effective.mem)),
+  })
+  return w
+}
+
+const MEMORY_CASES: readonly [string, ServiceDescription, number][] = [
+  ['one instance that fits once', { mem: 6_000 }, 1],
+  ['as many as fit', { mem: 3_000 }, 3],
+  ['its first instance, even if it does not fit', { mem: 20_000 }, 1],
+  ['its min-instances', { mem: 6_000, 'min-instances': 2 }, 2],
+  ['its max-instances', { mem: 6_000, 'max-instances': 4 }, 4],
+]
+
+for (const policy of POLICIES)
+  for (const [title, parameters, count] of MEMORY_CASES)
+    t.test(`${policy}: a service with large instances gets ${title}`, async t => {
+      const w = await beginWithMemory(t)
+      const definition = service('app', { ...parameters, 'scaling-policy': policy })
+      await w.send(8, definition)
+      await w.pass(60_000, 2_000)
+      t.equal(w.count(definition), count)
+      const namesMemory = /^No host has memory/.test(w.view(definition.id)?.summary.startTrouble ?? '')
+      t.equal(namesMemory, parameters['max-instances'] === undefined)
+    })
+
+t.test('an instance that fits only once stops before its replacement starts', async t => {
+  const w = await beginWithMemory(t)
+  const definition = service('app', { mem: 6_000, 'min-instances': 1 })
+  await w.serve(definition)
+  signal(w, definition, 'expire')
+  await w.pass(3_000, 100)
+  t.strictSame(
+    w.scheduler.calls.map(({ name }) => name).filter(name => name !== 'update'),
+    ['create', 'kill', 'scale'],
+  )
+  t.equal(w.view(definition.id)?.summary.startTrouble, null)
+})

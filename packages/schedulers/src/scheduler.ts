@@ -61,6 +61,11 @@ export interface Scheduler {
    * method, any instance may be known to an earlier leader.
    */
   isUnheard?(instance: InstanceRef): boolean
+  /**
+   * Returns how many instances of this service the hosts have memory for, if nothing else ran there. The result is at
+   * least 1. It is undefined if the platform checks declared memory by itself.
+   */
+  countFitting?(service: ServiceDefinition): number | undefined
   /** Whether any host has been declared dead. If so, an unlisted instance may be running on that host. */
   hasGivenUpHost?(): boolean
   /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */

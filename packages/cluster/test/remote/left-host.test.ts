@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { LeaderWorld, service } from '../../../leader/test/support/leader-world.ts'
 import type { ModelRouter } from '../../../leader/test/support/model-router.ts'
 
-const FOUR = service('four', { 'min-instances': 4, 'max-instances': 4, 'expired-instance-restart-rate': 0.1 })
+const FOUR = service('four', { 'min-instances': 4, 'max-instances': 6, 'expired-instance-restart-rate': 0.1 })
 const SETTLE_MS = 6_000
 
 /** Four instances that serve a request each, two of them on a host that is about to stop. */

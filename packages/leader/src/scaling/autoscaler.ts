@@ -7,7 +7,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { DemandRecorder } from './demand-recorder.ts'
 import { FairShares } from './fair-shares.ts'
-import { InstanceLimit } from './instance-limit.ts'
+import { InstanceLimit, withinLimit } from './instance-limit.ts'
 import { PlatformShares } from './platform-shares.ts'
 import { carryOut } from './scale-actions.ts'
 import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
@@ -41,7 +41,8 @@ export class Autoscaler {
 
   /** Sets and returns the number of instances with which a service is created. */
   decideFirst(service: ManagedService, countMin: number): number {
-    const wanted = Math.max(1, countMin, service.definition.effective['min-instances'])
+    const least = Math.max(1, countMin, service.definition.effective['min-instances'])
+    const wanted = Math.min(least, this.#limit.limitOf(service))
     const why = countMin > 0 ? 'This version is to take over from another one' : NO_INSTANCE
     const decision = this.#withinShare(service, decisionOf(0, wanted, `${why}: start ${wanted}.`), false)
     service.requested = decision.scaleTo
@@ -102,9 +103,8 @@ export class Autoscaler {
     const wish = scaler.decide(spec, snapshot, traffic, nowMs)
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
     const limit = this.#limit.limitOf(service)
-    const allowed =
-      wish.scaleTo > limit ? decisionOf(snapshot.requested, limit, describeLimit(limit, expired.size)) : wish
-    const decision = this.#withinShare(service, isColdStart ? COLD_START : allowed, expired.size > 0)
+    const allowed = withinLimit(service, isColdStart ? COLD_START : wish, limit)
+    const decision = this.#withinShare(service, allowed.decision, expired.size > 0, allowed.shortage)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
     const retryMs = nowMs + settings.decisionIntervalMs
@@ -149,10 +149,16 @@ export class Autoscaler {
     return isBypassService(definition.effective) ? undefined : traffic
   }
 
-  #withinShare(service: ManagedService, wish: ScaleDecision, isReplacing: boolean): ScaleDecision {
+  /** @param shortage the reason why `wish` has been lowered already, if it has */
+  #withinShare(
+    service: ManagedService,
+    wish: ScaleDecision,
+    isReplacing: boolean,
+    shortage: string | null = null,
+  ): ScaleDecision {
     const configured = this.#shares?.grant(service, wish.scaleTo, isReplacing)
     const grant = this.#platformShares.limit(service, configured?.count ?? wish.scaleTo) ?? configured
-    this.#report(service, grant?.shortage ?? null)
+    this.#report(service, grant?.shortage ?? shortage)
     return grant?.shortage ? decisionOf(wish.scaleTo - wish.amount, grant.count, grant.shortage) : wish
   }
 
@@ -167,10 +173,6 @@ export class Autoscaler {
 
 const NO_INSTANCE = 'A request has arrived, and no instance runs'
 const COLD_START = decisionOf(0, 1, `${NO_INSTANCE}: start 1.`)
-
-function describeLimit(limit: number, expired: number): string {
-  return `The maximum is ${limit}${expired > 0 ? ', so expired instances stop before their replacements start' : ''}.`
-}
 
 function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {
   return loads.outstanding > 0 || nowMs < scaler.expectsRequestUntilMs

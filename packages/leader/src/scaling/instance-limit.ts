@@ -1,5 +1,6 @@
-import type { InstanceId, Millis } from '@waiter/base'
-import { chooseSurplus, LINGERING_REQUEST_MS } from '@waiter/scaling'
+import { countOf, type InstanceId, type Millis } from '@waiter/base'
+import { chooseSurplus, LINGERING_REQUEST_MS, type ScaleDecision } from '@waiter/scaling'
+import { decisionOf } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Removal } from '../services/service-ending.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
@@ -28,9 +29,18 @@ export class InstanceLimit {
     this.#state = state
   }
 
-  /** Returns the highest number of instances that the service may have. */
-  limitOf({ definition }: ManagedService): number {
-    return definition.effective['max-instances']
+  /**
+   * Returns the highest number of instances that the service may have. Unless `max-instances` is set, that is as many
+   * as the hosts have memory for, but at least `min-instances`.
+   */
+  limitOf({ definition, appliedOverrides }: ManagedService): number {
+    const { core, effective } = definition
+    const { profiles, chosenDefaults = [] } = this.#state.options.services
+    const sources = [core, appliedOverrides, profiles[core.profile ?? '']?.defaults]
+    const isSet = sources.some(one => one?.['max-instances'] !== undefined) || chosenDefaults.includes('max-instances')
+    const fitting = isSet ? undefined : this.#state.scheduler.countFitting?.(definition)
+    if (fitting === undefined) return effective['max-instances']
+    return Math.min(effective['max-instances'], Math.max(effective['min-instances'], fitting))
   }
 
   /**
@@ -77,4 +87,19 @@ export class InstanceLimit {
       this.#state.publish(service)
     }
   }
+}
+
+/** Lowers a decision to the limit. `shortage` is set if the hosts' memory keeps the service smaller than its load needs. */
+export function withinLimit(
+  { definition: { effective } }: ManagedService,
+  wish: ScaleDecision,
+  limit: number,
+): { readonly decision: ScaleDecision; readonly shortage: string | null } {
+  if (wish.scaleTo <= limit) return { decision: wish, shortage: null }
+  const shortage =
+    wish.target > limit && limit < effective['max-instances']
+      ? `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}. To allow more, lower mem or set max-instances.`
+      : null
+  const reason = shortage ?? `The maximum is ${limit}, so expired instances stop before their replacements start.`
+  return { decision: decisionOf(wish.scaleTo - wish.amount, limit, reason), shortage }
 }

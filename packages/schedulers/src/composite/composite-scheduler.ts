@@ -133,6 +133,10 @@ export class CompositeScheduler implements Scheduler {
     return this.#view.ownerOf(instance.serviceId)?.supervisor?.isUnheard?.(instance) === true
   }
 
+  countFitting(definition: ServiceDefinition): number | undefined {
+    return (this.#view.ownerOf(definition.id) ?? this.#choose(definition)).supervisor?.countFitting?.(definition)
+  }
+
   hasGivenUpHost(): boolean {
     return [...this.#links.values()].some(({ supervisor }) => supervisor?.hasGivenUpHost?.())
   }

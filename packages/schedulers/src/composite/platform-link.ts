@@ -112,7 +112,9 @@ export class PlatformLink {
    * The object that currently runs the instances' health checks: the driver or, until the driver has listed its
    * services, the fallback inventory of instances that the previous leader saved.
    */
-  get supervisor(): Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost'> | undefined {
+  get supervisor():
+    | Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost' | 'countFitting'>
+    | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }
 

@@ -12,6 +12,8 @@ export interface HostLoad {
   readonly requestedMemMb: number
   /** The number of instances of the service being placed. */
   readonly instances: number
+  /** The number of its instances that are stopping, and so still use memory. */
+  readonly stopping?: number
   /** Whether the service recently failed to start on this host. */
   readonly isAvoided: boolean
 }
@@ -20,17 +22,20 @@ export interface HostLoad {
 export interface PlaceDemand {
   readonly cpus: number
   readonly memMb: number
+  /** True if the service's own instances on a host should not declare more memory than the host has. */
+  readonly mustFit?: boolean
 }
 
 /**
  * Chooses a host for each of `count` instances of one service, one at a time. The criteria, in order:
  *
- * 1. Hosts where the service recently failed to start come last.
- * 2. Hosts with free capacity come before full ones. If all are full, the least overcommitted one is chosen, because a
+ * 1. With `mustFit`, hosts that lack the memory for one more of the service's own instances come last.
+ * 2. Hosts where the service recently failed to start come after the others.
+ * 3. Hosts with free capacity come before full ones. If all are full, the least overcommitted one is chosen, because a
  *    service must start and requested resources are rarely used in full.
- * 3. Hosts with fewer instances of the service come first, so that losing a host loses few of them.
- * 4. Less loaded hosts come first.
- * 5. The lowest host id breaks ties.
+ * 4. Hosts with fewer instances of the service come first, so that losing a host loses few of them.
+ * 5. Less loaded hosts come first.
+ * 6. The lowest host id breaks ties.
  *
  * @returns the number of instances for each host that gets any; empty if there are no hosts
  */
@@ -55,7 +60,14 @@ export function chooseHosts(
   return chosen
 }
 
+/** Whether the host has memory for one more instance of the service, if no other service ran there. */
+export function holdsAnother({ capacity, instances, stopping = 0 }: HostLoad, memMb: number): boolean {
+  return (instances + stopping + 1) * memMb <= capacity.memMb
+}
+
 function compareHosts(a: HostLoad, b: HostLoad, demand: PlaceDemand): number {
+  const holdsA = holdsAnother(a, demand.memMb)
+  if (demand.mustFit && holdsA !== holdsAnother(b, demand.memMb)) return holdsA ? -1 : 1
   if (a.isAvoided !== b.isAvoided) return a.isAvoided ? 1 : -1
   const fillA = fillWith(a, demand)
   const fillB = fillWith(b, demand)

@@ -52,7 +52,12 @@ export class FleetLimit {
       given += mirror.requested(definition.id)
       stopping += mirror.stopping(definition.id)
     }
-    return Math.max(0, countAllowed({ definition, requested: given + count, stopping }) - given)
+    const requested = given + count
+    // Stopping instances still use their memory, too.
+    const fitting = Math.max(requested, this.#options.placement.countFitting(definition)) - stopping
+    const allowed = countAllowed({ definition, requested, stopping })
+    const hasOwnLimit = definition.core['max-instances'] !== undefined
+    return Math.max(0, (hasOwnLimit ? allowed : Math.min(allowed, fitting)) - given)
   }
 
   /** Starts the postponed instances of a service if a change has made room for them. */

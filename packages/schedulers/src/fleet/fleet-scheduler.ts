@@ -225,6 +225,10 @@ export class FleetScheduler implements Scheduler {
     return this.#ownerOf(instance)?.host.scheduler.isUnheard?.(instance) === true
   }
 
+  countFitting(definition: ServiceDefinition): number {
+    return this.#placement.countFitting(definition)
+  }
+
   hasGivenUpHost(): boolean {
     return [...this.#followers.values()].some(({ contact }) => contact === 'given-up')
   }

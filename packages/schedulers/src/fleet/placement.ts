@@ -2,7 +2,7 @@ import { type Clock, type Logger, type ServiceId, WaiterError } from '@waiter/ba
 import type { ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import type { Fence } from '../scheduler.ts'
-import { chooseHosts, type HostLoad } from './choose-hosts.ts'
+import { chooseHosts, holdsAnother, type HostLoad } from './choose-hosts.ts'
 import type { FailedStarts } from './failed-starts.ts'
 import type { AwaitedReports } from './awaited-reports.ts'
 import type { HostFollower } from './host-follower.ts'
@@ -23,9 +23,22 @@ export class Placement {
     this.#options = options
   }
 
-  /** Whether there is another host on which the service has not failed recently. */
+  /** Whether there is another host that has memory for the service, and on which it has not failed recently. */
   hasOther(than: HostFollower, id: ServiceId): boolean {
-    return this.#candidates().some(follower => follower !== than && !this.#isAvoided(id, follower))
+    return this.#alternatives(than, id).some(follower => !this.#isAvoided(id, follower))
+  }
+
+  /** Counts the instances of a service that fit into the hosts' memory (see `Scheduler.countFitting`). */
+  countFitting({ id, effective }: ServiceDefinition): number {
+    const candidates = this.#candidates()
+    let count = 0
+    for (const follower of this.#options.followers.values()) {
+      const fitting = Math.floor(follower.host.capacity().memMb / effective.mem)
+      // Draining and lost hosts get no new instances, so only those that they have count.
+      if (candidates.includes(follower)) count += fitting
+      else if (follower.contact !== 'given-up') count += follower.mirror.requested(id)
+    }
+    return Math.max(1, count)
   }
 
   /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
@@ -33,7 +46,7 @@ export class Placement {
     const { followers, failedStarts, clock } = this.#options
     const all = [...followers.values()]
     const at = all.indexOf(after)
-    const candidates = new Set(this.#candidates())
+    const candidates = new Set(this.#alternatives(after, id))
     return [...all.slice(at + 1), ...all.slice(0, at)].find(
       follower => candidates.has(follower) && !failedStarts.isAvoided(id, follower.host.hostId, clock.nowMs()),
     )
@@ -92,23 +105,47 @@ export class Placement {
     count: number,
   ): readonly { readonly follower: HostFollower; readonly share: number }[] {
     const { cpus, mem: memMb } = definition.effective
-    const loads = followers.map((follower): HostLoad => {
-      const { host, mirror, pending } = follower
-      return {
-        hostId: host.hostId,
-        capacity: host.capacity(),
-        requestedCpus: mirror.reserved.cpus + pending.cpus,
-        requestedMemMb: mirror.reserved.memMb + pending.memMb,
-        instances: mirror.requested(definition.id),
-        isAvoided: this.#isAvoided(definition.id, follower),
-      }
-    })
+    const loads = followers.map(follower => this.#loadOf(follower, definition.id))
     // Choose at least one host, because some host must store the service even if it has no instances yet.
-    const chosen = chooseHosts(loads, Math.max(1, count), { cpus, memMb })
+    const chosen = chooseHosts(loads, Math.max(1, count), { cpus, memMb, mustFit: this.#mustFit(definition, count) })
     return followers.flatMap(follower => {
       const share = chosen.get(follower.host.hostId)
       return share === undefined ? [] : [{ follower, share: Math.min(share, count) }]
     })
+  }
+
+  /**
+   * Whether the hosts' memory limits where `count` more instances may go. It does not if the service has its own
+   * `max-instances`, or if the leader wants more than fit because of other settings.
+   */
+  #mustFit(definition: ServiceDefinition, count: number): boolean {
+    let total = count
+    for (const { contact, mirror } of this.#options.followers.values())
+      if (contact !== 'given-up') total += mirror.requested(definition.id)
+    return definition.core['max-instances'] === undefined && total <= this.countFitting(definition)
+  }
+
+  /** Returns the hosts to which instances may move. One that is too large for its present host may move to any. */
+  #alternatives(from: HostFollower, id: ServiceId): readonly HostFollower[] {
+    const definition = from.mirror.find(id)?.definition
+    const others = this.#candidates().filter(follower => follower !== from)
+    if (definition === undefined || !this.#mustFit(definition, 0)) return others
+    const { mem } = definition.effective
+    if (mem > from.host.capacity().memMb) return others
+    return others.filter(follower => holdsAnother(this.#loadOf(follower, id), mem))
+  }
+
+  #loadOf(follower: HostFollower, id: ServiceId): HostLoad {
+    const { host, mirror, pending } = follower
+    return {
+      hostId: host.hostId,
+      capacity: host.capacity(),
+      requestedCpus: mirror.reserved.cpus + pending.cpus,
+      requestedMemMb: mirror.reserved.memMb + pending.memMb,
+      instances: mirror.requested(id),
+      stopping: mirror.stopping(id),
+      isAvoided: this.#isAvoided(id, follower),
+    }
   }
 
   #isAvoided(id: ServiceId, { host, mirror }: HostFollower): boolean {

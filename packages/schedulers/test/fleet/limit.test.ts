@@ -104,3 +104,31 @@ t.test('a stopping instance counts until its host is declared dead', async t => 
   await clock.advance(1_000)
   t.strictSame(await running(), [0, 1])
 })
+
+const LARGE = createExampleDefinition('s', 'true', { mem: 3000 })
+
+for (const [memories, fitting, placed] of [
+  [[4096], 1, [1]],
+  [[1024, 1024], 1, [1, 0]],
+  [[4096, 4096], 2, [1, 1]],
+  [[1024, 10_000, 4096], 4, [0, 3, 1]],
+] as const)
+  t.test(`hosts with ${memories.join(', ')} MiB hold ${fitting} of 3000 MiB, each within its memory`, async t => {
+    const { lead, running } = createHosts(t, memories)
+    const { fleet } = await lead()
+    t.equal(fleet.countFitting(LARGE), fitting)
+    await fleet.create(LARGE, fitting, FENCE)
+    t.strictSame(await running(), placed)
+  })
+
+t.test('a start waits for the memory of a stopping instance', async t => {
+  const { clock, lead, running } = createHosts(t, [4096])
+  const { fleet, kill } = await lead()
+  await fleet.create(LARGE, 1, FENCE)
+  await clock.settle()
+  await kill()
+  await fleet.scale('s', 1, FENCE)
+  t.strictSame(await running(), [0])
+  await clock.advance(STOP_MS)
+  t.strictSame(await running(), [1])
+})
