@@ -22,7 +22,14 @@ import {
   type ServiceTable,
   type TokenReplica,
 } from '@waiter/router'
-import { isPermitted, mayInspect, roleTowards, type ServiceDescription, type WithdrawalRecord } from '@waiter/services'
+import {
+  isPermitted,
+  mayInspect,
+  type RolloutReader,
+  roleTowards,
+  type ServiceDescription,
+  type WithdrawalRecord,
+} from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { Context } from 'hono'
 import type { OverrideService } from './writers/override-service.ts'
@@ -75,6 +82,8 @@ export interface ApiParts {
   readonly metrics: RouterMetrics
   readonly errorCounts: () => ReadonlyMap<string, number>
   readonly stats: () => ProxyStats | undefined
+  readonly rollouts: RolloutReader
+  /** The withdrawals of all tokens, which the leader copies from the rollout records. */
   readonly withdrawals: StoreMirror<WithdrawalRecord>
   /** Undefined until the router is connected. */
   readonly leader: () => LeaderLink | undefined

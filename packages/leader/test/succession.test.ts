@@ -118,13 +118,9 @@ t.test('a version that does not become large enough takes over after a minute', 
   t.match(state(), { kind: 'ready' })
 })
 
-t.test('a version that runs already, but is too small, grows first', async t => {
-  const { w, newService, request, state } = await world(t, { load: 5 })
+t.test('a version that is started without a rollout request grows first, too', async t => {
+  const { w, newService, request, state } = await world(t, { load: 5, isHealthy: false })
   w.leader.need(newService, request.sourceTokens)
-  await w.pass(SECOND)
-  t.equal(w.view(newService.id)?.summary.healthy, 1)
-  w.scheduler.isHealthyAtOnce = false
-  w.leader.succeed(request)
   await w.pass(SECOND)
   t.match(state(), { kind: 'pending', wanted: 5 })
   t.equal(w.view(newService.id)?.summary.requested, 5)
@@ -213,12 +209,12 @@ t.test('a crashing version is withdrawn before it serves, and keeps one instance
   const version = tokenEtag(again)
   w.leader.succeed({ ...request, version, sourceTokens: [{ token: 'app', version }] })
   await w.pass(SECOND)
-  t.match(state(), { kind: 'pending' }, 'but a newer version of the token is a new try')
-  t.equal((await withdrawals()).length, 1, 'what was withdrawn is remembered as long as the version is')
+  t.match(state(), { kind: 'pending' }, 'a write that changes nothing is a retry')
+  t.equal(await withdrawals(), undefined, 'the retry ends the withdrawal')
   const present = await w.store.get('tokens/app')
   await w.store.compareAndSet('tokens/app', present?.version ?? 0, undefined)
   await w.pass(SECOND)
-  t.equal(await withdrawals(), undefined, 'and goes with the token')
+  t.equal(await w.store.get('rollouts/app'), undefined, 'the record goes with the token')
 })
 
 t.test('the old version keeps its size for a minute, then at least one instance, and is then deleted', async t => {

@@ -60,7 +60,6 @@ function createWaitingTable() {
     clock: { ...systemClock, nowMs: () => 0 },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
-    successions: () => [],
   })
   table.connect({
     noteLoadChange: () => undefined,

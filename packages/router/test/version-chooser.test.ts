@@ -40,10 +40,11 @@ function world(t: Test, changes: readonly Partial<TokenRecord>[], headers: Recor
       ...(previous && { previous }),
     })
   }
+  around.tokens.set('app', records.at(-1)!)
   const input: ResolveInput = {
     headers: new Map([['token', 'app'], ...Object.entries(headers)]),
     host: undefined,
-    findToken: name => (name === 'app' ? records.at(-1) : undefined),
+    findToken: name => around.tokens.get(name),
     requester: 'alice',
     isOneUser: true,
     config,

@@ -11,6 +11,7 @@
  * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
  * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
  * - `access/`: permissions, logins, consents and CORS.
+ * - `rollout/`: the rollout record of a token, and its state machine (`next-rollout`).
  * - `versions/`: which version of a token serves, and when one is bad or stale.
  * - `values/`: JSON, times, patterns and checks of single values.
  *
@@ -171,6 +172,16 @@ export {
   STREAM_CLOSE_SECS,
   stopsBeforeStart,
 } from './description/single-instance.ts'
+export { mayGoBack } from './rollout/going-back.ts'
+export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
+export { RolloutReader } from './rollout/rollout-reader.ts'
+export {
+  descriptionKey,
+  type FindRollout,
+  mayStandIn,
+  PROBATION_MS,
+  type RolloutRecord,
+} from './rollout/rollout-record.ts'
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export {
   findHostToken,
@@ -237,7 +248,7 @@ export {
   type VersionState,
 } from './versions/choose-version.ts'
 export { decideLock, type LockInput, type LockMember, type LockWait } from './versions/decide-lock.ts'
-export { type FormerVersion, formerVersions, latestUpdateMs } from './versions/former-versions.ts'
+export { type FormerVersion, formerVersions, latestUpdateMs, writesOf } from './versions/former-versions.ts'
 export {
   DEFAULT_JUDGE,
   type JudgeConfig,
@@ -272,10 +283,7 @@ export {
   type TrafficSplit,
 } from './versions/traffic-split.ts'
 export {
-  addWithdrawal,
-  type FindWithdrawals,
   findWithdrawal,
-  pruneWithdrawals,
   type Withdrawal,
   type WithdrawalCode,
   type WithdrawalRecord,

@@ -6,7 +6,9 @@ export const STORE_PREFIXES = {
   overrides: 'overrides/',
   /** Service id → `SuspensionRecord`. */
   suspensions: 'suspensions/',
-  /** Token name → `WithdrawalRecord`. */
+  /** Token name → `RolloutRecord`. */
+  rollouts: 'rollouts/',
+  /** Token name → `WithdrawalRecord`: the withdrawals of the rollout record, in the format of earlier releases. */
   withdrawals: 'withdrawals/',
   /** Token name → `StatusPageRecord`. */
   statusPages: 'status-pages/',

@@ -80,7 +80,7 @@ t.test('V1 a token from 0.1.0 keeps Waiter’s credentials after any write', asy
     token: 'my-token',
     latest,
     to: undefined,
-    withdrawals: [],
+    rollout: undefined,
     viewer: { requester: latest.owner, entitlements: createSimpleEntitlements() },
   })
   if (!plan.ok) throw new Error(plan.error.message)

@@ -1,8 +1,6 @@
 import {
-  addWithdrawal,
   computeStaleness,
-  findWithdrawal,
-  pruneWithdrawals,
+  nextRollout,
   renderReference,
   type ServiceReference,
   type TokenRecord,
@@ -51,7 +49,8 @@ function staleness(
     serviceId: more.serviceId ?? 'old',
     references,
     findToken: name => tokens[name],
-    findWithdrawals: () => more.withdrawals,
+    findRollout: name =>
+      nextRollout({ record: undefined, token: tokens[name], withdrawals: more.withdrawals, config, nowMs: 0 }).record,
     config,
   })
 }
@@ -128,7 +127,7 @@ t.test('S6 a retried version replaces its fallback', async t => {
   t.equal(staleness([ref('app', one)], { app: again }, withdrawn(two))?.sinceMs, 3_000)
   t.equal(staleness([ref('app', one)], { app: again }, withdrawn(two, again)), undefined, 'withdrawn again')
   t.equal(staleness([ref('app', one)], { app: again }, withdrawn(again)), undefined)
-  t.equal(staleness([ref('app', one)], { app: owned }, withdrawn(again))?.sinceMs, 4_000)
+  t.equal(staleness([ref('app', one)], { app: owned }, withdrawn(again))?.sinceMs, 2_000, 'a new owner has no fallback')
 })
 
 t.test('S7 the version that gets the rest of a split is not stale', async t => {
@@ -186,32 +185,6 @@ t.test('renders references', async t => {
   t.strictSame(renderReference({ sources: [] }), {})
   const sources = [{ token: 'app', version: 'E-1' }]
   t.strictSame(renderReference({ sources }), { token: { sources } })
-})
-
-t.test('B1 a withdrawal applies to one token version and one service', async t => {
-  const find = () => ({ withdrawals: [withdrawal({ version: 'E-2' })] })
-  const tokens = (version: string) => [{ token: 'app', version }]
-  t.match(findWithdrawal({ serviceId: 'new', tokens: tokens('E-2') }, find), { reason: 'slow' })
-  t.equal(findWithdrawal({ serviceId: 'new', tokens: tokens('E-3') }, find), undefined)
-  t.equal(findWithdrawal({ serviceId: 'other', tokens: tokens('E-2') }, find), undefined)
-  t.equal(findWithdrawal({ serviceId: 'new', tokens: [] }, find), undefined)
-})
-
-t.test('B2 the newest withdrawals are kept, and the first reason', async t => {
-  let stored: WithdrawalRecord | undefined
-  for (let index = 0; index < 40; index++) stored = addWithdrawal(stored, withdrawal({ version: `E-${index}` }))
-  t.equal(stored?.withdrawals.length, 32)
-  t.equal(stored?.withdrawals[0]?.version, 'E-39')
-  t.equal(addWithdrawal(stored, withdrawal({ version: 'E-39', reason: 'again' })), stored)
-})
-
-t.test('B3 withdrawals are dropped with their versions', async t => {
-  const [one, two] = versions({ version: '1' }, { version: '2' }) as [TokenRecord, TokenRecord]
-  const about = (record: TokenRecord) => withdrawal({ version: tokenEtag(record) })
-  const stored = { withdrawals: [about(two), about(one), withdrawal({ version: 'E-forgotten' })] }
-  t.strictSame(pruneWithdrawals(stored, two), { withdrawals: [about(two), about(one)] })
-  t.strictSame(pruneWithdrawals(stored, one), { withdrawals: [about(one)] })
-  t.equal(pruneWithdrawals(stored, undefined), undefined)
 })
 
 t.test('the history of references is limited for each service and in total', async t => {

@@ -1,5 +1,6 @@
 import type { WaiterError } from '@waiter/base'
 import {
+  descriptionKey,
   findUnmetCondition,
   isPermitted,
   type JsonObject,
@@ -62,16 +63,21 @@ export class Deployments {
   async rollback(to: string | undefined): Promise<VersionWritten> {
     const { token, requester } = this.#call
     const latest = await this.#readToChange()
+    const rollout = this.#parts.rollouts.find(token, latest)
     const body = planRollback({
       token,
       latest,
       to,
       viewer: { requester, entitlements: this.#parts.options.entitlements },
-      withdrawals: this.#parts.withdrawals.find(token)?.withdrawals ?? [],
+      rollout,
     })
     if (!body.ok) throw tokenFailure(body.error)
     const { etag, record } = await this.#write(latest, body.value, { isRetry: false })
-    return { etag, version: record.version ?? null }
+    // A withdrawal outlasts writes, but a user who names a withdrawn version wants it to be tried again.
+    if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record)))
+      return { etag, version: record.version ?? null }
+    const retried = await this.#write(record, editableOf(record), { isRetry: true })
+    return { etag: retried.etag, version: record.version ?? null }
   }
 
   /** Gives a withdrawn version another try, with new instances. */

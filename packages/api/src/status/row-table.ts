@@ -37,7 +37,8 @@ export class RowTable {
    * Maps each token to the end of its fallback period, during which an older version may serve in place of the latest.
    */
   readonly #expiries = new Map<string, Millis>()
-  readonly #resolved = new WeakMap<TokenRecord, readonly TokenVersion[]>()
+  /** The resolved versions of each token, by its rollout record, which is replaced at every write. */
+  readonly #resolved = new WeakMap<object, readonly TokenVersion[]>()
 
   constructor(parts: StatusParts, inspector: TokenInspector) {
     this.#parts = parts
@@ -137,8 +138,9 @@ export class RowTable {
   }
 
   #resolve(token: string, record: TokenRecord): readonly TokenVersion[] {
-    const versions = this.#resolved.get(record) ?? this.#inspector.versionsOf(token, record, record.owner)
-    this.#resolved.set(record, versions)
+    const key = this.#parts.rollouts.find(token, record) ?? record
+    const versions = this.#resolved.get(key) ?? this.#inspector.versionsOf(token, record, record.owner)
+    this.#resolved.set(key, versions)
     return versions
   }
 }

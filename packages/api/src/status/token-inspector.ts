@@ -1,7 +1,13 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { LeaderLink } from '@waiter/protocol'
 import type { RouterOptions, TokenReplica } from '@waiter/router'
-import { mayInspect, type SuspensionRecord, type TokenRecord, type WithdrawalRecord } from '@waiter/services'
+import {
+  mayInspect,
+  type RolloutReader,
+  type SuspensionRecord,
+  type TokenRecord,
+  type WithdrawalRecord,
+} from '@waiter/services'
 import {
   computeStanding,
   deploymentOf,
@@ -26,6 +32,7 @@ export interface StatusParts {
   readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log'>
   readonly tokens: TokenReplica
   readonly tokenService: TokenService
+  readonly rollouts: RolloutReader
   readonly withdrawals: { find(token: string): WithdrawalRecord | undefined }
   readonly suspensions: { find(serviceId: ServiceId): SuspensionRecord | undefined }
   readonly leader: () => LeaderLink | undefined
@@ -62,7 +69,7 @@ export class TokenInspector {
   /** @param requester matters only if the token runs as the user who sends the request */
   versionsOf(token: string, record: TokenRecord, requester: string): readonly TokenVersion[] {
     const { services: config, entitlements } = this.#parts.options
-    return listVersions(record, { token, requester, config, entitlements })
+    return listVersions(record, this.#parts.rollouts.find(token, record), { token, requester, config, entitlements })
   }
 
   standingOf(
@@ -71,13 +78,14 @@ export class TokenInspector {
     versions: readonly TokenVersion[],
     services: readonly ServiceStatus[],
   ): TokenStanding {
-    const { withdrawals, suspensions, options } = this.#parts
+    const { rollouts, suspensions, options } = this.#parts
     return computeStanding({
       token,
       record,
       versions,
       services,
-      withdrawals: withdrawals.find(token)?.withdrawals ?? [],
+      // Skip the record if there is one version only, because deriving it for thousands of idle tokens takes seconds.
+      rollout: versions.length > 1 ? rollouts.find(token, record) : undefined,
       findSuspension: id => suspensions.find(id),
       config: options.services,
       nowMs: Date.now(),

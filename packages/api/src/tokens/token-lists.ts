@@ -149,7 +149,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
           mayRead: version =>
             record !== undefined && mayReadVersion(record, version, { entitlements: options.entitlements, requester }),
           lengthMax: Math.min(Number(length), HISTORY_LENGTH_MAX),
-          findWithdrawals: name => parts.withdrawals.find(name),
+          findRollout: name => parts.rollouts.find(name),
         },
       )
       if (history.ok) return call.json(history.value)

@@ -98,6 +98,10 @@ export class ServiceLifecycle implements ServiceCommands {
       this.#early.push({ definition, sourceTokens, session })
       return
     }
+    if (this.#versions.isAnyDeleted(sourceTokens)) {
+      this.#versions.rollouts.postpone(definition.id, sourceTokens, () => this.need(definition, sourceTokens, session))
+      return
+    }
     const known = this.#state.services.get(definition.id)
     const service = known ?? this.#adopt(definition, { sourceTokens })
     this.#subscriptions.followIfAttached(service, session)
@@ -114,16 +118,20 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Starts the rollout of a token's new version (see `SuccessionController`). */
   succeed(request: SuccessionRequest, session?: RouterSession): void {
-    const predecessor = this.#state.services.get(request.predecessorId)
-    if (!this.#isListed || predecessor === undefined) {
-      this.need(request.definition, request.sourceTokens, session)
+    const { rollouts } = this.#versions
+    // Routers of earlier releases repeat old requests to each new leader, so check every request against the tokens.
+    if (!this.#isListed || !rollouts.isNewest(request.sourceTokens)) {
+      rollouts.postpone(request.definition.id, request.sourceTokens, () => this.succeed(request, session))
       return
     }
+    const predecessor = this.#state.services.get(request.predecessorId)
+    // Without a predecessor, requests wait for the new version, and their routers ask for it with `need`.
+    if (predecessor === undefined || this.#versions.isWithdrawn(request)) return
     const known = this.#state.services.get(request.definition.id)
     const successor = known ?? this.#adopt(request.definition, { sourceTokens: request.sourceTokens })
     this.#subscriptions.followIfAttached(successor, session)
     this.#subscriptions.followIfAttached(predecessor, session)
-    const wanted = this.#versions.want(request, successor, predecessor)
+    const wanted = this.#versions.successions.want(request, successor)
     if (known === undefined) {
       successor.journal.begin(
         `It is to replace version ${predecessor.definition.effective.version}.`,
@@ -158,6 +166,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#isListed = true
     for (const { definition, sourceTokens, session } of this.#early.splice(0))
       this.need(definition, sourceTokens, session)
+    this.#versions.rollouts.resume()
     this.#restored = this.#versions.restore()
     this.#firstListing.resolve()
   }

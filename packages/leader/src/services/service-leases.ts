@@ -24,8 +24,17 @@ export function leasesOf(
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
     : 0
   const closingInstanceIds = findClosing(service)
-  const summary = service.summary()
+  const summary = awaitsVerdict(service) ? { ...service.summary(), problem: null } : service.summary()
   return { definition: service.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+}
+
+/**
+ * Returns true if a version that cannot start is about to be withdrawn. Routers are not told of the problem yet, because
+ * they would fail the requests that the previous version can still get.
+ */
+function awaitsVerdict({ problem, noRoom, successions }: ManagedService): boolean {
+  if (problem === null || noRoom !== undefined) return false
+  return [...successions.values()].some(({ isWithdrawable, isWithdrawn }) => isWithdrawable && !isWithdrawn)
 }
 
 function findClosing(service: ManagedService): readonly InstanceId[] {

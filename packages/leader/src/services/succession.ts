@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
 import { computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
 import {
@@ -20,25 +20,26 @@ export interface SuccessionSettings {
   readonly holdMs: number
 }
 
-/** The stored record of a new version that is still being evaluated, so that the next leader can continue. */
-export interface Takeover extends Omit<SuccessionRequest, 'definition'> {
-  /** The wall-clock time of the takeover. */
-  readonly atMs: Millis
-}
-
-/** A new version that is starting or being evaluated is reviewed at least this often. */
+/** A new version that is starting, or has requests during its probation, is reviewed at least this often. */
 const LOOK_EVERY_MS = 250
 /** The maximum number of stored samples of how many requests the new version has begun. This many cover two minutes. */
 const SAMPLES_MAX = 512
+/** A version is bad if no instance can start for this long, even if none has failed, such as without its image. */
+const PROBLEM_MS_MAX = 30_000
 
 /**
  * The rollout of one version over another. The new version first grows to the required size, then serves on probation.
  * This class holds the state and calls the pure rules; `SuccessionController` acts on the results.
  */
 export class Succession {
-  request: SuccessionRequest
+  readonly request: SuccessionRequest
   readonly successor: ManagedService
-  readonly predecessor: ManagedService
+  /** Undefined if the previous version has no service, for example because it was idle for long. */
+  readonly predecessor: ManagedService | undefined
+  /** True if the rollout record allows a withdrawal. Requests then wait for the verdict, instead of failing. */
+  isWithdrawable = false
+  /** Since when no instance of the successor can start, or null. */
+  #problemSinceMs: Millis | null = null
   #kind: SuccessionState['kind'] = 'pending'
   #reason = 'It is being started.'
   #wanted = 1
@@ -47,25 +48,24 @@ export class Succession {
   #readyAtMs: Millis = 0
   /** Until this time, routers may still report requests that were made under the previous leader. */
   #settledAtMs: Millis = Number.NEGATIVE_INFINITY
-  /** When the successor took over, by the wall clock. */
-  tookOverAtMs: Millis = 0
   /** The predecessor's traffic statistics from the time when it served the load. */
   #baseline: TrafficFigures
   /** The successor's traffic statistics at the time of the takeover. */
   #before: { readonly figures: TrafficFigures; readonly begun: number; readonly ended: number }
   readonly #samples: { readonly atMs: Millis; readonly begun: number }[] = []
 
-  constructor(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService, nowMs: Millis) {
+  constructor(
+    request: SuccessionRequest,
+    successor: ManagedService,
+    predecessor: ManagedService | undefined,
+    nowMs: Millis,
+  ) {
     this.request = request
     this.successor = successor
     this.predecessor = predecessor
     this.#startedAtMs = nowMs
-    this.#baseline = predecessor.traffic.copy()
+    this.#baseline = predecessor?.traffic.copy() ?? NO_TRAFFIC
     this.#before = this.#present()
-  }
-
-  get predecessorId(): ServiceId {
-    return this.predecessor.id
   }
 
   get isPending(): boolean {
@@ -76,16 +76,10 @@ export class Succession {
     return this.#kind === 'withdrawn'
   }
 
-  /** The record of the takeover. Undefined unless the successor is serving. */
-  get takeover(): Takeover | undefined {
-    const { definition: _, ...request } = this.request
-    return this.#kind === 'ready' ? { ...request, atMs: this.tookOverAtMs } : undefined
-  }
-
-  /** Resumes a takeover that happened under an earlier leader. */
+  /** Resumes a takeover that the rollout record shows. */
   resume(readyAtMs: Millis, settledAtMs: Millis): void {
     this.#kind = 'ready'
-    this.#reason = 'It took over under an earlier leader.'
+    this.#reason = 'It has taken over.'
     this.#readyAtMs = readyAtMs
     this.#settledAtMs = settledAtMs
   }
@@ -93,6 +87,7 @@ export class Succession {
   /** Returns how many instances the successor needs now. */
   computeWanted(): number {
     const { successor, predecessor, request } = this
+    if (predecessor === undefined) return this.#wanted
     this.#wanted = computeSuccessorSize({
       predecessor: {
         target: predecessor.lastDecision?.target ?? predecessor.requested,
@@ -114,7 +109,7 @@ export class Succession {
     this.#reason = 'It is not healthy any more.'
     this.#startedAtMs = nowMs
     this.#healthySinceMs = null
-    this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
+    this.#baseline = this.predecessor?.traffic.recent(settings.judge.samplesMin) ?? NO_TRAFFIC
   }
 
   /** @returns whether the state has changed, and when the next review is due */
@@ -123,10 +118,13 @@ export class Succession {
     if (this.#kind === 'pending')
       return { isChanged: this.#reviewPending(settings, nowMs), nextMs: nowMs + LOOK_EVERY_MS }
     if (nowMs < this.#settledAtMs) {
-      this.#baseline = this.predecessor.traffic.copy()
+      this.#baseline = this.predecessor?.traffic.copy() ?? NO_TRAFFIC
       this.#before = this.#present()
     } else this.#sample(nowMs)
-    return { isChanged: false, nextMs: nowMs + LOOK_EVERY_MS }
+    // Without requests, the verdict changes only through events, each of which causes a review.
+    const isBusy =
+      nowMs < this.#settledAtMs || this.successor.usage().outstanding > 0 || this.successor.problem !== null
+    return { isChanged: false, nextMs: isBusy ? nowMs + LOOK_EVERY_MS : this.#readyAtMs + settings.probationMs }
   }
 
   isOver(settings: SuccessionSettings, nowMs: Millis): boolean {
@@ -140,6 +138,11 @@ export class Succession {
 
   judge(settings: SuccessionSettings, nowMs: Millis): VersionVerdict {
     const { successor, predecessor } = this
+    // A full platform is not the version's fault.
+    const isBlocked = successor.problem !== null && successor.healthyCount === 0 && successor.noRoom === undefined
+    this.#problemSinceMs = isBlocked ? (this.#problemSinceMs ?? nowMs) : null
+    if (this.#problemSinceMs !== null && (successor.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX))
+      return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startFailure}` }
     return judgeVersion({
       candidate: {
         ...(this.#kind === 'ready' ? successor.traffic.since(this.#before.figures) : NO_TRAFFIC),
@@ -148,7 +151,7 @@ export class Succession {
         problem: successor.problem && successor.startFailure,
         lingering: this.#lingering(settings.judge, nowMs),
       },
-      predecessor: { ...this.#baseline, failedInstances: predecessor.failedSince(this.#startedAtMs) },
+      predecessor: { ...this.#baseline, failedInstances: predecessor?.failedSince(this.#startedAtMs) ?? 0 },
       config: settings.judge,
     })
   }
@@ -159,9 +162,9 @@ export class Succession {
   }
 
   describe(): SuccessionState {
-    const { token, version } = this.request
+    const { predecessorId, token, version } = this.request
     return {
-      predecessorId: this.predecessorId,
+      predecessorId,
       token,
       version,
       kind: this.#kind,
@@ -173,8 +176,9 @@ export class Succession {
   #reviewPending(settings: SuccessionSettings, nowMs: Millis): boolean {
     // An instance can pass its health check before it opens its service port. So while the old version accepts
     // connections, count only those instances of the new version that accept them too.
-    const healthy = countListening(this.predecessor) > 0 ? countListening(this.successor) : this.successor.healthyCount
-    this.#baseline = this.predecessor.traffic.recent(settings.judge.samplesMin)
+    const isOldListening = this.predecessor !== undefined && countListening(this.predecessor) > 0
+    const healthy = isOldListening ? countListening(this.successor) : this.successor.healthyCount
+    this.#baseline = this.predecessor?.traffic.recent(settings.judge.samplesMin) ?? NO_TRAFFIC
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)
     const decision = decideTakeover({
       healthy,

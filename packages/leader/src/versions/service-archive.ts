@@ -3,7 +3,6 @@ import type { SourceToken } from '@waiter/protocol'
 import type { ServiceDescription, TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
-import type { Takeover } from '../services/succession.ts'
 
 /** The key prefix of service definitions in the store. */
 export const SERVICE_PREFIX = 'services/'
@@ -11,7 +10,6 @@ export const SERVICE_PREFIX = 'services/'
 /** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
 interface ArchivedService {
   readonly core: ServiceDescription
-  readonly takeovers?: readonly Takeover[]
   readonly 'source-tokens': readonly (readonly SourceToken[])[]
   readonly 'on-the-fly'?: boolean
   readonly 'other-references'?: TokenSets | undefined
@@ -33,10 +31,8 @@ export class ServiceArchive {
   }
 
   save(service: ManagedService): void {
-    const takeovers = [...service.successions.values()].flatMap(({ takeover }) => takeover ?? [])
     const value: ArchivedService = {
       core: service.definition.core,
-      ...(takeovers.length > 0 && { takeovers }),
       'source-tokens': service.references.sourceTokens,
       'other-references': service.references.others,
       ...(service.references.isOnTheFly ? { 'on-the-fly': true } : {}),
@@ -58,30 +54,29 @@ export class ServiceArchive {
   /** Restores the token references of running services from the store. */
   async restore(
     services: ReadonlyMap<ServiceId, ManagedService>,
-    onRestored: (service: ManagedService, takeovers: readonly Takeover[]) => void,
+    onRestored: (service: ManagedService) => void,
   ): Promise<void> {
     try {
       // List all records at once, because each single read would cost a round trip between the control nodes.
       for await (const { key, value } of this.#store.list(SERVICE_PREFIX)) {
         const service = services.get(key.slice(SERVICE_PREFIX.length))
         if (service === undefined) continue
-        onRestored(service, this.#restore(service, value))
+        this.#restore(service, value)
+        onRestored(service)
       }
     } catch (error) {
       this.#log.warn({ err: error }, 'could not read the stored service records')
     }
   }
 
-  #restore(service: ManagedService, value: string): readonly Takeover[] {
+  #restore(service: ManagedService, value: string): void {
     try {
       const archived = JSON.parse(value) as ArchivedService
       for (const tokens of archived['source-tokens']) service.references.add(tokens)
       if (archived['on-the-fly'] === true) service.references.add([])
       service.references.addOthers(archived['other-references'] ?? [])
-      return archived.takeovers ?? []
     } catch (error) {
       this.#log.warn({ err: error, serviceId: service.id }, 'could not read the stored service record')
-      return []
     }
   }
 

@@ -1,9 +1,16 @@
 import type { Millis } from '@waiter/base'
 import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
-import { RAW_SERVICE_ID_PREFIX, ReferenceHistory, type StatusPage, type TokenRecord } from '@waiter/services'
+import {
+  findWithdrawal,
+  RAW_SERVICE_ID_PREFIX,
+  ReferenceHistory,
+  type StatusPage,
+  type TokenRecord,
+} from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import { RolloutReconciler } from './rollout-reconciler.ts'
 import { ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
@@ -17,6 +24,7 @@ import { TokenKnowledge } from './token-knowledge.ts'
  */
 export class ServiceVersions {
   readonly successions: SuccessionController
+  readonly rollouts: RolloutReconciler
   /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
   readonly #state: LeaderState
@@ -30,30 +38,29 @@ export class ServiceVersions {
   constructor(state: LeaderState, commands: ServiceCommands) {
     this.#state = state
     this.#commands = commands
-    const { store, services, log } = state.options
+    const { store, log } = state.options
     this.#archive = new ServiceArchive(store, log)
-    this.#knowledge = new TokenKnowledge({
-      store,
-      services,
-      log,
-      onChange: token => {
-        for (const service of this.#tracker.tokenChanged(token)) {
-          commands.chooseScaling(service)
-          this.#state.touch(service)
-        }
-        this.#statusPages.prune(token)
-      },
-    })
+    this.#knowledge = new TokenKnowledge(state, token => this.#tokenChanged(token))
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
       servicesOf: token => this.#tracker.servicesOf(token),
     })
-    this.successions = new SuccessionController(state, this.#knowledge, this.#archive)
+    this.successions = new SuccessionController(state, this.#knowledge)
+    this.rollouts = new RolloutReconciler(state, {
+      knowledge: this.#knowledge,
+      successions: this.successions,
+      tracker: this.#tracker,
+    })
   }
 
-  /** Watches tokens and withdrawals until `stop` is called. */
+  /** Watches tokens and rollout records until `stop` is called. */
   async run(): Promise<void> {
+    void this.#knowledge.ready.then(() => {
+      const tokens = [...this.#state.services.values()].flatMap(({ references }) => references.tokenNames)
+      for (const token of new Set(tokens)) this.#tokenChanged(token)
+      this.rollouts.resume()
+    })
     void Promise.all([this.#knowledge.ready, this.#statusPages.ready]).then(() => this.#statusPages.pruneAll())
     await Promise.all([this.#knowledge.run(), this.#statusPages.run()])
   }
@@ -99,21 +106,23 @@ export class ServiceVersions {
     this.#archive.save(service)
   }
 
-  /** Restores the stored references and takeovers of running services. */
+  /** Restores the stored references of running services. */
   async restore(): Promise<void> {
-    await this.#archive.restore(this.#state.services, (service, takeovers) => {
-      this.#follow(service)
-      for (const takeover of takeovers) this.successions.resume(service, takeover)
-    })
+    await this.#archive.restore(this.#state.services, service => this.#follow(service))
   }
 
-  /** Starts or continues a rollout. @returns how many instances the successor needs */
-  want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService): number {
-    return this.successions.want(request, successor, predecessor, this.#state.clock.nowMs())
+  /** Returns true if any of these tokens is known to have been deleted. */
+  isAnyDeleted(sourceTokens: readonly SourceToken[]): boolean {
+    return this.#knowledge.isAnyDeleted(sourceTokens)
+  }
+
+  isWithdrawn({ definition, sourceTokens: tokens }: SuccessionRequest): boolean {
+    return findWithdrawal({ serviceId: definition.id, tokens }, name => this.#knowledge.findRollout(name)) !== undefined
   }
 
   /** Checks whether any token still refers to the service. @returns when the next check is due */
   review(service: ManagedService, nowMs: Millis): Millis {
+    this.rollouts.review(service)
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
     if (wantsSuccessor(service, nowMs)) {
@@ -140,7 +149,19 @@ export class ServiceVersions {
     for (const tokens of sources) this.#commands.need(definition, tokens)
   }
 
+  /** Handles a write of a token, or a change of its rollout record. */
+  #tokenChanged(token: string): void {
+    for (const service of this.#tracker.tokenChanged(token)) {
+      this.#commands.chooseScaling(service)
+      this.rollouts.invalidate(service)
+      this.#state.touch(service)
+    }
+    this.#statusPages.prune(token)
+    this.rollouts.resume(token)
+  }
+
   #follow(service: ManagedService): void {
+    this.rollouts.invalidate(service)
     this.#tracker.add(service, this.#state.clock.nowMs())
     this.#statusPages.remember(service)
     this.#commands.redefine(service.id)

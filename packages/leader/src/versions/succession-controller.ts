@@ -1,10 +1,9 @@
 import { type Millis, momentOf, withEntry, withoutEntry } from '@waiter/base'
 import type { SuccessionRequest } from '@waiter/protocol'
-import type { Withdrawal, WithdrawalCode } from '@waiter/services'
+import { mayGoBack } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
-import { Succession, type Takeover } from '../services/succession.ts'
+import { Succession } from '../services/succession.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { ServiceArchive } from './service-archive.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
 /**
@@ -12,76 +11,73 @@ import type { TokenKnowledge } from './token-knowledge.ts'
  * different services are all updated to the same description.
  */
 const SUCCESSIONS_MAX = 16
-/** The retry delay after the rollback (withdrawal) of a bad version could not be stored. */
-const RECORD_RETRY_MS = 1_000
 
-/** Scales new versions up, moves traffic to them, monitors them, and rolls back bad ones. */
+/** Scales the services of new versions up, judges them, and reports the results to the rollout records. */
 export class SuccessionController {
   readonly #state: LeaderState
   readonly #knowledge: TokenKnowledge
-  readonly #archive: ServiceArchive
 
-  constructor(state: LeaderState, knowledge: TokenKnowledge, archive: ServiceArchive) {
+  constructor(state: LeaderState, knowledge: TokenKnowledge) {
     this.#state = state
     this.#knowledge = knowledge
-    this.#archive = archive
   }
 
   /**
-   * Handles a router's request that `successor` replace `predecessor`. Repeated requests from any router share one
-   * succession.
+   * Begins or continues the replacement of a predecessor, which need not exist as a service. Repeated calls for one
+   * write share one succession.
    *
    * @returns how many instances the successor needs
    */
-  want(request: SuccessionRequest, successor: ManagedService, predecessor: ManagedService, nowMs: Millis): number {
-    const { log } = this.#state
-    const known = successor.successions.get(predecessor.id)
-    // Reuse the rollout only for the same token version. A newer one retries even a service that was rolled back.
+  want(request: SuccessionRequest, successor: ManagedService): number {
+    const { log, settings, clock } = this.#state
+    const { predecessorId, token } = request
+    const known = successor.successions.get(keyOf(request))
     if (known !== undefined && known.request.version === request.version) {
-      known.restart(this.#state.settings.succession, nowMs)
-      this.#state.touch(successor)
-      this.#state.publish(successor)
+      known.restart(settings.succession, clock.nowMs())
+      this.#announce(successor)
       return known.computeWanted()
     }
-    const succession = new Succession(request, successor, predecessor, nowMs)
+    if (successor.healthyCount > 0 && this.resume(request, successor)) return 0
+    const succession = this.#create(request, successor)
+    this.#add(succession)
     const wanted = succession.computeWanted()
-    successor.successions = withEntry(successor.successions, predecessor.id, succession)
-    if (successor.successions.size > SUCCESSIONS_MAX)
-      successor.successions = withoutEntry(successor.successions, successor.successions.keys().next().value ?? '')
-    const { token } = request
-    log.info(
-      { serviceId: successor.id, predecessorId: predecessor.id, token, wanted },
-      'starting the rollout of a new version',
-    )
-    this.#state.touch(successor)
-    this.#state.publish(successor)
+    log.info({ serviceId: successor.id, predecessorId, token, wanted }, 'starting the rollout of a new version')
     return wanted
   }
 
   /**
-   * Resumes an earlier leader's evaluation of a new version. A new rollout would first send requests back to the
-   * predecessor.
+   * Resumes the probation that the rollout record shows for the service. A new succession would first send requests
+   * back to the predecessor.
+   *
+   * @returns false if the service is not on probation
    */
-  resume(successor: ManagedService, { atMs, ...request }: Takeover): void {
-    const { services, clock, settings, startedAtMs } = this.#state
-    const predecessor = services.get(request.predecessorId)
-    const known = successor.successions.get(request.predecessorId)
-    const isOutdated = known !== undefined && (!known.isPending || known.request.version !== request.version)
-    if (predecessor === undefined || successor.healthyCount === 0 || isOutdated) return
-    const succession = new Succession(
-      { ...request, definition: successor.definition },
-      successor,
-      predecessor,
-      clock.nowMs(),
-    )
-    succession.tookOverAtMs = atMs
-    succession.resume(momentOf(atMs, clock), startedAtMs + settings.settleMs)
-    if (succession.isOver(settings.succession, clock.nowMs())) return
-    successor.successions = withEntry(successor.successions, predecessor.id, succession)
-    // Store again that this version has taken over the traffic, because handling a router's report may have overwritten
-    // the service's stored record meanwhile.
-    this.#archive.save(successor)
-    this.#state.publish(successor)
+  resume(request: SuccessionRequest, successor: ManagedService): boolean {
+    const { clock, settings, startedAtMs } = this.#state
+    const takeover = this.#knowledge.findRollout(request.token)?.takeover
+    if (!takeover?.serviceIds.includes(successor.id)) return false
+    const succession = this.#create(request, successor)
+    succession.resume(momentOf(takeover.atMs, clock), startedAtMs + settings.settleMs)
+    if (succession.isOver(settings.succession, clock.nowMs())) return false
+    this.#add(succession)
+    return true
+  }
+
+  /** Makes the service's successions show exactly the withdrawals that the rollout records have for it. */
+  showWithdrawals(service: ManagedService): void {
+    const withdrawals = this.#knowledge.withdrawalsOf(service)
+    for (const [key, { request, isWithdrawn }] of service.successions) {
+      const withdrawal = withdrawals.find(({ token }) => token === request.token)
+      const isRight = withdrawal === undefined ? !isWithdrawn : isWithdrawn && withdrawal.version === request.version
+      if (!isRight) this.#remove(service, key)
+    }
+    for (const { token, version, predecessorId, reason } of withdrawals) {
+      if ([...service.successions.values()].some(({ request }) => request.token === token)) continue
+      const { definition } = service
+      const request = { definition, sourceTokens: [], predecessorId, share: 1, withdrawIfBad: true, token, version }
+      const succession = this.#create(request, service)
+      succession.withdraw(reason)
+      this.#add(succession)
+    }
   }
 
   /** @returns how many instances the service's successions need, and when the next review is due */
@@ -89,77 +85,90 @@ export class SuccessionController {
     const settings = this.#state.settings.succession
     let floor = 0
     let nextMs = Number.POSITIVE_INFINITY
-    for (const [predecessorId, succession] of service.successions) {
-      const isMoot = service.staleness !== undefined && !succession.isWithdrawn
-      if (isMoot || succession.isOver(settings, nowMs)) {
-        service.successions = withoutEntry(service.successions, predecessorId)
-        this.#state.publish(service)
+    for (const [key, succession] of service.successions) {
+      if (succession.isWithdrawn) continue
+      if (service.staleness !== undefined || succession.isOver(settings, nowMs)) {
+        this.#remove(service, key)
         continue
       }
       const outcome = succession.review(settings, nowMs)
-      if (outcome.isChanged) this.#tookOver(service, succession)
-      if (this.#judge(service, succession, nowMs)) continue
+      if (outcome.isChanged) this.#tookOver(succession)
+      if (this.#judge(succession, nowMs)) continue
       if (succession.isPending) floor = Math.max(floor, succession.computeWanted())
       nextMs = Math.min(nextMs, outcome.nextMs)
+      const { predecessor } = succession
       const holdUntilMs = succession.holdsPredecessorUntilMs(settings)
-      if (holdUntilMs > succession.predecessor.hold.untilMs) {
-        succession.predecessor.hold = { untilMs: holdUntilMs, size: succession.predecessor.requested }
-        this.#state.touch(succession.predecessor)
+      if (predecessor !== undefined && holdUntilMs > predecessor.hold.untilMs) {
+        predecessor.hold = { untilMs: holdUntilMs, size: predecessor.requested }
+        this.#state.touch(predecessor)
       }
     }
     return { floor, nextMs }
   }
 
-  #tookOver(service: ManagedService, succession: Succession): void {
-    const { predecessorId, reason } = succession.describe()
+  #create(request: SuccessionRequest, successor: ManagedService): Succession {
+    const { services, clock } = this.#state
+    const succession = new Succession(request, successor, services.get(request.predecessorId), clock.nowMs())
+    succession.isWithdrawable = this.#mayWithdraw(request)
+    return succession
+  }
+
+  #add(succession: Succession): void {
+    const { successor, request } = succession
+    successor.successions = withEntry(successor.successions, keyOf(request), succession)
+    if (successor.successions.size > SUCCESSIONS_MAX)
+      successor.successions = withoutEntry(successor.successions, successor.successions.keys().next().value ?? '')
+    this.#announce(successor)
+  }
+
+  #remove(service: ManagedService, key: string): void {
+    service.successions = withoutEntry(service.successions, key)
+    this.#state.publish(service)
+  }
+
+  #announce(service: ManagedService): void {
+    this.#state.touch(service)
+    this.#state.publish(service)
+  }
+
+  #tookOver(succession: Succession): void {
+    const { successor: service } = succession
+    const { predecessorId, reason, token, version } = succession.describe()
     this.#state.log.info({ serviceId: service.id, predecessorId, reason }, 'switching traffic to the new version')
-    succession.tookOverAtMs = this.#state.clock.wallMs()
-    this.#archive.save(service)
+    this.#knowledge.observe(token, { kind: 'serving', etag: version, serviceId: service.id })
     service.journal.note('took-over', reason, this.#state.clock)
     this.#state.publish(service)
   }
 
+  #mayWithdraw({ token, version, withdrawIfBad }: SuccessionRequest): boolean {
+    const record = this.#knowledge.findRollout(token)
+    if (!withdrawIfBad || record === undefined || !record.latest.etags.includes(version)) return false
+    return mayGoBack(record, this.#state.options.services, this.#state.clock.wallMs())
+  }
+
   /** Withdraws the new version if it performs badly. @returns true if the version is withdrawn */
-  #judge(service: ManagedService, succession: Succession, nowMs: Millis): boolean {
-    if (succession.isWithdrawn || !succession.request.withdrawIfBad) return succession.isWithdrawn
-    const verdict = succession.judge(this.#state.settings.succession, nowMs)
-    if (verdict.kind === 'keep') return false
-    this.#withdraw(service, succession, verdict)
+  #judge(succession: Succession, nowMs: Millis): boolean {
+    const { successor: service, request } = succession
+    const { log, clock, settings, services } = this.#state
+    const isWithdrawable = this.#mayWithdraw(request)
+    if (isWithdrawable !== succession.isWithdrawable) this.#state.publish(service)
+    succession.isWithdrawable = isWithdrawable
+    const verdict = isWithdrawable ? succession.judge(settings.succession, nowMs) : undefined
+    if (verdict?.kind !== 'withdraw') return false
+    const { token, version, predecessorId } = request
+    const facts = { serviceId: service.id, predecessorId, token, version, code: verdict.code, reason: verdict.reason }
+    if (!this.#knowledge.observe(token, { kind: 'bad', withdrawal: { ...facts, atMs: clock.wallMs() } })) return false
+    this.showWithdrawals(service)
+    service.journal.note('withdrawn', verdict.reason, clock)
+    log.warn(facts, 'withdrew a bad version')
+    // The predecessor is needed again, even if it was about to be deleted as unused.
+    const predecessor = services.get(predecessorId)
+    predecessor?.revokeDeletion()
+    if (predecessor !== undefined) this.#state.touch(predecessor)
     return true
   }
+}
 
-  #withdraw(
-    service: ManagedService,
-    succession: Succession,
-    { code, reason }: { readonly code: WithdrawalCode; readonly reason: string },
-  ): void {
-    const { log } = this.#state
-    const { predecessorId, request, predecessor } = succession
-    const { token, version } = request
-    succession.withdraw(reason)
-    this.#archive.save(service)
-    service.journal.note('withdrawn', reason, this.#state.clock)
-    log.warn({ serviceId: service.id, predecessorId, token, version, code, reason }, 'withdrew a bad version')
-    // The predecessor is needed again, even if it was about to be deleted as unused.
-    predecessor.revokeDeletion()
-    this.#state.publish(service)
-    this.#state.touch(predecessor)
-    this.#record({
-      token,
-      version,
-      serviceId: service.id,
-      predecessorId,
-      code,
-      reason,
-      atMs: this.#state.clock.wallMs(),
-    })
-  }
-
-  #record(withdrawal: Withdrawal): void {
-    const { log } = this.#state
-    this.#knowledge.withdraw(withdrawal).catch(error => {
-      log.warn({ err: error, token: withdrawal.token }, 'could not record a withdrawal; retrying')
-      this.#state.later(RECORD_RETRY_MS, () => this.#record(withdrawal))
-    })
-  }
+function keyOf({ token, predecessorId }: SuccessionRequest): string {
+  return `${token}\n${predecessorId}`
 }

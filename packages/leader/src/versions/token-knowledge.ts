@@ -1,72 +1,81 @@
-import type { Logger } from '@waiter/base'
+import { BoundedMap, type ServiceId } from '@waiter/base'
+import type { SourceToken } from '@waiter/protocol'
 import {
-  addWithdrawal,
   computeStaleness,
   type Descriptor,
   findWithdrawal,
-  formerVersions,
-  isOfFormerOwner,
-  pruneWithdrawals,
+  type PreviousToken,
+  type RolloutObservation,
+  type RolloutRecord,
   resolveDescriptor,
-  type ServicesConfig,
   STORE_PREFIXES,
   type Staleness,
   type TokenRecord,
   type Withdrawal,
-  type WithdrawalRecord,
 } from '@waiter/services'
-import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
-import { changeRecord } from './change-record.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { RolloutRecords } from './rollout-records.ts'
 
-export interface TokenKnowledgeOptions {
-  readonly store: KeyValueStore
-  readonly services: ServicesConfig
-  /** Called when a token's record or withdrawals have changed. */
-  readonly onChange: (token: string) => void
-  readonly log: Logger
+/** A new leader reconciles the tokens that were updated this recently, because the old one may have missed the write. */
+const RECENT_MS = 600_000
+/** How many tokens a new leader reconciles in one turn of the event loop. */
+const TOKENS_PER_TURN = 20
+/** The limit on the names of hard-deleted tokens that the leader remembers. */
+const ERASED_MAX = 10_000
+
+/** A stored token, which is parsed on first use. */
+interface LazyToken {
+  readonly text: string
+  readonly parse: () => TokenRecord | undefined
 }
 
-/** The leader's cache of token records and of their withdrawn (rolled back) versions. */
+/** The leader's view of the tokens and of their rollout records. */
 export class TokenKnowledge {
-  readonly #options: TokenKnowledgeOptions
-  readonly #tokens: StoreMirror<() => TokenRecord | undefined>
-  readonly #withdrawals: StoreMirror<WithdrawalRecord>
+  readonly #state: LeaderState
+  readonly #onChange: (token: string) => void
+  readonly #tokens: StoreMirror<LazyToken>
+  readonly #rollouts: RolloutRecords
+  readonly #erased = new BoundedMap<string, true>(ERASED_MAX)
+  #isLoaded = false
+  /** Resolves when all tokens and rollout records are known. */
+  readonly ready: Promise<void>
 
-  constructor(options: TokenKnowledgeOptions) {
-    const { store, log, onChange } = options
-    this.#options = options
-    this.#tokens = new StoreMirror({
-      store,
+  /** @param onChange called when a token or its rollout record has changed */
+  constructor(state: LeaderState, onChange: (token: string) => void) {
+    this.#state = state
+    this.#onChange = onChange
+    this.#tokens = new StoreMirror<LazyToken>({
+      store: state.options.store,
       prefix: STORE_PREFIXES.tokens,
       parse: parseWhenAsked,
-      onChange: token => {
+      onChange: (token, before, after) => {
+        if (after === undefined) this.#erased.setNewest(token, true)
+        else this.#erased.delete(token)
+        if (this.#isLoaded) this.#rollouts.written(token, before?.parse)
         onChange(token)
-        this.#prune(token)
       },
-      log,
+      log: state.log,
     })
-    this.#withdrawals = new StoreMirror({
-      store,
-      prefix: STORE_PREFIXES.withdrawals,
-      parse: text => JSON.parse(text) as WithdrawalRecord,
-      onChange,
-      log,
+    this.#rollouts = new RolloutRecords(state, { findToken: name => this.#find(name), onChange })
+    this.ready = Promise.all([this.#tokens.ready, this.#rollouts.loaded()]).then(() => {
+      this.#isLoaded = true
+      this.#reconcile(this.#findUnfinished())
     })
   }
 
   async run(): Promise<void> {
-    await Promise.all([this.#tokens.run(), this.#withdrawals.run()])
+    await Promise.all([this.#tokens.run(), this.#rollouts.run()])
   }
 
   stop(): void {
     this.#tokens.stop()
-    this.#withdrawals.stop()
+    this.#rollouts.stop()
   }
 
-  /** Resolves when all tokens are known. */
-  get ready(): Promise<void> {
-    return this.#tokens.ready
+  get isLoaded(): boolean {
+    return this.#isLoaded
   }
 
   /** Returns true if the token exists or is soft-deleted. Returns true for every name until the tokens are loaded. */
@@ -75,8 +84,23 @@ export class TokenKnowledge {
   }
 
   findLive(name: string): TokenRecord | undefined {
-    const record = this.#tokens.find(name)?.()
+    const record = this.#find(name)
     return record?.deleted === true ? undefined : record
+  }
+
+  /** Returns true if any of these tokens is known to have been deleted. */
+  isAnyDeleted(sources: readonly SourceToken[]): boolean {
+    return sources.some(({ token }) => this.#erased.has(token) || this.#find(token)?.deleted === true)
+  }
+
+  /** Returns undefined if the token is deleted or absent, and until the records are loaded. */
+  findRollout(name: string): RolloutRecord | undefined {
+    return this.#isLoaded ? this.#rollouts.find(name) : undefined
+  }
+
+  /** Applies an observation to a token's rollout record. @returns true if the observed service is withdrawn by it */
+  observe(name: string, observation: RolloutObservation): boolean {
+    return this.#isLoaded && this.#rollouts.observe(name, observation)
   }
 
   /**
@@ -84,71 +108,89 @@ export class TokenKnowledge {
    * are loaded, so that no service is wrongly treated as superseded.
    */
   staleness(service: ManagedService): Staleness | undefined {
-    if (!this.#tokens.isSynced || !this.#withdrawals.isSynced) return undefined
+    if (!this.#isLoaded) return undefined
     return computeStaleness({
       serviceId: service.id,
       references: service.references.all(),
-      findToken: name => this.#tokens.find(name)?.(),
-      findWithdrawals: name => this.#withdrawals.find(name),
-      config: this.#options.services,
+      findToken: name => this.#find(name),
+      findRollout: name => this.findRollout(name),
+      config: this.#state.options.services,
     })
   }
 
-  isWithdrawn(service: ManagedService): boolean {
-    return service.references.sourceTokens.some(
-      tokens => findWithdrawal({ serviceId: service.id, tokens }, name => this.#withdrawals.find(name)) !== undefined,
+  /** Returns the service's withdrawals, one for each token that has withdrawn it. */
+  withdrawalsOf({ id, references }: ManagedService): readonly Withdrawal[] {
+    return references.tokenNames.flatMap(
+      name => this.findRollout(name)?.withdrawn.find(({ serviceId }) => serviceId === id) ?? [],
     )
+  }
+
+  isWithdrawn(service: ManagedService): boolean {
+    return this.withdrawalsOf(service).length > 0
   }
 
   /**
-   * Resolves the latest version of a service's only token. Undefined if it depends on the requester or on several
-   * tokens.
+   * Resolves the version that should serve in place of a service of one token. Undefined if it depends on the requester
+   * or on several tokens.
    */
-  latestOf(service: ManagedService): Descriptor | undefined {
-    const names = new Set(service.references.sourceTokens.flat().map(source => source.token))
-    const [token] = names
-    if (names.size !== 1 || token === undefined) return undefined
-    const input = {
+  latestOf({ references }: ManagedService): Descriptor | undefined {
+    const [token, other] = references.tokenNames
+    const serving = token === undefined || other !== undefined ? undefined : this.servingOf(token)
+    return (serving?.core['allowed-params'] ?? []).length > 0 ? undefined : serving
+  }
+
+  /** Resolves a token's latest version, or its fallback if the latest one is withdrawn. */
+  servingOf(token: string, requester?: string): Descriptor | undefined {
+    const latest = this.#resolve(token, this.findLive(token), requester)
+    if (latest === undefined || findWithdrawal(latest, name => this.findRollout(name)) === undefined) return latest
+    return this.#resolve(token, this.findRollout(token)?.fallback?.token, requester)
+  }
+
+  /** Returns the id of the fallback's service, if the given service is the one that the token alone describes. */
+  findFallbackId(token: string, { id, definition }: ManagedService): ServiceId | undefined {
+    const user = definition.effective['run-as-user']
+    if (this.#resolve(token, this.findLive(token), user)?.serviceId !== id) return undefined
+    return this.#resolve(token, this.findRollout(token)?.fallback?.token, user)?.serviceId
+  }
+
+  #find(name: string): TokenRecord | undefined {
+    return this.#tokens.find(name)?.parse()
+  }
+
+  #resolve(token: string, write: PreviousToken | undefined, requester: string | undefined): Descriptor | undefined {
+    const resolved = resolveDescriptor({
       headers: new Map([['token', token]]),
       host: undefined,
-      findToken: (name: string) => this.#tokens.find(name)?.(),
-      requester: undefined,
+      findToken: () => write as TokenRecord | undefined,
+      requester,
       isOneUser: false,
-      config: this.#options.services,
+      config: this.#state.options.services,
+    })
+    return resolved.ok ? resolved.value : undefined
+  }
+
+  /**
+   * Finds the tokens whose last write or deletion an earlier leader may not have reconciled. It searches the stored
+   * text, because parsing thousands of idle tokens would delay the new leader.
+   */
+  #findUnfinished(): string[] {
+    const sinceMs = this.#state.clock.wallMs() - RECENT_MS
+    const names = new Set<string>()
+    for (const [name, { text }] of this.#tokens.entries()) {
+      const isRecent = Number(/"last-update-time":(\d+)/.exec(text)?.[1]) >= sinceMs
+      if (isRecent && text.includes('"previous":')) names.add(name)
     }
-    const latest = resolveDescriptor(input)
-    if (!latest.ok || (latest.value.core['allowed-params'] ?? []).length > 0) return undefined
-    const find = (name: string): WithdrawalRecord | undefined => this.#withdrawals.find(name)
-    if (findWithdrawal(latest.value, find) === undefined) return latest.value
-    for (const { descriptor } of formerVersions(latest.value, input))
-      if (findWithdrawal(descriptor, find) === undefined)
-        return isOfFormerOwner(latest.value.discovery, descriptor.discovery) ? undefined : descriptor
-    return undefined
+    for (const name of this.#rollouts.storedNames())
+      if (this.#tokens.find(name)?.text.includes('"deleted":true') ?? true) names.add(name)
+    return [...names]
   }
 
-  /** Stores the withdrawal (rollback) of a bad version for all routers and for later leaders. */
-  async withdraw(withdrawal: Withdrawal): Promise<void> {
-    await this.#write(withdrawal.token, stored => addWithdrawal(stored, withdrawal))
-  }
-
-  /** Removes the withdrawals of versions that are no longer in the token's history. */
-  #prune(token: string): void {
-    const known = this.#withdrawals.find(token)
-    if (known === undefined || !this.#tokens.isSynced) return
-    const prune = (stored: WithdrawalRecord | undefined): WithdrawalRecord | undefined =>
-      stored && pruneWithdrawals(stored, this.#tokens.find(token)?.())
-    if (prune(known)?.withdrawals.length === known.withdrawals.length) return
-    this.#write(token, prune).catch(error =>
-      this.#options.log.warn({ err: error, token }, 'could not prune the withdrawals of old versions'),
-    )
-  }
-
-  async #write(
-    token: string,
-    change: (stored: WithdrawalRecord | undefined) => WithdrawalRecord | undefined,
-  ): Promise<void> {
-    const { store } = this.#options
-    await changeRecord({ store, mirror: this.#withdrawals, prefix: STORE_PREFIXES.withdrawals, name: token, change })
+  #reconcile(names: string[]): void {
+    for (const name of names.splice(0, TOKENS_PER_TURN)) {
+      this.#rollouts.reconcile(name)
+      this.#onChange(name)
+    }
+    if (names.length > 0) this.#state.later(1, () => this.#reconcile(names))
   }
 }
 
@@ -156,9 +198,9 @@ export class TokenKnowledge {
  * Parses a token lazily, because most tokens have no running service. Parsing all of them would double their memory and
  * slow down every garbage collection.
  */
-function parseWhenAsked(text: string): () => TokenRecord | undefined {
+function parseWhenAsked(text: string): LazyToken {
   let record: TokenRecord | undefined
-  return () => {
+  const parse = (): TokenRecord | undefined => {
     try {
       record ??= JSON.parse(text) as TokenRecord
     } catch {
@@ -166,4 +208,5 @@ function parseWhenAsked(text: string): () => TokenRecord | undefined {
     }
     return record
   }
+  return { text, parse }
 }

@@ -207,8 +207,6 @@ export interface AgentHost {
   collectRelated(): readonly RouterId[]
   /** Returns the token references that have not been sent to a leader yet, or all known ones if `all` is set. */
   collectReferences(all: boolean): readonly ReferenceRow[]
-  /** Returns the pending and recent rollouts, which are sent to every new leader. */
-  collectSuccessions(): readonly SuccessionRequest[]
 }
 
 /** Handles a query that the leader forwards. The topic determines the type of the argument. */

@@ -111,10 +111,6 @@ export class FakeHost implements AgentHost {
     return []
   }
 
-  collectSuccessions(): [] {
-    return []
-  }
-
   collectNeeds(): readonly { definition: ServiceDefinition; sourceTokens: [] }[] {
     return this.needs
   }

@@ -246,7 +246,6 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     // Send start requests first, because the leader ignores the load of a service that it does not know.
     for (const need of this.#options.host.collectNeeds()) this.needService(need.definition, need.sourceTokens)
     this.#report()
-    for (const request of this.#options.host.collectSuccessions()) this.wantSuccession(request)
   }
 
   #onAssignment(assignment: Assignment): void {

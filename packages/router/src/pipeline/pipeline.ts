@@ -31,6 +31,8 @@ import type { Tracer } from '../request/tracer.ts'
 import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { DescriptorCache, Selection } from '../versions/descriptor-cache.ts'
+import type { VersionChooser } from '../versions/version-chooser.ts'
+import { WaitingRequests } from '../versions/waiting-requests.ts'
 import { classifyRequest } from './classify.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
 import { namesUnknownToken, type ServiceFinder } from './service-finder.ts'
@@ -56,6 +58,7 @@ export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
   readonly descriptors: Pick<DescriptorCache, 'select'>
+  readonly versions: Pick<VersionChooser, 'findReplacement'>
   readonly finder: Pick<ServiceFinder, 'select'>
   readonly admission: Pick<AdmissionGates, 'admit'>
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
@@ -82,12 +85,15 @@ export interface PipelineOptions {
  * is cached and the service has a free slot.
  */
 export class Pipeline {
+  readonly waiting: WaitingRequests
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {
     this.#options = options
+    const { table, versions } = options
+    this.waiting = new WaitingRequests({ table, versions, resend: (parts, to) => this.#resend(parts, to) })
     const responseLines = (version: string): string =>
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
@@ -101,7 +107,10 @@ export class Pipeline {
       responseLinesOf: protocol => (protocol === 'h2' || protocol === 'h2c' ? overHttp2 : overHttp1),
       requestLinesOf: request => options.backendFields.linesOf(request),
       asyncRequests: options.asyncRequests,
-      needService: (runtime, descriptor) => options.table.need(runtime, descriptor.reference),
+      needService: (runtime, descriptor) => {
+        this.waiting.add(runtime)
+        table.need(runtime, descriptor.reference)
+      },
       answerError: (request, error) => this.#answerProxied(request, error),
     }
   }
@@ -252,22 +261,18 @@ export class Pipeline {
     return own
   }
 
-  /** Moves the queued requests of a version that cannot serve to the version that replaces it. */
-  moveWaiting(from: Descriptor, to: Descriptor, user: string | undefined): void {
-    const queued = this.#options.table.get(from.serviceId)?.machine.queuedRequests() ?? []
-    const runtime = this.#options.table.open(to.definition)
-    for (const request of queued) {
-      const isMeant = request instanceof ProxiedRequest && request.isFor(from, user)
-      const parts = isMeant ? request.leaveQueue() : undefined
-      if (parts === undefined) continue
-      this.#options.table.countFallback(from.serviceId, runtime)
-      const { logPart } = this.#planOf(to)
-      const start = (authorization: BackendAuthorization): void =>
-        this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
-      const authorization = this.#options.backendFields.authorizationFor(parts.exchange, to)
-      if (authorization instanceof Promise) void authorization.then(start)
-      else start(authorization)
+  /** Sends a request that has left the queue of one version to another version. */
+  #resend(parts: ProxiedRequestParts, to: Descriptor): void {
+    const { table, backendFields } = this.#options
+    const { logPart } = this.#planOf(to)
+    const start = (authorization: BackendAuthorization): void => {
+      const runtime = table.open(to.definition)
+      table.countFallback(parts.runtime.id, runtime)
+      this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
     }
+    const authorization = backendFields.authorizationFor(parts.exchange, to)
+    if (authorization instanceof Promise) void authorization.then(start)
+    else start(authorization)
   }
 
   /**

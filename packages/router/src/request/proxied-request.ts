@@ -1,7 +1,6 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { InstanceId } from '@waiter/base'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
-import type { Descriptor } from '@waiter/services'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
@@ -449,17 +448,6 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       this.#problem = 'total-timeout'
       exchange.abort()
     }
-  }
-
-  /** Checks whether the request is for this version of the same tokens, and from this user. */
-  isFor({ serviceId, tokens }: Descriptor, principal: string | undefined): boolean {
-    const { descriptor, identity } = this.parts
-    return (
-      descriptor.serviceId === serviceId &&
-      identity?.principal === principal &&
-      descriptor.tokens.length === tokens.length &&
-      tokens.every(({ version }, index) => descriptor.tokens[index]!.version === version)
-    )
   }
 
   /** Removes the request from the queue, so that another service can serve it. Undefined if it is not queued. */

@@ -10,7 +10,6 @@ import type {
   ServiceSlotsRow,
   ServiceUseRow,
   SourceToken,
-  SuccessionRequest,
 } from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import type { EjectionReport, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
@@ -41,8 +40,6 @@ export interface ServiceTableOptions {
   /** The service's last suspension or resumption. */
   readonly findSuspension?: (id: ServiceId) => SuspensionRecord | undefined
   readonly references: ReferenceRecorder
-  /** Returns the rollouts that must be sent to a new leader. */
-  readonly successions: () => readonly SuccessionRequest[]
 }
 
 /** The part of gossip that services use. */
@@ -86,6 +83,9 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** Called after the leader has updated or removed a service. */
   onServiceChange: (serviceId: ServiceId) => void = () => undefined
+
+  /** Called when a leader has sent its first assignment, before `onServiceChange` is called for it. */
+  onNewLeader: () => void = () => undefined
 
   constructor(options: ServiceTableOptions) {
     this.#options = options
@@ -244,6 +244,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       this.#options.references.forget(id)
       this.#exchange?.setLenders(id, [])
     }
+    if (change.isFull) this.onNewLeader()
     // Notify only after the whole assignment is applied, because a decision about one service may depend on another.
     for (const id of [...listed, ...removed]) this.onServiceChange(id)
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
@@ -371,10 +372,6 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   collectReferences(all: boolean): readonly ReferenceRow[] {
     return this.#options.references.collect(all)
-  }
-
-  collectSuccessions(): readonly SuccessionRequest[] {
-    return this.#options.successions()
   }
 
   /** Counts a request that falls back from one service to an older version. */

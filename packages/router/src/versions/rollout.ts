@@ -2,12 +2,17 @@ import type { ServiceId } from '@waiter/base'
 import {
   chooseVersion,
   type Descriptor,
+  type FindRollout,
   formerVersions,
   isOfFormerOwner,
   latestUpdateMs,
   mayServeInPlaceOf,
+  mayStandIn,
   type ResolveInput,
+  resolveDescriptor,
   type SourceToken,
+  stopsBeforeStart,
+  type TokenRecord,
   type VersionChoice,
 } from '@waiter/services'
 
@@ -15,9 +20,12 @@ const MS_PER_SECOND = 1_000
 
 /** The facts about services and rollbacks (withdrawals) that decide which version of a token serves. */
 export interface VersionFacts {
+  readonly findRollout: FindRollout
   isHealthy(serviceId: ServiceId): boolean
   /** Checks whether a service has no instance only because it has no requests. */
   isScaledToZero(serviceId: ServiceId): boolean
+  /** Checks whether a version has taken over, and lacks a healthy instance only because it was idle or stopped. */
+  isResting(version: Descriptor): boolean
   isWithdrawn(version: Descriptor): boolean
   /** Checks whether the newest version is still scaling up to take over from its predecessor. */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
@@ -35,6 +43,9 @@ export interface RolloutState {
   readonly partner: Descriptor | undefined
 }
 
+/** A `fallback` may be started for requests. A `running` version gets requests only while it is healthy. */
+type Role = 'fallback' | 'running'
+
 /** The current and former versions of a request's tokens, among which one is chosen to serve. */
 export class Rollout {
   /** Newest first. */
@@ -42,19 +53,18 @@ export class Rollout {
   /** The token change that created the newest version. */
   readonly newestChange: SourceToken | undefined
   readonly #fallbackUntilMs: number
-  /** The versions that the token's previous owners wrote. They serve only while they are still running. */
-  readonly #inherited: ReadonlySet<Descriptor>
+  readonly #roles: ReadonlyMap<Descriptor, Role>
 
   private constructor(
     latest: Descriptor,
-    former: readonly Descriptor[],
+    former: ReadonlyMap<Descriptor, Role>,
     newestChange: SourceToken | undefined,
     fallbackUntilMs: number,
   ) {
-    this.versions = [latest, ...former]
+    this.versions = [latest, ...former.keys()]
     this.newestChange = newestChange
     this.#fallbackUntilMs = fallbackUntilMs
-    this.#inherited = new Set(this.versions.filter(version => isOfFormerOwner(latest.discovery, version.discovery)))
+    this.#roles = former
   }
 
   /** Returns undefined if the newest version serves unconditionally. */
@@ -67,10 +77,18 @@ export class Rollout {
     const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     if (nowMs >= untilMs && !facts.isWithdrawn(latest)) return undefined
     const history = [...formerVersions(latest, input)]
-    const former = history
-      .map(version => version.descriptor)
-      .filter(version => mayServeInPlaceOf(latest.discovery, version.discovery))
-    return former.length === 0 ? undefined : new Rollout(latest, former, history[0]?.supersededBy, untilMs)
+    const former = new Map<Descriptor, Role>()
+    for (const { descriptor } of history) {
+      const role = roleOf(descriptor, latest, facts.findRollout)
+      if (role !== undefined) former.set(descriptor, role)
+    }
+    let newestChange: SourceToken | undefined = history[0]?.supersededBy
+    for (const { descriptor, source } of recordedFallbacks(latest, input, facts.findRollout)) {
+      if (![...former.keys()].some(({ serviceId }) => serviceId === descriptor.serviceId))
+        former.set(descriptor, 'fallback')
+      newestChange ??= source
+    }
+    return former.size === 0 ? undefined : new Rollout(latest, former, newestChange, untilMs)
   }
 
   /** Chooses a version from the current facts. */
@@ -81,7 +99,7 @@ export class Rollout {
       const isWithdrawn = withdrawnIds.has(version.serviceId) || facts.isWithdrawn(version)
       if (isWithdrawn) withdrawnIds.add(version.serviceId)
       const isHealthy = facts.isHealthy(version.serviceId)
-      return { isWithdrawn: isWithdrawn || (!isHealthy && this.#inherited.has(version)), isHealthy }
+      return { isWithdrawn: isWithdrawn || (!isHealthy && this.#roles.get(version) === 'running'), isHealthy }
     })
     const newestIndex = Math.max(
       0,
@@ -90,16 +108,37 @@ export class Rollout {
     const newest = this.versions[newestIndex]!
     const isOther = (version: Descriptor, index: number): boolean =>
       index > newestIndex && !states[index]!.isWithdrawn && version.serviceId !== newest.serviceId
-    const isBefore = nowMs < this.#fallbackUntilMs && newestIndex === 0
+    const fallbackUntilMs = facts.isResting(newest) ? 0 : this.#fallbackUntilMs
+    const isBefore = nowMs < fallbackUntilMs && newestIndex === 0
     const predecessor = isBefore
       ? (this.versions.find((version, index) => isOther(version, index) && states[index]!.isHealthy) ??
         this.versions.find((version, index) => isOther(version, index) && facts.isScaledToZero(version.serviceId)))
       : undefined
     const isHeldBack = predecessor !== undefined && facts.isHeldBack(newest, predecessor)
-    const choice = chooseVersion({ versions: states, fallbackUntilMs: this.#fallbackUntilMs, isHeldBack, nowMs })
+    const choice = chooseVersion({ versions: states, fallbackUntilMs, isHeldBack, nowMs })
     const partner = splitOf(newest) === undefined ? undefined : this.versions.find(isOther)
     return { choice, chosen: this.versions[choice.index]!, newest, predecessor, partner }
   }
+}
+
+/** Returns undefined if the earlier version must not get requests. */
+function roleOf({ discovery }: Descriptor, latest: Descriptor, findRollout: FindRollout): Role | undefined {
+  if (!mayServeInPlaceOf(latest.discovery, discovery)) return undefined
+  const mayServe = (isHealthy: boolean): boolean =>
+    discovery.records.every(({ token, record }) => mayStandIn(record, isHealthy, findRollout(token)))
+  if (mayServe(false) && !isOfFormerOwner(latest.discovery, discovery)) return 'fallback'
+  return mayServe(true) ? 'running' : undefined
+}
+
+/** Resolves the request with the fallback of each of its tokens, which may be older than the token's history. */
+function recordedFallbacks(latest: Descriptor, input: ResolveInput, findRollout: FindRollout) {
+  return latest.tokens.flatMap(source => {
+    const write = findRollout(source.token)?.fallback?.token
+    if (write === undefined) return []
+    const findToken = (name: string) => (name === source.token ? (write as TokenRecord) : input.findToken(name))
+    const resolved = resolveDescriptor({ ...input, findToken })
+    return resolved.ok ? [{ descriptor: resolved.value, source }] : []
+  })
 }
 
 /** Returns a version's traffic split, if it has one. */
@@ -109,7 +148,9 @@ export function splitOf({ discovery }: Descriptor): Descriptor['discovery']['met
 }
 
 /** Returns the fallback period. A valid `x-waiter-fallback-period-secs` overrides the token's value. */
-function fallbackPeriodSecs(latest: Descriptor, { headers }: ResolveInput): number {
+function fallbackPeriodSecs(latest: Descriptor, { headers, config }: ResolveInput): number {
+  // The old version is being stopped, so requests wait for the new one.
+  if (latest.discovery.records.some(({ record }) => stopsBeforeStart(record, config))) return 0
   const given = headers.get('fallback-period-secs')
   return given !== undefined && /^\d{1,6}$/.test(given) ? Number(given) : latest.fallbackPeriodSecs
 }

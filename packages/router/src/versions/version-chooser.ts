@@ -1,23 +1,27 @@
-import type { Clocks, Millis, ServiceId } from '@waiter/base'
+import { BoundedMap, type Clocks, type Millis, type ServiceId } from '@waiter/base'
 import { clampDelayMs } from '@waiter/base/node'
-import type { LeaderStream, SuccessionRequest } from '@waiter/protocol'
+import type { LeaderStream, SuccessionRequest, SuccessionState } from '@waiter/protocol'
 import {
   authorizeRequest,
   type Descriptor,
   type Entitlements,
+  type FindRollout,
   findWithdrawal,
-  type FindWithdrawals,
   type ResolveInput,
+  resolveDescriptor,
 } from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { Resolution, Selected } from './descriptor-cache.ts'
 import { Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
-import { SuccessionBook } from './succession-book.ts'
+import { RolloutRequests } from './rollout-requests.ts'
 import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
 
 export type { HeaderReader }
+
+/** The limit on the services that are remembered as started. */
+const STARTED_MAX = 10_000
 
 /**
  * The version chosen for one requester and the tokens that the request names. It is kept up to date while it is cached.
@@ -30,7 +34,7 @@ export interface Choice {
 
 export interface VersionChooserOptions {
   readonly table: ServiceTable
-  readonly findWithdrawals: FindWithdrawals
+  readonly findRollout: FindRollout
   readonly entitlements: Entitlements
   readonly references: ReferenceRecorder
   readonly leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
@@ -49,16 +53,22 @@ interface Followed extends Choice {
  * again when the service of one of its versions changes or a timer expires. Requests only read the result.
  */
 export class VersionChooser implements VersionFacts {
-  readonly successions: SuccessionBook
-  /** Called when the chosen version of a token can no longer serve and another one replaces it. */
-  onChange: (from: Descriptor, to: Descriptor, requester: string | undefined) => void = () => undefined
+  readonly findRollout: FindRollout
+  /** Called when the cached choices must be made again. */
+  onOutdated: () => void = () => undefined
+  readonly #requests: RolloutRequests
+  /** The request from which each descriptor was resolved. An entry lives as long as a request has the descriptor. */
+  readonly #origins = new WeakMap<Descriptor, { readonly latest: Descriptor; readonly input: ResolveInput }>()
+  /** The services that have had a healthy instance since they were last started from zero. */
+  readonly #started = new BoundedMap<ServiceId, true>(STARTED_MAX)
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
   #count = 0
 
   constructor(options: VersionChooserOptions) {
     this.#options = options
-    this.successions = new SuccessionBook({ leader: options.leader, nowMs: () => options.clocks.nowMs() })
+    this.findRollout = options.findRollout
+    this.#requests = new RolloutRequests({ leader: options.leader, nowMs: () => options.clocks.nowMs() })
   }
 
   /**
@@ -74,6 +84,7 @@ export class VersionChooser implements VersionFacts {
   ): Choice {
     const { requester } = input
     const rollout = isLatest ? undefined : Rollout.of(latest, input, this, this.#options.clocks.wallMs())
+    if (!isLatest) for (const version of rollout?.versions ?? [latest]) this.#origins.set(version, { latest, input })
     const resolution = this.#permit(latest, undefined, requester)
     // A user who is not authorized for the current version must not get a previous version either.
     if (rollout === undefined || !resolution.ok) {
@@ -93,6 +104,45 @@ export class VersionChooser implements VersionFacts {
     return followed
   }
 
+  /**
+   * Returns the version that should get a request which is queued for `from`, or undefined if it should stay there.
+   * Returns `deleted` if it would wait in vain, because the leader starts nothing for a deleted token.
+   */
+  findReplacement(from: Descriptor): Descriptor | 'deleted' | undefined {
+    const origin = this.#origins.get(from)
+    if (origin === undefined || (this.isHealthy(from.serviceId) && !this.isWithdrawn(from))) return undefined
+    const { input } = origin
+    const { records } = origin.latest.discovery
+    const current = records.map(({ token }) => input.findToken(token))
+    if (current.some(record => record === undefined || record.deleted === true))
+      return (this.#summaryOf(from.serviceId)?.requested ?? 0) === 0 ? 'deleted' : undefined
+    const latest = records.every(({ record }, index) => record === current[index])
+      ? origin.latest
+      : this.#resolveAgain(origin)
+    if (latest === undefined) return undefined
+    const { resolution } = this.choose(latest, input, { isRemembered: false, isLatest: false })
+    return resolution.ok && resolution.value.serviceId !== from.serviceId ? resolution.value : undefined
+  }
+
+  /** Resolves a request after a write of its tokens. Returns undefined if its admission does not cover the result. */
+  #resolveAgain({ latest, input }: { latest: Descriptor; input: ResolveInput }): Descriptor | undefined {
+    const resolved = resolveDescriptor(input)
+    if (!resolved.ok) return undefined
+    const { discovery, serviceId } = resolved.value
+    const ownersOf = ({ records }: Descriptor['discovery']): string =>
+      JSON.stringify(records.map(({ token, record }) => [token, record.owner]))
+    // A user may have consented to one service only.
+    const needsConsent = input.hasConsent === true && serviceId !== latest.serviceId
+    const isCovered = ownersOf(discovery) === ownersOf(latest.discovery) && discovery.maintenance === undefined
+    return isCovered && !needsConsent ? resolved.value : undefined
+  }
+
+  /** Handles a new leader. The next request for a new version is reported to it; nothing is replayed. */
+  leaderChanged(): void {
+    this.#requests.reset()
+    this.onOutdated()
+  }
+
   /** Clears all cached choices and their timers. */
   forgetAll(): void {
     for (const all of this.#followedByService.values()) for (const { timer } of all) clearTimeout(timer)
@@ -108,19 +158,30 @@ export class VersionChooser implements VersionFacts {
     return summary?.requested === 0 && summary.problem === null
   }
 
+  isResting(version: Descriptor): boolean {
+    const { serviceId } = version
+    const summary = this.#summaryOf(serviceId)
+    if (this.#started.has(serviceId) || summary?.problem || summary?.recentFailure) return false
+    return splitOf(version) === undefined && this.#isTakeoverRecorded(version)
+  }
+
+  #isTakeoverRecorded({ serviceId, tokens }: Descriptor): boolean {
+    return tokens.some(({ token }) => this.findRollout(token)?.takeover?.serviceIds.includes(serviceId))
+  }
+
   isWithdrawn(version: Descriptor): boolean {
-    if (findWithdrawal(version, this.#options.findWithdrawals) !== undefined) return true
+    if (findWithdrawal(version, this.findRollout) !== undefined) return true
     // Also check the leader's summary, which shows a withdrawal (rollback) a few milliseconds before the store does.
     return this.#summaryOf(version.serviceId)?.successions.some(isWithdrawalOf(version)) ?? false
   }
 
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean {
-    if (this.successions.hasTakenOver(newest)) return false
+    if (this.#requests.hasTakenOver(newest)) return false
     const state = this.#summaryOf(newest.serviceId)?.successions.find(
       ({ predecessorId }) => predecessorId === predecessor.serviceId,
     )
     if (state !== undefined) return state.kind === 'pending'
-    return this.successions.isAwaitingAnswer(newest.serviceId, predecessor.serviceId)
+    return !this.#isTakeoverRecorded(newest) && this.#requests.isAwaitingAnswer(newest.serviceId, predecessor.serviceId)
   }
 
   #summaryOf(serviceId: ServiceId): ServiceRuntime['summary'] {
@@ -129,7 +190,16 @@ export class VersionChooser implements VersionFacts {
 
   /** Repeats every choice that involves a service which the leader has just updated. */
   serviceChanged(serviceId: ServiceId): void {
-    this.successions.observe(serviceId, this.#summaryOf(serviceId))
+    const summary = this.#summaryOf(serviceId)
+    this.#requests.observe(serviceId, summary)
+    if (summary === undefined || summary.requested === 0) this.#started.delete(serviceId)
+    else if (summary.healthy > 0) this.#started.set(serviceId, true)
+    // The leader reports a withdrawal before the store does. A choice whose fallback period has ended is not followed.
+    const isUnrecorded = ({ kind, token, version }: SuccessionState): boolean => {
+      const record = kind === 'withdrawn' ? this.findRollout(token) : undefined
+      return record?.latest.etags[0] === version && !record.withdrawn.some(one => one.serviceId === serviceId)
+    }
+    if (summary?.successions.some(isUnrecorded)) this.onOutdated()
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 
@@ -145,18 +215,10 @@ export class VersionChooser implements VersionFacts {
     const state = rollout.choose(this, wallMs)
     const { chosen, newest, partner } = state
     const isFallback = chosen !== rollout.versions[0]
-    const former = followed.resolution
     followed.resolution = this.#permit(chosen, isFallback ? rollout.versions[0]!.serviceId : undefined, requester)
     followed.splitter = chosen === newest && partner !== undefined ? this.#split(newest, partner, requester) : undefined
     if (followed.resolution.ok) this.#options.references.note(chosen)
-    if (former.ok && followed.resolution.ok) this.#leave(former.value, chosen, requester)
-    return Math.min(state.choice.untilMs - wallMs, this.successions.answerDueAtMs(newest.serviceId) - clocks.nowMs())
-  }
-
-  /** Moves queued requests from a version that cannot serve to the one that does. */
-  #leave(from: Descriptor, to: Descriptor, requester: string | undefined): void {
-    if (from === to || from.serviceId === to.serviceId) return
-    if (this.isWithdrawn(from) || !this.isHealthy(from.serviceId)) this.onChange(from, to, requester)
+    return Math.min(state.choice.untilMs - wallMs, this.#requests.answerDueAtMs(newest.serviceId) - clocks.nowMs())
   }
 
   #arm(followed: Followed, delayMs: Millis): void {
@@ -183,7 +245,7 @@ export class VersionChooser implements VersionFacts {
     const isAnswered = this.#summaryOf(newest.serviceId)?.successions.some(
       state => state.predecessorId === predecessor.serviceId && state.version === request.version,
     )
-    this.successions.announce(request, {
+    this.#requests.send(request, {
       isAnswered: isAnswered ?? false,
       isFalling: choice.reason === 'latest-not-healthy',
     })

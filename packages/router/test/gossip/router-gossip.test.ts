@@ -33,7 +33,6 @@ class World {
     clock: { ...systemClock, nowMs: () => this.nowMs },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
-    successions: () => [],
   })
   readonly gossip: RouterGossip
 

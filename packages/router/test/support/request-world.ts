@@ -50,7 +50,6 @@ export class World {
     clock: { ...systemClock, nowMs: () => this.nowMs },
     onInstanceRetired: () => undefined,
     references: new ReferenceRecorder(),
-    successions: () => [],
   })
   readonly runtime: ServiceRuntime
   /** What instances say of their work, by target; otherwise they work on. */

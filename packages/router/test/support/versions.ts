@@ -1,6 +1,13 @@
 import { createPrng } from '@waiter/base'
 import type { LeaderLink, SuccessionRequest } from '@waiter/protocol'
-import type { Entitlements, WithdrawalRecord } from '@waiter/services'
+import {
+  createServicesConfig,
+  type Entitlements,
+  RolloutReader,
+  type RolloutRecord,
+  type TokenRecord,
+  type WithdrawalRecord,
+} from '@waiter/services'
 import { DEFAULT_EJECTION } from '@waiter/slots'
 import { ServiceTable } from '../../src/services/service-table.ts'
 import { ReferenceRecorder } from '../../src/services/reference-recorder.ts'
@@ -11,6 +18,15 @@ export function createVersions(entitlements: Entitlements, nowMs: () => number =
   const references = new ReferenceRecorder()
   const wanted: SuccessionRequest[] = []
   const withdrawals = new Map<string, WithdrawalRecord>()
+  const tokens = new Map<string, TokenRecord>()
+  const stored = new Map<string, RolloutRecord>()
+  const rollouts = new RolloutReader({
+    findToken: name => tokens.get(name),
+    findStored: name => stored.get(name),
+    findWithdrawals: name => withdrawals.get(name),
+    config: createServicesConfig(),
+    wallMs: nowMs,
+  })
   const link: { leader: LeaderLink['leader']; wantSuccession: LeaderLink['wantSuccession'] } = {
     leader: { isConnected: true, leaderId: 'node-1', term: 1 },
     wantSuccession: request => {
@@ -20,14 +36,14 @@ export function createVersions(entitlements: Entitlements, nowMs: () => number =
   const table = createTable(references)
   const versions = new VersionChooser({
     table,
-    findWithdrawals: token => withdrawals.get(token),
+    findRollout: token => rollouts.find(token),
     entitlements,
     references,
     leader: () => link,
     clocks: { nowMs, wallMs: nowMs },
   })
   table.onServiceChange = serviceId => versions.serviceChanged(serviceId)
-  return { versions, table, references, wanted, withdrawals, link }
+  return { versions, table, references, wanted, withdrawals, tokens, stored, link }
 }
 
 export function createTable(references: ReferenceRecorder = new ReferenceRecorder()): ServiceTable {
@@ -36,6 +52,5 @@ export function createTable(references: ReferenceRecorder = new ReferenceRecorde
     random: createPrng(1),
     onInstanceRetired: () => undefined,
     references,
-    successions: () => [],
   })
 }

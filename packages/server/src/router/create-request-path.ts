@@ -148,13 +148,15 @@ export function createPipeline(
   parts: RequestParts,
   {
     table,
+    versions,
     asyncRequests,
     api,
-  }: { readonly table: ServiceTable; readonly asyncRequests: AsyncRequests; readonly api: ApiServer },
+  }: Pick<RouterState, 'table' | 'versions'> & { readonly asyncRequests: AsyncRequests; readonly api: ApiServer },
 ): Pipeline {
   return new Pipeline({
     api,
     table,
+    versions,
     asyncRequests,
     descriptors: parts.descriptors,
     finder: parts.finder,

@@ -29,7 +29,14 @@ import {
   TokenReplica,
   VersionChooser,
 } from '@waiter/router'
-import { type OverridesRecord, STORE_PREFIXES, type SuspensionRecord, type WithdrawalRecord } from '@waiter/services'
+import {
+  type OverridesRecord,
+  RolloutReader,
+  type RolloutRecord,
+  STORE_PREFIXES,
+  type SuspensionRecord,
+  type WithdrawalRecord,
+} from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import { createPipeline, createRequestParts } from './create-request-path.ts'
 import { proxyOptionsOf } from './proxy-options.ts'
@@ -72,12 +79,22 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     table.onSuspension(serviceId)
     overview?.suspensionChanged(serviceId)
   })
-  const withdrawals = mirror<WithdrawalRecord>('withdrawals', token => {
-    requestParts.descriptors.forget()
+  const onRolloutChange = (token: string): void => {
+    versions.onOutdated()
+    pipeline.waiting.tokenChanged(token)
     overview?.tokenChanged(token)
+  }
+  const storedRollouts = mirror<RolloutRecord>('rollouts', onRolloutChange)
+  const withdrawals = mirror<WithdrawalRecord>('withdrawals', onRolloutChange)
+  const rollouts = new RolloutReader({
+    findToken: name => tokens.find(name)?.record,
+    findStored: name => storedRollouts.find(name),
+    findWithdrawals: name => withdrawals.find(name),
+    config: services,
+    wallMs: systemClock.wallMs,
   })
   const references = new ReferenceRecorder()
-  const mirrors = [tokens, overrides, suspensions, withdrawals]
+  const mirrors = [tokens, overrides, suspensions, storedRollouts, withdrawals]
   let proxy: ProxyServer | undefined
   let link: LeaderLink | undefined
   let overview: Overview | undefined
@@ -93,13 +110,12 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     onInstanceRetired: (host, port) => proxy?.closeUpstream(host, port),
     onInstanceUnreachable: (host, port) => proxy?.breakUpstream(host, port),
     references,
-    successions: () => versions.successions.all(),
   })
   const exchange = options.createSlotExchange?.(serviceId => table.get(serviceId))
   const gossip = options.gossip && new RouterGossip({ log, settings: options.gossip, table, nowMs })
   const versions: VersionChooser = new VersionChooser({
     table,
-    findWithdrawals: token => withdrawals.find(token),
+    findRollout: token => rollouts.find(token),
     entitlements,
     references,
     leader: () => link,
@@ -125,6 +141,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     asyncRequests,
     descriptions,
     drain,
+    rollouts,
     withdrawals,
     tokenService: new TokenService({ store, services, entitlements, replica: tokens }),
     overrides: new OverrideService({ store, services, mirror: overrides }),
@@ -136,13 +153,25 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     },
   }
   const api = createApi(parts)
-  const pipeline = createPipeline(options, requestParts, { table, asyncRequests, api })
+  const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api })
 
   // Connect these callbacks last, because their targets are created after the components that call them.
   table.share(exchange)
   table.gossipThrough(gossip)
-  table.onServiceChange = serviceId => versions.serviceChanged(serviceId)
-  versions.onChange = (from, to, user) => pipeline.moveWaiting(from, to, user)
+  table.onServiceChange = serviceId => {
+    versions.serviceChanged(serviceId)
+    pipeline.waiting.serviceChanged(serviceId)
+  }
+  table.onNewLeader = () => versions.leaderChanged()
+  versions.onOutdated = () => {
+    requestParts.descriptors.forget()
+    // Stop following the cached choices at once, so that no outdated one asks the leader to start a version.
+    versions.forgetAll()
+  }
+  tokens.onChange(token => {
+    versions.onOutdated()
+    pipeline.waiting.tokenChanged(token)
+  })
   references.onNews = () => link?.noteLoadChange()
 
   const server = options.createProxyServer(proxyOptionsOf(options, { pipeline, authentication, ownAnswers }))

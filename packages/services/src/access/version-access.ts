@@ -43,17 +43,14 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
 }
 
 /**
- * Returns true if an earlier version may serve requests in place of the latest. A former owner's version may do so only
- * if that owner handed the token over and the version requires the same authentication. A user who takes the name of a
- * deleted token inherits nothing.
+ * Returns true if an earlier version may serve requests in place of the latest. No version from before a deletion may.
+ * A former owner's version may do so only if it requires the same authentication.
  */
 export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
-  if (!isOfFormerOwner(latest, former)) return true
+  if (latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record)))
+    return false
   const authenticationOf = ({ template }: Discovery): string => template.authentication ?? 'standard'
-  return (
-    authenticationOf(latest) === authenticationOf(former) &&
-    !latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record))
-  )
+  return !isOfFormerOwner(latest, former) || authenticationOf(latest) === authenticationOf(former)
 }
 
 function wasDeletedSince(record: TokenRecord, version: PreviousToken): boolean {

@@ -10,5 +10,5 @@ export {
   planRollback,
   resolveVersion,
   type TokenVersion,
-  writesOf,
 } from './token-versions.ts'
+export { writesOf } from '../versions/former-versions.ts'

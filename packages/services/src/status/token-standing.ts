@@ -1,10 +1,12 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { stopsBeforeStart } from '../description/single-instance.ts'
 import type { SuspensionRecord } from '../description/suspension.ts'
+import { mayGoBack } from '../rollout/going-back.ts'
+import { mayStandIn, type RolloutRecord } from '../rollout/rollout-record.ts'
 import type { TokenRecord } from '../tokens/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import { chooseVersion } from '../versions/choose-version.ts'
-import type { Withdrawal } from '../versions/withdrawal.ts'
 import type { ServiceStatus } from './service-status.ts'
 import type { TokenVersion } from './token-versions.ts'
 
@@ -16,7 +18,8 @@ export interface StandingInput {
   /** The token's versions, newest first. Never empty. */
   readonly versions: readonly TokenVersion[]
   readonly services: readonly ServiceStatus[]
-  readonly withdrawals: readonly Withdrawal[]
+  /** May be absent if `versions` has only the latest write, and it is not withdrawn. */
+  readonly rollout: RolloutRecord | undefined
   readonly findSuspension: (serviceId: ServiceId) => SuspensionRecord | undefined
   readonly config: ServicesConfig
   readonly nowMs: Millis
@@ -45,6 +48,7 @@ export interface TokenStanding {
   readonly predecessor: VersionStanding | undefined
   /** The percentage of requests that the latest version should get. */
   readonly percent: number
+  /** True if the latest version would be withdrawn if it were bad. */
   readonly withdrawsBadVersions: boolean
   /** The reason why requests cannot reach any service of the token, if there is one. */
   readonly obstacle: string | undefined
@@ -54,15 +58,18 @@ export interface TokenStanding {
 
 /** Determines which version serves, using the same rules as the routers. */
 export function computeStanding(input: StandingInput): TokenStanding {
-  const { token, record, nowMs } = input
-  const metadata = computeTokenMetadata(record, input.config)
+  const { token, record, rollout, config, nowMs } = input
+  const metadata = computeTokenMetadata(record, config)
   const percent = record['traffic-split']?.percent ?? 100
-  const fallbackMs = percent < 100 ? Number.POSITIVE_INFINITY : metadata['fallback-period-secs'] * MS_PER_SECOND
+  const periodSecs = stopsBeforeStart(record, config) ? 0 : metadata['fallback-period-secs']
+  const fallbackMs = percent < 100 ? Number.POSITIVE_INFINITY : periodSecs * MS_PER_SECOND
   const fallbackUntilMs = record['last-update-time'] + fallbackMs
   const versions = joinVersions(input)
   const latest = versions[0]!
   // If the latest version is invalid, requests fail. Earlier invalid ones are skipped.
-  const candidates = latest.serviceId === undefined ? [latest] : versions.filter(one => one.serviceId !== undefined)
+  const mayServe = (one: VersionStanding): boolean =>
+    one === latest || (one.serviceId !== undefined && mayStandIn(one.record, one.isHealthy, rollout))
+  const candidates = latest.serviceId === undefined ? [latest] : versions.filter(mayServe)
   const { index, untilMs } = chooseVersion({
     versions: candidates.map(({ isHealthy, withdrawal }) => ({ isHealthy, isWithdrawn: withdrawal !== undefined })),
     fallbackUntilMs,
@@ -82,20 +89,20 @@ export function computeStanding(input: StandingInput): TokenStanding {
     chosen,
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,
     percent,
-    withdrawsBadVersions: metadata['withdraw-bad-versions'],
+    withdrawsBadVersions: rollout !== undefined && mayGoBack(rollout, config, nowMs),
     obstacle: findObstacle(input, chosen),
     untilMs,
   }
 }
 
-function joinVersions({ versions, services, withdrawals }: StandingInput): readonly VersionStanding[] {
+function joinVersions({ versions, services, rollout }: StandingInput): readonly VersionStanding[] {
   const joined: VersionStanding[] = []
   for (const version of versions) {
     const { serviceId, etag } = version
     const service = services.find(({ id }) => id === serviceId)
     const succession = service?.successions.findLast(one => one.version === etag)
     const withdrawal =
-      withdrawals.find(one => one.version === etag && one.serviceId === serviceId)?.reason ??
+      rollout?.withdrawn.find(one => one.serviceId === serviceId)?.reason ??
       // Also use the leader's rollout state, because it shows a withdrawal slightly before the store does.
       (succession?.kind === 'withdrawn' ? succession.reason : undefined) ??
       // If a newer write of the token was withdrawn and describes the same service, this write counts as withdrawn too.

@@ -1,14 +1,14 @@
 import { err, ok, type Result, type ServiceId } from '@waiter/base'
 import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
-import { pickParameters } from '../request/discover-service.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import { descriptionKey, type RolloutRecord } from '../rollout/rollout-record.ts'
 import type { PreviousToken, TokenError, TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { pickEditable } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
-import type { Withdrawal } from '../versions/withdrawal.ts'
+import { writesOf } from '../versions/former-versions.ts'
 
 /** One write of a token. */
 export interface TokenVersion {
@@ -36,18 +36,28 @@ export function resolveVersion(
   })
 }
 
-/** The writes of a token since it was last created, newest first. */
-export function listVersions(latest: TokenRecord, context: VersionContext): readonly TokenVersion[] {
-  return writesOf(latest).map(record => {
+/** Lists the token's writes since it was last created, newest first, and its fallback even if that is older. */
+export function listVersions(
+  latest: TokenRecord,
+  rollout: RolloutRecord | undefined,
+  context: VersionContext,
+): readonly TokenVersion[] {
+  return withRecorded(writesOf(latest), [rollout?.fallback?.token]).map(record => {
     const resolved = resolveVersion(record, context)
     const meaning = resolved.ok ? { serviceId: resolved.value.serviceId } : { problem: resolved.error.message }
     return { record, etag: tokenEtag(record), ...meaning }
   })
 }
 
-export function writesOf(record: PreviousToken | undefined): readonly PreviousToken[] {
-  if (record === undefined || record.deleted === true || Object.keys(record).length === 0) return []
-  return [record, ...writesOf(record.previous)]
+/** Appends the recorded writes whose descriptions have dropped out of the history. */
+function withRecorded(
+  writes: readonly PreviousToken[],
+  recorded: readonly (PreviousToken | undefined)[],
+): readonly PreviousToken[] {
+  const all = [...writes]
+  for (const write of recorded)
+    if (write !== undefined && !all.some(known => descriptionKey(known) === descriptionKey(write))) all.push(write)
+  return all
 }
 
 /** Returns the part of a token that users may edit. */
@@ -69,7 +79,7 @@ export function changesOf(record: PreviousToken): readonly string[] {
 export interface RollbackInput {
   readonly token: string
   readonly latest: TokenRecord
-  readonly withdrawals: readonly Withdrawal[]
+  readonly rollout: RolloutRecord | undefined
   /** The rollback target: a `version` parameter or a prefix of an etag. */
   readonly to: string | undefined
   readonly viewer: TokenViewer
@@ -85,19 +95,15 @@ const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different
  * service and that Waiter has not withdrawn as a bad version.
  */
-export function planRollback({
-  token,
-  latest,
-  withdrawals,
-  to,
-  viewer,
-}: RollbackInput): Result<JsonObject, TokenError> {
-  // Do not roll back to a former owner's version, because its variables may be that user's secrets.
-  const earlier = writesOf(latest.previous).filter(
-    record => record.owner === latest.owner && mayReadVersion(latest, record, viewer),
-  )
-  const isWithdrawn = (record: PreviousToken): boolean => withdrawals.some(one => one.version === tokenEtag(record))
-  const target = to === undefined ? findLastGood(latest, earlier, isWithdrawn) : findNamed(earlier, to)
+export function planRollback({ token, latest, rollout, to, viewer }: RollbackInput): Result<JsonObject, TokenError> {
+  const writes = writesOf(latest)
+  const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
+  // Do not roll back to a former owner's version, because its variables may be that user's secrets. A change of owner
+  // empties the rollout record, so the recorded writes are the current owner's.
+  const mayRestore = (record: PreviousToken): boolean =>
+    record.owner === latest.owner && mayReadVersion(latest, writes.includes(record) ? record : latest, viewer)
+  const earlier = withRecorded(writes, recorded).slice(1).filter(mayRestore)
+  const target = to === undefined ? findLastGood(latest, earlier, rollout) : findNamed(earlier, to)
   if (target === undefined) {
     const what = to === undefined ? 'to go back to' : JSON.stringify(to)
     return err(tokenError(409, `${token} has no earlier version ${what}. See: waiter history ${token}`, { token }))
@@ -111,15 +117,10 @@ export function planRollback({
 function findLastGood(
   latest: TokenRecord,
   earlier: readonly PreviousToken[],
-  isWithdrawn: (record: PreviousToken) => boolean,
+  rollout: RolloutRecord | undefined,
 ): PreviousToken | undefined {
-  const describe = (record: PreviousToken): string => canonicalJson(pickParameters(record))
-  const unwanted = new Set([describe(latest)])
-  for (const record of earlier) {
-    if (isWithdrawn(record)) unwanted.add(describe(record))
-    if (!unwanted.has(describe(record))) return record
-  }
-  return undefined
+  const unwanted = new Set([descriptionKey(latest), ...(rollout?.withdrawn ?? []).map(({ key }) => key)])
+  return earlier.find(record => !unwanted.has(descriptionKey(record)))
 }
 
 function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {

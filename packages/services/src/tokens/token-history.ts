@@ -2,10 +2,11 @@ import { ok, type Result } from '@waiter/base'
 import { hideEnv } from '../access/visible-env.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
+import type { FindRollout } from '../rollout/rollout-record.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { JsonObject } from '../values/json.ts'
 import { formerVersions, latestUpdateMs } from '../versions/former-versions.ts'
-import { type FindWithdrawals, findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
+import { findWithdrawal, type WithdrawalCode } from '../versions/withdrawal.ts'
 import type { PreviousToken } from './token.ts'
 
 /** One element of the response of `GET /token-history`. */
@@ -26,7 +27,7 @@ export interface TokenHistoryOptions {
   /** Returns true if the requester may read the values of this version's variables. */
   readonly mayRead: (version: PreviousToken) => boolean
   readonly lengthMax: number
-  readonly findWithdrawals: FindWithdrawals
+  readonly findRollout: FindRollout
 }
 
 /** Renders a token's history, newest first. Versions that do not describe a complete, valid service are omitted. */
@@ -45,11 +46,11 @@ export function renderTokenHistory(
   return ok(entries.slice(0, lengthMax))
 }
 
-function renderEntry(descriptor: Descriptor, { mayRead, findWithdrawals }: TokenHistoryOptions): TokenHistoryEntry {
+function renderEntry(descriptor: Descriptor, { mayRead, findRollout }: TokenHistoryOptions): TokenHistoryEntry {
   const { core, serviceId, discovery } = descriptor
   const isReader = discovery.records.length > 0 && discovery.records.every(({ record }) => mayRead(record))
   const updatedMs = latestUpdateMs(descriptor)
-  const withdrawn = findWithdrawal(descriptor, findWithdrawals)
+  const withdrawn = findWithdrawal(descriptor, findRollout)
   return {
     'service-description': {
       ...(isReader ? core : hideEnv(core)),

@@ -1,11 +1,10 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { pickParameters, RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
-import { canonicalJson } from '../values/json.ts'
+import { RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
+import { descriptionKey, type FindRollout, type RolloutRecord, splitsTraffic } from '../rollout/rollout-record.ts'
 import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
-import type { FindWithdrawals, Withdrawal } from './withdrawal.ts'
 
 /** The token versions through which a service was reached. An empty list means that it was described by headers. */
 export interface ServiceReference {
@@ -22,7 +21,7 @@ export interface StalenessInput {
   readonly references: readonly ServiceReference[]
   /** Returns the stored token with its history, even if it is marked as deleted. */
   readonly findToken: (name: string) => TokenRecord | undefined
-  readonly findWithdrawals: FindWithdrawals
+  readonly findRollout: FindRollout
   readonly config: ServicesConfig
 }
 
@@ -72,23 +71,30 @@ function findEnd({ token, version }: SourceToken, input: StalenessInput): End {
   const latest = input.findToken(token)
   if (latest === undefined) return undefined
   const history = historyOf(latest)
-  const source = history.find(record => tokenEtag(record) === version)
-  // The token version has dropped out of the stored history, so the time at which it was replaced is unknown. Use the
-  // time of the token's latest write as an estimate.
+  const record = input.findRollout(token)
+  const recorded = [record?.latest, record?.fallback].find(one => one?.etags.includes(version))
+  const withdrawal = record?.withdrawn.find(({ serviceId }) => serviceId === input.serviceId)
+  if (withdrawal !== undefined) return withdrawal.atMs
+  const source = recorded?.token ?? history.find(write => tokenEtag(write) === version)
+  // The write has dropped out of the stored history, so the time at which it was replaced is unknown. Use the time of
+  // the token's latest write as an estimate.
   if (source === undefined) return latest['last-update-time']
-  // Later writes may have left the service unchanged, so find the newest token version that still describes it.
-  const description = describe(source)
-  const position = history.findIndex(record => record.deleted !== true && describe(record) === description)
-  const withdrawals = input.findWithdrawals(token)?.withdrawals ?? []
-  const etag = position < 0 ? undefined : tokenEtag(history[position]!)
-  const own = withdrawals.find(one => one.version === etag && one.serviceId === input.serviceId)
-  if (own !== undefined) return own.atMs
-  const newer = position < 0 ? history : history.slice(0, position)
-  const { serviceId } = input
-  const last = newer.findLast(
-    (record, index) => !leadsOn(record, latest, { since: newer.slice(0, index + 1), withdrawals, serviceId }),
-  )
-  return last === undefined ? 'current' : (last['last-update-time'] ?? 0)
+  const key = descriptionKey(source)
+  if (key === record?.fallback?.key)
+    return getsRequests(input.serviceId, record) ? 'current' : record.fallback.supersededAtMs
+  // Later writes may have left the service unchanged, so find the newest write that still describes it.
+  const position = history.findIndex(write => write.deleted !== true && descriptionKey(write) === key)
+  if (position === 0) return 'current'
+  return history.at(position < 0 ? -1 : position - 1)?.['last-update-time'] ?? 0
+}
+
+/** Returns true if a service of the fallback gets the rest of a split, or the requests of a withdrawn service. */
+function getsRequests(serviceId: ServiceId, { latest, takeover, withdrawn }: RolloutRecord): boolean {
+  if (splitsTraffic(latest.token)) return true
+  const own = withdrawn.filter(({ key }) => key === latest.key)
+  // The latest version may be withdrawn for some requesters or parameters only, and serve the others.
+  const servesOthers = takeover?.serviceIds.some(id => !own.some(one => one.serviceId === id)) === true
+  return own.some(({ predecessorId }) => !servesOthers || predecessorId === serviceId || predecessorId === '')
 }
 
 type Version = TokenRecord | PreviousToken
@@ -97,36 +103,6 @@ function historyOf(latest: TokenRecord): readonly Version[] {
   const history: Version[] = []
   for (let record: Version | undefined = latest; record !== undefined; record = previousOf(record)) history.push(record)
   return history
-}
-
-interface Succeeding {
-  /** The newer version and all that came after it, newest first. */
-  readonly since: readonly Version[]
-  readonly withdrawals: readonly Withdrawal[]
-  readonly serviceId: ServiceId
-}
-
-/**
- * Returns true if this token version still sends requests to the version before it. That is so if it splits traffic
- * with that version, or if it was withdrawn and has not been retried. Writing the same description again counts as a
- * retry.
- */
-function leadsOn(version: Version, latest: TokenRecord, { since, withdrawals, serviceId }: Succeeding): boolean {
-  if (version.deleted === true) return false
-  const description = describe(version)
-  const isWithdrawn = since.some(
-    one =>
-      describe(one) === description &&
-      withdrawals.some(({ version: etag, predecessorId }) => predecessorId === serviceId && etag === tokenEtag(one)),
-  )
-  if (isWithdrawn) return true
-  const percent = latest['traffic-split']?.percent ?? 100
-  return percent < 100 && description === describe(latest)
-}
-
-/** Serializes the parts of a token on which its service id depends. */
-function describe(record: TokenRecord | PreviousToken): string {
-  return canonicalJson([pickParameters(record), record['service-mapping'] ?? null])
 }
 
 /**

@@ -4,32 +4,21 @@ import type { Descriptor } from '@waiter/services'
 
 /** The timeout for the leader's response. An unresponsive leader must not keep a healthy version from serving. */
 const ANSWER_MS = 2_000
-/**
- * The minimum interval at which the router repeats its rollout request to the leader for a version that became
- * unhealthy after taking over the traffic.
- */
+/** The minimum interval at which the router repeats its request for a version that is not healthy. */
 const AGAIN_MS = 5_000
-/** The limit on rollouts that are kept for sending to a new leader. */
-const SUCCESSIONS_MAX = 1_000
+const ENTRIES_MAX = 1_000
+
 /**
- * Rollouts up to this age are sent to a new leader. For older ones, the period in which a bad version is rolled back
- * has ended.
+ * Tells the leader that requests want a new version, and limits how often. It keeps no message for later leaders, which
+ * resume rollouts from the rollout records.
  */
-const REMEMBERED_MS = 600_000
-
-interface Announced {
-  readonly request: SuccessionRequest
-  readonly firstAtMs: Millis
-  readonly atMs: Millis
-}
-
-/** Tracks the rollouts that this router has requested from the leader, and those that it has seen succeed. */
-export class SuccessionBook {
+export class RolloutRequests {
   readonly #leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
   readonly #nowMs: () => Millis
-  readonly #announced = new BoundedMap<string, Announced>(SUCCESSIONS_MAX)
-  /** For each service, the token versions for which it has taken over the traffic. */
-  readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(SUCCESSIONS_MAX)
+  /** When each rollout was last requested, and for which write. */
+  readonly #sent = new BoundedMap<string, { readonly version: string; readonly atMs: Millis }>(ENTRIES_MAX)
+  /** For each service, the token writes for which it has taken over. Leaders of earlier releases do not record this. */
+  readonly #takeovers = new BoundedMap<ServiceId, readonly string[]>(ENTRIES_MAX)
 
   constructor(options: {
     readonly leader: () => Pick<LeaderStream, 'leader' | 'wantSuccession'> | undefined
@@ -40,20 +29,22 @@ export class SuccessionBook {
   }
 
   /** Requests a rollout of a new version (a succession) from the leader, unless it was already requested. */
-  announce(request: SuccessionRequest, { isAnswered, isFalling }: { isAnswered: boolean; isFalling: boolean }): void {
+  send(request: SuccessionRequest, { isAnswered, isFalling }: { isAnswered: boolean; isFalling: boolean }): void {
+    const { version } = request
     const key = keyOf(request.definition.id, request.predecessorId)
-    const known = this.#announced.get(key)
+    const known = this.#sent.get(key)
     const nowMs = this.#nowMs()
-    const isSame = known !== undefined && known.request.version === request.version
-    const isDue = !isSame || (isFalling && nowMs >= known.atMs + AGAIN_MS)
-    if (!isDue) return
-    if (!isSame && isAnswered) {
-      // Another router has already requested this rollout.
-      this.#announced.setNewest(key, { request, firstAtMs: nowMs, atMs: nowMs - ANSWER_MS })
-      return
-    }
-    this.#announced.setNewest(key, { request, firstAtMs: isSame ? known.firstAtMs : nowMs, atMs: nowMs })
-    this.#leader()?.wantSuccession(request)
+    const isSame = known?.version === version
+    if (isSame && !(isFalling && nowMs >= known.atMs + AGAIN_MS)) return
+    // If the leader already reports the rollout, another router has requested it.
+    const isKnown = !isSame && isAnswered
+    this.#sent.setNewest(key, { version, atMs: isKnown ? nowMs - ANSWER_MS : nowMs })
+    if (!isKnown) this.#leader()?.wantSuccession(request)
+  }
+
+  /** Forgets what was sent, so that the next request for a new version is reported again. */
+  reset(): void {
+    this.#sent.clear()
   }
 
   /**
@@ -79,25 +70,18 @@ export class SuccessionBook {
 
   /** Checks whether a recent request for this rollout of a new version still awaits the leader's response. */
   isAwaitingAnswer(successorId: ServiceId, predecessorId: ServiceId): boolean {
-    const announced = this.#announced.get(keyOf(successorId, predecessorId))
+    const sent = this.#sent.get(keyOf(successorId, predecessorId))
     const isConnected = this.#leader()?.leader.isConnected ?? false
-    return isConnected && announced !== undefined && this.#nowMs() < announced.atMs + ANSWER_MS
+    return isConnected && sent !== undefined && this.#nowMs() < sent.atMs + ANSWER_MS
   }
 
   /** Returns when the next pending request about this version times out, or `Infinity` if none is pending. */
   answerDueAtMs(successorId: ServiceId): Millis {
     let dueAtMs = Number.POSITIVE_INFINITY
-    for (const [key, { atMs }] of this.#announced)
+    for (const [key, { atMs }] of this.#sent)
       if (key.startsWith(`${successorId}\n`) && this.#nowMs() < atMs + ANSWER_MS)
         dueAtMs = Math.min(dueAtMs, atMs + ANSWER_MS)
     return dueAtMs
-  }
-
-  /** Returns the rollout requests to send to a new leader. */
-  all(): readonly SuccessionRequest[] {
-    const sinceMs = this.#nowMs() - REMEMBERED_MS
-    for (const [key, { firstAtMs }] of this.#announced) if (firstAtMs < sinceMs) this.#announced.delete(key)
-    return [...this.#announced.values()].map(({ request }) => request)
   }
 }
 

@@ -1,0 +1,35 @@
+import type { Millis } from '@waiter/base'
+import type { ServicesConfig } from '../config.ts'
+import { profileParameters } from '../description/effective-description.ts'
+import { stopsBeforeStart } from '../description/single-instance.ts'
+import type { PreviousToken } from '../tokens/token.ts'
+import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import { isSettled, type RolloutRecord, splitsTraffic } from './rollout-record.ts'
+
+/** Returns true if the latest version can still be withdrawn in favour of the fallback (rules Y7 and Y8). */
+export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: Millis): boolean {
+  const { latest, fallback } = record
+  if (fallback?.isGood !== true || isSettled(record, nowMs)) return false
+  return allowsWithdrawal(latest.token, config) && !narrowsAccess(fallback.token, latest.token, config)
+}
+
+/** Returns false if the write's settings forbid withdrawals. */
+export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): boolean {
+  const metadata = computeTokenMetadata(write, config)
+  if (!metadata['withdraw-bad-versions']) return false
+  return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || stopsBeforeStart(write, config)
+}
+
+/** Returns true if the earlier write admits somebody whom the later one does not. */
+export function narrowsAccess(earlier: PreviousToken, later: PreviousToken, config: ServicesConfig): boolean {
+  const [before, after] = [accessOf(earlier, config), accessOf(later, config)]
+  return (before.isAnonymous && !after.isAnonymous) || (after.user !== '*' && after.user !== before.user)
+}
+
+function accessOf(write: PreviousToken, config: ServicesConfig): { isAnonymous: boolean; user: string } {
+  const merged = { ...profileParameters(write.profile, config), ...write }
+  return {
+    isAnonymous: merged.authentication === 'disabled',
+    user: merged['permitted-user'] ?? merged['run-as-user'] ?? '*',
+  }
+}
