@@ -91,6 +91,7 @@ export class ShareAccount implements TurnClaim {
     this.hasSurge = false
     this.replaces = undefined
     for (const { predecessor, request, isPending, isWithdrawn } of this.service.successions.values()) {
+      if (predecessor === undefined) continue
       const old = accounts.get(predecessor)
       if (old === undefined || isWithdrawn) continue
       const isSplit = request.share < 1
