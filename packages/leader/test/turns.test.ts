@@ -112,7 +112,8 @@ t.test('two large services that one gateway calls do not run together', async t 
 })
 
 t.test('with random sizes, calls and traffic, every request is answered, and only calls exceed the limit', async t => {
-  for (let seed = 1; seed <= (process.env.TEST_LONG ? 300 : 6); seed++) {
+  // Seed 125 has a call that a running instance accepted. Seed 160 has a callee behind a service that needs its answer.
+  for (const seed of process.env.TEST_LONG ? Array.from({ length: 500 }, (_, at) => at + 1) : [1, 3, 125, 160]) {
     const random = createPrng(seed)
     const room = 1 + random.below(4)
     const traffic = await beginTraffic(t, Object.values(LIMITS)[seed % 2]!(room), 200 + random.below(2_000))

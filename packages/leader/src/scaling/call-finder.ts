@@ -1,5 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { LeaderQuestions } from '@waiter/protocol'
+import type { CallSuspect, LeaderQuestions } from '@waiter/protocol'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -10,6 +10,11 @@ const ASK_EVERY_MS = 1_000
 const ANSWER_MS_MAX = 5_000
 /** For this long after a call, caller and callee may run together beyond a limit without a new confirmation. */
 const RECENT_CALL_MS = 60_000
+/**
+ * Routers trace only queued requests, so a call that a running instance has accepted is unknown. When a known call has
+ * waited this long, every draining service with a connection to the router counts as one of its callers.
+ */
+const STUCK_CALL_MS = 30_000
 const OPEN_QUERIES_MAX = 8
 const SUSPECTS_MAX = 500
 
@@ -64,8 +69,13 @@ export class CallFinder {
     const calls = this.#calls.get(account) ?? { confirmedAtMs: new Map(), nextQueryMs: 0 }
     this.#calls.set(account, calls)
     calls.nextQueryMs = Number.POSITIVE_INFINITY
+    const waitedMs = this.#state.clock.nowMs() - (account.waitingSinceMs ?? Number.POSITIVE_INFINITY)
+    const isStuck = account.callers.length > 0 && waitedMs >= STUCK_CALL_MS
     this.#openQueries += 1
-    const callerIds = await this.#query(service, suspects)
+    const callerIds = await this.#query(
+      service,
+      suspects.map(suspect => describeSuspect(suspect, isStuck)),
+    )
     this.#openQueries -= 1
     const nowMs = this.#state.clock.nowMs()
     // A call that an instance has already accepted is not queued, so routers do not report it.
@@ -77,9 +87,9 @@ export class CallFinder {
   }
 
   /** Returns no callers for routers that fail, are late, or run a release that does not know the query. */
-  async #query(callee: ManagedService, suspects: readonly ManagedService[]): Promise<ReadonlySet<ServiceId>> {
+  async #query(callee: ManagedService, suspects: readonly CallSuspect[]): Promise<ReadonlySet<ServiceId>> {
     const { sessions, askRouters, log } = this.#state
-    const argument: Query['argument'] = { serviceId: callee.id, suspects: suspects.map(describeSuspect) }
+    const argument: Query['argument'] = { serviceId: callee.id, suspects }
     const question = { topic: 'callers' satisfies keyof LeaderQuestions, argumentJson: JSON.stringify(argument) }
     const asked = [...callee.loads.entries()].flatMap(([id, { waiting }]) => (waiting > 0 && sessions.get(id)) || [])
     try {
@@ -97,11 +107,12 @@ function hasRunningRequests(service: ManagedService): boolean {
   return outstanding > waiting
 }
 
-function describeSuspect({ id, instances }: ManagedService): Query['argument']['suspects'][number] {
+function describeSuspect({ id, instances, removals }: ManagedService, isStuck: boolean): CallSuspect {
   const running = [...instances.values()].filter(record => !isEnded(record))
   return {
     serviceId: id,
     hosts: [...new Set(running.map(({ host }) => host))],
     directories: running.flatMap(({ logDirectory }) => logDirectory ?? []),
+    matchesAnyConnection: isStuck && removals.size > 0,
   }
 }

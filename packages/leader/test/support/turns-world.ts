@@ -1,4 +1,5 @@
 import type { ServiceId } from '@waiter/base'
+import type { LeaderQuestions } from '@waiter/protocol'
 import type { CapacityConfig } from '@waiter/scaling'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Test } from 'tap'
@@ -45,7 +46,7 @@ export class Traffic {
       const message = front.inbox[0]?.message
       if (message?.$case === 'question' && message.value.topic === 'callers') {
         const { questionId, argumentJson } = message.value
-        const answer = JSON.stringify(this.#callersOf(JSON.parse(argumentJson).serviceId))
+        const answer = JSON.stringify(this.#callersOf(JSON.parse(argumentJson)))
         front.outbox.push(() => front.session && world.leader.answered(front.session, questionId, answer))
       }
       receive()
@@ -122,8 +123,11 @@ export class Traffic {
     return [...this.#open].filter(({ definition, beganMs }) => definition.id === serviceId && beganMs === undefined)
   }
 
-  #callersOf(serviceId: ServiceId): readonly ServiceId[] {
-    return this.#queueOf(serviceId).flatMap(({ parent }) => parent?.definition.id ?? [])
+  #callersOf({ serviceId, suspects }: LeaderQuestions['callers']['argument']): readonly ServiceId[] {
+    const isConnected = (id: ServiceId): boolean => [...this.#open].some(({ parent }) => parent?.definition.id === id)
+    const connected = suspects.filter(one => one.matchesAnyConnection && isConnected(one.serviceId))
+    const queued = this.#queueOf(serviceId).flatMap(({ parent }) => parent?.definition.id ?? [])
+    return [...queued, ...connected.map(one => one.serviceId)]
   }
 }
 

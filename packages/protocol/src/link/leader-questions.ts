@@ -5,6 +5,8 @@ export interface CallSuspect {
   readonly hosts: readonly string[]
   /** The working directories of its instances. */
   readonly directories: readonly string[]
+  /** True if any open connection from one of its local processes to the router counts as a call. */
+  readonly matchesAnyConnection: boolean
 }
 
 /** The queries that the leader itself sends to routers, by topic. */

@@ -30,9 +30,11 @@ export async function matchOrigins(
   origins: readonly Origin[],
   suspects: readonly CallSuspect[],
 ): Promise<readonly string[]> {
-  const inodes = await findLocalSockets(origins)
-  const owners = await findOwners(new Set(inodes.values()), suspects)
-  const addresses = new Set(origins.flatMap(one => (inodes.has(one) ? one.addresses.slice(0, -1) : one.addresses)))
+  const sockets = await findLocalSockets(origins)
+  const owners = await findOwners(sockets, suspects)
+  const addresses = new Set(
+    origins.flatMap(one => (sockets.byConnection.has(one) ? one.addresses.slice(0, -1) : one.addresses)),
+  )
   const isOrigin = (host: string): boolean => addresses.has(host) && !LOOPBACK.test(host)
   return suspects.filter(suspect => owners.has(suspect) || suspect.hosts.some(isOrigin)).map(one => one.serviceId)
 }

@@ -16,41 +16,52 @@ export interface Ports {
   readonly routerPort: number
 }
 
-/** Returns the inode of the client's socket for each connection whose client runs on this machine. */
+/** The inodes of the sockets with which processes of this machine are connected to the router. */
+export interface LocalSockets<Connection> {
+  readonly byConnection: ReadonlyMap<Connection, string>
+  readonly all: ReadonlySet<string>
+}
+
 export async function findLocalSockets<Connection extends Ports>(
   connections: readonly Connection[],
-): Promise<ReadonlyMap<Connection, string>> {
-  const byPorts = Map.groupBy(connections, ({ clientPort, routerPort }) => `${clientPort} ${routerPort}`)
-  const inodes = new Map<Connection, string>()
+): Promise<LocalSockets<Connection>> {
+  const byClientPort = Map.groupBy(connections, ({ clientPort }) => clientPort)
+  const routerPorts = new Set(connections.map(({ routerPort }) => routerPort))
+  const sockets = { byConnection: new Map<Connection, string>(), all: new Set<string>() }
   for (const table of ['tcp', 'tcp6']) {
     const file = await open(`/proc/net/${table}`).catch(() => undefined)
     if (file === undefined) continue
     let rows = 0
     try {
       for await (const row of file.readLines({ autoClose: false })) {
-        if (++rows > TABLE_ROWS_MAX || inodes.size === connections.length) break
+        if (++rows > TABLE_ROWS_MAX) break
         const [, local = '', remote = '', inode = ''] = ESTABLISHED_ROW.exec(row) ?? []
-        const ports = `${Number.parseInt(local, HEXADECIMAL)} ${Number.parseInt(remote, HEXADECIMAL)}`
-        for (const connection of byPorts.get(ports) ?? []) inodes.set(connection, inode)
+        const routerPort = Number.parseInt(remote, HEXADECIMAL)
+        if (!routerPorts.has(routerPort)) continue
+        sockets.all.add(inode)
+        for (const connection of byClientPort.get(Number.parseInt(local, HEXADECIMAL)) ?? [])
+          if (connection.routerPort === routerPort) sockets.byConnection.set(connection, inode)
       }
     } finally {
       await file.close()
     }
   }
-  return inodes
+  return sockets
 }
 
 /** Returns the suspects of which a process has one of the sockets open. */
 export async function findOwners(
-  inodes: ReadonlySet<string>,
+  { byConnection, all }: LocalSockets<unknown>,
   suspects: readonly CallSuspect[],
 ): Promise<ReadonlySet<CallSuspect>> {
   const owners = new Set<CallSuspect>()
-  if (inodes.size === 0) return owners
+  if (all.size === 0) return owners
+  const queued = new Set(byConnection.values())
   const pids = (await listDirectory('/proc')).filter(name => /^\d+$/.test(name)).slice(-PROCESSES_MAX)
   for (const pid of pids.reverse()) {
     const suspect = await findSuspect(pid, suspects)
-    if (suspect !== undefined && !owners.has(suspect) && (await hasSocket(pid, inodes))) owners.add(suspect)
+    if (suspect === undefined || owners.has(suspect)) continue
+    if (await hasSocket(pid, suspect.matchesAnyConnection ? all : queued)) owners.add(suspect)
     if (owners.size === suspects.length) break
   }
   return owners

@@ -14,6 +14,11 @@ export function isTooLargeForCallers(callee: TurnClaim, config: CapacityConfig):
   return !usage.fits(callee)
 }
 
+/** Returns true if a caller has to give up an instance, which it cannot do before the service has answered. */
+export function hasDrainingCaller(callee: TurnClaim, shares: CapacityUsage): boolean {
+  return [...findCallers([callee])].some(caller => caller.working > 0 && shares.countOf(caller) < caller.running)
+}
+
 /** Raises the shares of callers and callees that depend on each other (T8, T10). The shares may then exceed a limit. */
 export function keepCallsRunning(
   claims: readonly TurnClaim[],
@@ -32,8 +37,7 @@ export function keepCallsRunning(
       keep(callee)
       for (const caller of findCallers([callee])) keep(caller)
     }
-  const isDraining = (caller: TurnClaim): boolean => caller.working > 0 && shares.countOf(caller) < caller.running
-  const awaited = callees.filter(callee => isNeeded(callee) && [...findCallers([callee])].some(isDraining))
+  const awaited = callees.filter(callee => isNeeded(callee) && hasDrainingCaller(callee, shares))
   for (const callee of awaited) keep(callee)
 }
 

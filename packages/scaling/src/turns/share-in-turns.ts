@@ -4,7 +4,7 @@
  */
 import type { Millis } from '@waiter/base'
 import { type CapacityConfig, shareCapacity } from '../share-capacity.ts'
-import { findBorrowers, isTooLargeForCallers, keepCallsRunning } from './calls.ts'
+import { findBorrowers, hasDrainingCaller, isTooLargeForCallers, keepCallsRunning } from './calls.ts'
 import { CapacityUsage } from './capacity-usage.ts'
 import { TURN_TIMES } from './service-activity.ts'
 import { findCallers, isOverdue, isWaiting, type TurnClaim } from './turn-claim.ts'
@@ -25,6 +25,8 @@ const WAITING_MAX = 256
 interface Taker {
   readonly claim: TurnClaim
   readonly isOverdue: boolean
+  /** True if the service goes before those that have waited longer, because they need its draining caller to finish. */
+  readonly goesFirst: boolean
   readonly callers: ReadonlySet<TurnClaim>
   readonly needsCallersRoom: boolean
 }
@@ -37,12 +39,15 @@ export function shareInTurns<Claim extends TurnClaim>(
   const ordered = claims.toSorted(compareClaims)
   const shares = new CapacityUsage(config)
   for (const [claim, count] of shareCapacity(ordered, config)) shares.set(claim, count)
-  for (const claim of ordered.filter(isWaiting).slice(0, WAITING_MAX)) {
-    if (shares.countOf(claim) > 0) continue
+  const serve = (claim: TurnClaim, goesFirst: boolean): void => {
+    if (shares.countOf(claim) > 0) return
     const needsCallersRoom = claim.callers.length > 0 && isTooLargeForCallers(claim, config)
-    const taker = { claim, isOverdue: isOverdue(claim, nowMs), callers: findCallers([claim]), needsCallersRoom }
-    takeRoom(taker, ordered, shares)
+    const callers = findCallers([claim])
+    takeRoom({ claim, isOverdue: isOverdue(claim, nowMs), goesFirst, callers, needsCallersRoom }, ordered, shares)
   }
+  const waiting = ordered.filter(isWaiting).slice(0, WAITING_MAX)
+  for (const claim of waiting) serve(claim, false)
+  for (const claim of waiting) if (hasDrainingCaller(claim, shares)) serve(claim, true)
   keepCallsRunning(ordered, shares, config, nowMs)
   const borrowers = findBorrowers(ordered, shares, config)
   return new Map(claims.map(claim => [claim, { count: shares.countOf(claim), borrows: borrowers.has(claim) }]))
@@ -94,6 +99,7 @@ function costOf(owner: TurnClaim, index: number, taker: Taker): number {
   const isFirst = index === 0
   if (index >= owner.working && !(isFirst && (owner.isInTurn || isWaiting(owner)))) return COSTS.unused
   if (taker.callers.has(owner) && taker.needsCallersRoom) return COSTS.caller
+  if (taker.goesFirst && isWaiting(owner)) return COSTS.notStarted
   if (!isOverdue) return COSTS.never
   if (!isFirst) return COSTS.further
   if (taker.callers.has(owner)) return COSTS.never
