@@ -68,12 +68,12 @@ export class InstanceLimit {
     for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, isFinal: true })
   }
 
-  /** Shortens the drain of instances whose successors cannot start yet, because a stream may never end by itself. */
+  /** Shortens the drain of instances that exceed the limit or delay a start, because a stream may never end by itself. */
   shortenDrains(service: ManagedService, nowMs: Millis): void {
     const { loads, lastDecision, removals } = service
     if (removals.size === 0 || (lastDecision?.to ?? 0) + service.pendingRemovals <= this.limitOf(service)) return
     for (const removal of removals.values()) {
-      if (removal.isStopping || !removal.isFinal) continue
+      if (removal.isStopping) continue
       const times = this.#blocking.get(removal) ?? { sinceMs: nowMs, awaitedSinceMs: undefined }
       this.#blocking.set(removal, times)
       if (loads.waiting > 0) {

@@ -309,7 +309,7 @@ export class FleetScheduler implements Scheduler {
         if (event.noRoom !== undefined) this.#mover.noteRefusal(event.definition.id)
         break
       case 'service-removed':
-        this.#view.publishService(event.serviceId)
+        this.#view.removeFromHost(event.serviceId)
         break
       case 'instance':
         this.#view.publishInstance(follower, event.instance)
@@ -331,9 +331,12 @@ export class FleetScheduler implements Scheduler {
         this.#settle(follower, 'delete', async fence => await host.scheduler.delete(id, fence))
         continue
       }
-      if (mirror.find(id)?.noRoom !== undefined) this.#mover.noteRefusal(id)
+      const service = mirror.find(id)
+      if (service?.noRoom !== undefined) this.#mover.noteRefusal(id)
       const newest = this.#view.definedAs(id)
-      if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(mirror.find(id)?.definition))
+      // The host may be deleting this service for an earlier leader (see `FleetView.removeFromHost`).
+      if (newest === undefined && service?.requested === 0 && mirror.stopping(id) > 0) this.#view.define(service.definition)
+      if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(service?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
     }
     if (this.#isReady) this.#view.publishListing()

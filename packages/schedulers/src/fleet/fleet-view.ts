@@ -11,8 +11,8 @@ export class FleetView {
   /** The leader's latest definitions. A host that was disconnected may have older ones. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
   /**
-   * Services whose only host has left the cluster. They have no instances, and stay listed until the leader scales or
-   * deletes them.
+   * Services that no host has, for example because their only host has left the cluster. They stay listed until the
+   * leader scales or deletes them.
    */
   readonly #orphans = new Map<ServiceId, ServiceDefinition>()
   /**
@@ -67,6 +67,16 @@ export class FleetView {
     if (count > 0) this.#postponed.set(id, count)
     else this.#postponed.delete(id)
     if (!this.counts(id)) this.#orphans.set(id, definition)
+    this.publishService(id)
+  }
+
+  /**
+   * Handles a host's report that it has removed a service. If an earlier leader deleted it, this leader may have adopted
+   * it while its instances were stopping. It then stays listed, so that it can be scaled up again.
+   */
+  removeFromHost(id: ServiceId): void {
+    const definition = this.#definitions.get(id)
+    if (definition !== undefined && !this.#isOnAHost(id)) this.#orphans.set(id, definition)
     this.publishService(id)
   }
 

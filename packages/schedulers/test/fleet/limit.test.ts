@@ -105,6 +105,19 @@ t.test('a stopping instance counts until its host is declared dead', async t => 
   t.strictSame(await running(), [0, 1])
 })
 
+t.test('a service that an earlier leader is still deleting can be scaled up afterwards', async t => {
+  const { clock, hosts, lead, running } = createHosts(t, [4096])
+  const { machine } = hosts[0]!.scheduler
+  machine.create(ONE, 1)
+  machine.kill({ ...machine.running('s')[0]!, graceMs: STOP_MS, reason: 'deleted' })
+  const { fleet } = await lead()
+  await clock.advance(STOP_MS)
+  machine.delete('s')
+  await clock.settle()
+  await fleet.scale('s', 1, FENCE)
+  t.strictSame(await running(), [1])
+})
+
 const LARGE = createExampleDefinition('s', 'true', { mem: 3000 })
 
 for (const [memories, fitting, placed] of [
