@@ -23,7 +23,7 @@ const EVENT_STREAM_TYPE =
   /^(?:text\/event-stream|multipart\/x-mixed-replace|application\/(?:grpc-web(?:-text)?|connect|(?:x-)?ndjson|jsonl|json-seq|stream\+json))(?:$|[+;\s])/i
 
 /** Whether a response of this type may be idle for a long time without being stuck. */
-function isEventStream(contentType: string | undefined): boolean {
+export function isEventStream(contentType: string | undefined): boolean {
   return contentType !== undefined && (EVENT_STREAM_TYPE.test(contentType) || isGrpcContentType(contentType))
 }
 

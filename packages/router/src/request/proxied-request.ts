@@ -1,8 +1,9 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { InstanceId } from '@waiter/base'
-import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
+import { type BackendProtocol, type ForwardTarget, type HeaderGetter, isEventStream, type Outcome } from '@waiter/proxy'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
+import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
 import {
@@ -64,6 +65,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   #isBusy = false
   /** The instance at the other end of the request's upgraded connection (a tunnel), such as a WebSocket. */
   #tunnelOn: InstanceId | undefined
+  #stream: { readonly instanceId: InstanceId; readonly closable: OpenTunnel } | undefined
   /** The work that continues after a 202 response. */
   #asyncWork: AsyncWork | undefined
   #unsentAttempts = 0
@@ -229,6 +231,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     else if (hasLocation(status)) this.#correctLocation(get('location'))
     this.#noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
+    else if (isEventStream(get('content-type'))) this.#openStream()
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
     const { accessLog } = this.environment
     if (accessLog === undefined) return
@@ -252,6 +255,17 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     queueMicrotask(() => {
       if (!this.#isOver) runtime.tunnels.add(instanceId, exchange)
     })
+  }
+
+  #openStream(): void {
+    if (this.#slot === undefined) return
+    const closable = closableStream(this.environment, () => {
+      if (this.#isOver) return
+      this.#problem = 'instance-stopping'
+      this.parts.exchange.abort()
+    })
+    this.#stream = { instanceId: this.#slot.instanceId, closable }
+    this.parts.runtime.tunnels.add(this.#stream.instanceId, closable)
   }
 
   /** Checks whether a 202 response starts asynchronous work on the instance. */
@@ -521,6 +535,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#isOver = true
     this.#cancelTotalTimer?.()
     const { runtime, exchange } = this.parts
+    if (this.#stream !== undefined) runtime.tunnels.delete(this.#stream.instanceId, this.#stream.closable)
     if (this.#tunnelOn !== undefined) {
       runtime.tunnels.delete(this.#tunnelOn, exchange)
       runtime.touch()

@@ -1,13 +1,27 @@
-import type { InstanceId } from '@waiter/base'
+import type { Clock, InstanceId } from '@waiter/base'
+
+/** How long an event stream may continue after the notice to close it, because it may be a response that ends soon. */
+const STREAM_END_MS = 3_000
 
 /** The part of an exchange that is needed to close its tunnel. */
 export interface OpenTunnel {
   closeTunnel(): void
 }
 
+/** Lets an event stream be closed like a tunnel. Streams have no close frame, so `abort` ends it after a delay. */
+export function closableStream(clock: Pick<Clock, 'schedule'>, abort: () => void): OpenTunnel {
+  let isClosing = false
+  return {
+    closeTunnel: () => {
+      if (!isClosing) clock.schedule(STREAM_END_MS, abort)
+      isClosing = true
+    },
+  }
+}
+
 /**
- * Tracks one service's upgraded connections on this router, by instance. A WebSocket would outlast a removed instance's
- * grace period, so it gets a close frame before the instance stops. The number of open connections bounds the size.
+ * Tracks one service's upgraded connections and event streams on this router, by instance. They may never end by
+ * themselves, so they are closed before their instance stops. The number of open connections bounds the size.
  */
 export class OpenTunnels {
   readonly #byInstance = new Map<InstanceId, Set<OpenTunnel>>()
