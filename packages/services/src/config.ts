@@ -1,3 +1,4 @@
+import type { ResourceLimits } from './description/oversize.ts'
 import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './description/parameters.ts'
 
 /**
@@ -34,6 +35,8 @@ export interface ServicesConfig {
   readonly hasSharedNamespaces?: boolean
   /** The names that the parameter `scheduler` can select. Default: `process`. */
   readonly platforms?: readonly string[]
+  /** The cluster's capacity and quotas, if any are set. */
+  readonly resourceLimits?: ResourceLimits | undefined
   /** The platform of a service that has no image and names no platform. */
   readonly defaultPlatform?: string | undefined
   /** The platforms other than Waiter's own hosts. */

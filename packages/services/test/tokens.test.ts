@@ -168,6 +168,15 @@ t.test('W16 warns about parameters that have no effect', async t => {
   t.notOk('warnings' in posted({ body: complete }).body)
 })
 
+t.test('W1 warns if an instance is larger than the quota of its user, or else of the owner', async t => {
+  const capacity = { cpus: 64, memMb: 65_536 }
+  const using = { ...config, resourceLimits: { capacity, quotas: new Map([['*', { cpus: 1, memMb: 65_536 }]]) } }
+  const { 'run-as-user': _, ...unbound } = complete
+  for (const body of [complete, unbound])
+    t.match(posted({ config: using, body: { ...body, cpus: 2 } }).body.warnings, [/^No instance can start: cpus is 2/])
+  t.notOk('warnings' in posted({ config: using, body: { ...complete, cpus: 1 } }).body)
+})
+
 t.test('W1 the cluster follows the host', async t => {
   const using = { ...config, token: { ...config.token, clusterByHost: { 'east.example.com': 'east' } } }
   t.match(posted({ config: using, host: 'EAST.example.com:80' }).record, { cluster: 'east', root: 'waiter' })

@@ -335,7 +335,8 @@ export class FleetScheduler implements Scheduler {
       if (service?.noRoom !== undefined) this.#mover.noteRefusal(id)
       const newest = this.#view.definedAs(id)
       // The host may be deleting this service for an earlier leader (see `FleetView.removeFromHost`).
-      if (newest === undefined && service?.requested === 0 && mirror.stopping(id) > 0) this.#view.define(service.definition)
+      if (newest === undefined && service?.requested === 0 && mirror.stopping(id) > 0)
+        this.#view.define(service.definition)
       if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(service?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
     }

@@ -2,6 +2,7 @@ import { hostname as machineHostname } from 'node:os'
 import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
+import type { CapacityConfig } from '@waiter/scaling'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
 import { listPlatforms } from './platforms.ts'
 import type { Settings } from './schema.ts'
@@ -118,6 +119,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     isHealthCheckUrlChosen: Object.hasOwn(settings['service-description-defaults'], 'health-check-url'),
     chosenDefaults: Object.keys(settings['service-description-defaults']),
     constraints: settings['service-description-constraints'],
+    resourceLimits: toCapacity(settings.scaling),
     profiles: settings['profile-config'],
     metricGroupMappings: settings['metric-group-mappings'].map(([pattern, group]) => ({ pattern, group })),
     token: {
@@ -191,4 +193,18 @@ export function toCors(settings: Settings): CorsSettings {
 
 function lowerCaseKeys(record: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(Object.entries(record).map(([key, value]) => [key.toLowerCase(), value]))
+}
+
+/** Converts `scaling.capacity` and `scaling.quotas`. Returns undefined if they set no limit and no weight. */
+export function toCapacity({ capacity, quotas }: Settings['scaling']): CapacityConfig | undefined {
+  const users = Object.entries(quotas)
+  if (capacity.cpus === undefined && capacity.mem === undefined && users.length === 0) return undefined
+  const toLimit = ({ cpus = Number.POSITIVE_INFINITY, mem = Number.POSITIVE_INFINITY }: typeof capacity) => ({
+    cpus,
+    memMb: mem,
+  })
+  return {
+    capacity: toLimit(capacity),
+    quotas: new Map(users.map(([user, quota]) => [user, { ...toLimit(quota), weight: quota.weight ?? 1 }])),
+  }
 }

@@ -3,6 +3,7 @@ import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '
 import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DEFAULT_JUDGE, PROBATION_MS } from '@waiter/services'
 import type { HostContext } from '../process/messages.ts'
+import { toCapacity } from '../config/services-config.ts'
 import type { Settings } from '../config/schema.ts'
 import { instanceNetworkOf } from '../host.ts'
 
@@ -54,18 +55,5 @@ export function toLeaderSettings(settings: Settings, host: HostContext): LeaderS
       quantumCpus: scaling['quanta-constraints'].cpus,
       quantumMemMb: scaling['quanta-constraints'].mem,
     },
-  }
-}
-
-function toCapacity({ capacity, quotas }: Settings['scaling']): LeaderSettings['capacity'] {
-  const users = Object.entries(quotas)
-  if (capacity.cpus === undefined && capacity.mem === undefined && users.length === 0) return undefined
-  const toLimit = ({ cpus = Number.POSITIVE_INFINITY, mem = Number.POSITIVE_INFINITY }: typeof capacity) => ({
-    cpus,
-    memMb: mem,
-  })
-  return {
-    capacity: toLimit(capacity),
-    quotas: new Map(users.map(([user, quota]) => [user, { ...toLimit(quota), weight: quota.weight ?? 1 }])),
   }
 }

@@ -2,6 +2,8 @@ import { err, type Millis, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
+import { mergeDefaults } from '../description/effective-description.ts'
+import { describeOversize } from '../description/oversize.ts'
 import { PARAMETERS } from '../description/parameters.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
@@ -225,6 +227,10 @@ function describe(
   const alone = validateDescription({ ...description }, { config, missingRequiredAllowed: true })
   if (!alone.ok)
     warnings.push(...alone.error.problems.map(({ message }) => `This token does not work alone. ${message}.`))
+  // Without a fixed run-as-user, the service runs as whoever sends the request, which is most likely the owner.
+  const { 'run-as-user': user = '*', ...merged } = mergeDefaults(description, config)
+  const oversize = describeOversize(merged, user === '*' ? record.owner : user, config.resourceLimits)
+  if (oversize !== undefined) warnings.push(oversize)
   return {
     kind,
     record,

@@ -1,0 +1,32 @@
+import type { ServiceDescription } from './description.ts'
+
+/** A limit on CPUs and memory. `Infinity` means unlimited. */
+interface ResourceLimit {
+  readonly cpus: number
+  readonly memMb: number
+}
+
+/** The settings `scaling.capacity` and `scaling.quotas`. The quota `*` applies to each user without their own. */
+export interface ResourceLimits {
+  readonly capacity: ResourceLimit
+  readonly quotas: ReadonlyMap<string, ResourceLimit>
+}
+
+/** Explains why not even one instance fits into the empty cluster or the user's whole quota. Undefined if one fits. */
+export function describeOversize(
+  { cpus = 0, mem = 0 }: Pick<ServiceDescription, 'cpus' | 'mem'>,
+  user: string,
+  limits: ResourceLimits | undefined,
+): string | undefined {
+  if (limits === undefined) return undefined
+  const places = [
+    ['the capacity of the cluster', 'scaling.capacity', limits.capacity],
+    [`the quota of ${user}`, 'scaling.quotas', limits.quotas.get(user) ?? limits.quotas.get('*')],
+  ] as const
+  for (const [place, key, limit] of places) {
+    if (limit === undefined || (cpus <= limit.cpus && mem <= limit.memMb)) continue
+    const [name, size, most] = mem > limit.memMb ? ['mem', mem, limit.memMb] : ['cpus', cpus, limit.cpus]
+    return `No instance can start: ${name} is ${size}, but ${place} is ${most}. Lower ${name}, or ask an administrator to raise ${key}.`
+  }
+  return undefined
+}
