@@ -43,6 +43,16 @@ t.test('logs --follow until the instance has ended', async t => {
   await run(['delete', 'ending', '--force'])
 })
 
+t.test('kill and stop say when an always-on service starts again', async t => {
+  await run(['apply', 'feed', '-f', '-'], { stdin: JSON.stringify({ ...HELLO, name: 'feed', 'idle-timeout-mins': 0 }) })
+  await run(['ping', 'feed'])
+  t.match(await run(['kill', 'feed']), { code: 0, stderr: /stays stopped until its next request/ })
+  await run(['update', 'feed', '--always-on', 'true', '--wait'])
+  t.match(await run(['kill', 'feed']), { code: 0, stderr: /its next request or write starts it again/ })
+  t.match(await run(['stop', 'feed', 'Soon']), { code: 0, stderr: /until: waiter start feed/ })
+  await run(['delete', 'feed', '--force'])
+})
+
 t.test('logs outlive the service, and -f follows the token to its next version', async t => {
   const deploy = async (version: string): Promise<void> => {
     const cmd = `echo version ${version}; ${HELLO.cmd}`

@@ -651,7 +651,7 @@ t.test('a scheduler call that hangs costs no wake-ups either', async t => {
 
 t.test('a service is not deleted when its only instance crashes after a long idle time', async t => {
   const w = await world(t)
-  const kept = service('kept', { 'idle-timeout-mins': 0 })
+  const kept = service('kept', { 'idle-timeout-mins': 10_000 })
   const router = w.router('a')
   router.request(kept)
   await w.quiesce()

@@ -41,8 +41,8 @@ export interface ServicesConfig {
   readonly defaultPlatform?: string | undefined
   /** The platforms other than Waiter's own hosts. */
   readonly remotePlatforms?: readonly string[]
-  /** True if all requests come from one user, so a token without `run-as-user` still has only one service. */
-  readonly isOneUser?: boolean
+  /** The user of all requests, if this Waiter has only one. */
+  readonly oneUser?: string | undefined
 }
 
 export interface Profile {

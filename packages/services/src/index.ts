@@ -172,6 +172,14 @@ export {
   STREAM_CLOSE_SECS,
   stopsBeforeStart,
 } from './description/single-instance.ts'
+export {
+  type AlwaysOnInput,
+  isKillInForce,
+  keepsRunning,
+  planAlwaysOnToken,
+  planKeptService,
+  type WantedService,
+} from './rollout/always-on.ts'
 export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'

@@ -34,7 +34,7 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
 export const HISTORY_LENGTH_MAX = 10
 
 /** The keys that a profile cannot give. `single-instance` must be part of the service id, which defaults are not. */
-const TOKEN_ONLY_KEYS = ['profile', 'single-instance']
+const TOKEN_ONLY_KEYS = ['always-on', 'profile', 'single-instance']
 
 function findDefaultsProblems(config: ServicesConfig): string[] {
   if (Object.hasOwn(config.defaults, 'single-instance')) return ['defaults: only a token can set single-instance.']

@@ -38,7 +38,7 @@ t.test('N2 a write that could lead to a second instance is refused with the reas
   ] as const
   for (const [body, reason] of cases) t.match(postRefused({ body }).message, reason)
   t.match(postRefused({ existing: tokens.a, body: { ...complete, ...split } }).message, /beside the previous one/)
-  t.ok(post({ body: withoutUser, config: { ...config, isOneUser: true } }).ok, 'one user needs no run-as-user')
+  t.ok(post({ body: withoutUser, config: { ...config, oneUser: 'alice' } }).ok, 'one user needs no run-as-user')
 })
 
 t.test('N3 a write for another platform is refused with the reason', async t => {

@@ -1,6 +1,6 @@
 import { type CommandContext, type FormatOptions, formatOf, onlyOne, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
-import type { WaiterApi } from '../http/waiter-api.ts'
+import { objectOf, type WaiterApi } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster } from './all-clusters.ts'
 import {
@@ -47,10 +47,20 @@ export async function kill(context: CommandContext, name: string, options: KillO
   if (running === 0) io.out(printable(`Service ${name} is already Inactive.`))
   if (format !== 'text') await print(context.io, { services: results }, format)
   if (!isDone) return EXIT.failed
+  const note = results.length > 0 && options.ping !== true ? explainReturn(targets, name) : undefined
+  if (note !== undefined) io.err(printable(`waiter: ${note}`))
   const apis = only === undefined ? reachable.apis : [only]
   const again = { timeout: options.pingTimeout, wait: options.pingWait, serviceId: kind === 'service', allClusters }
   const code = options.ping === true ? await ping({ ...context, io, apis }, name, again) : EXIT.ok
   return hasMissedCluster(context, reachable, options) ? EXIT.failed : code
+}
+
+/** Says when a service that normally runs without requests starts again. */
+function explainReturn({ copies, found }: Targets, name: string): string | undefined {
+  if (copies.some(({ stored }) => stored.body['always-on'] === true))
+    return `${name} is always on, so its next request or write starts it again. To keep it stopped: waiter stop ${name} MESSAGE`
+  const isKept = found.some(({ service }) => objectOf(service, 'service-description')['idle-timeout-mins'] === 0)
+  return isKept ? `${name} stays stopped until its next request, even across a reboot` : undefined
 }
 
 async function findTargets(context: CommandContext, name: string, isServiceId: boolean): Promise<Targets> {

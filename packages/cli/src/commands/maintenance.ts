@@ -55,6 +55,9 @@ export async function startMaintenance(
   const services = await searchServicesOf(reachable, token)
   const order = { name: token, only, asks: options.askKill === true, timeout: options.timeout }
   const { isDone } = await killServices(context.io, services.found, order)
+  const isKept = primaries.some(({ stored: { body } }) => body['always-on'] === true || body['idle-timeout-mins'] === 0)
+  if (isDone && isKept)
+    context.io.err(printable(`waiter: ${token} stays stopped, even across a reboot, until: waiter start ${token}`))
   return isDone && services.reachable.apis.length === reachable.apis.length ? code : EXIT.failed
 }
 

@@ -217,7 +217,7 @@ export class Leader {
         isStarted: false,
       }
     this.#state.touch(service)
-    await Promise.race([service.gone, this.#deposed])
+    await Promise.race([this.#lifecycle.kill(service), this.#deposed])
     if (this.#stopped.signal.aborted) throw notLeader('')
     return true
   }

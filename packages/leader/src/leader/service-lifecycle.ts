@@ -57,7 +57,7 @@ export class ServiceLifecycle implements ServiceCommands {
       onChange: serviceId => this.redefine(serviceId),
       log: state.log,
     })
-    this.#versions = new ServiceVersions(state, this)
+    this.#versions = new ServiceVersions(state, this, this.#overrides)
     this.autoscaler = new Autoscaler(state)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
@@ -167,7 +167,7 @@ export class ServiceLifecycle implements ServiceCommands {
     for (const { definition, sourceTokens, session } of this.#early.splice(0))
       this.need(definition, sourceTokens, session)
     this.#versions.rollouts.resume()
-    this.#restored = this.#versions.restore()
+    this.#restored = this.#versions.restore(true)
     this.#firstListing.resolve()
   }
 
@@ -233,6 +233,11 @@ export class ServiceLifecycle implements ServiceCommands {
     scheduler
       .update(service.definition, this.#state.fence)
       .catch(error => log.error({ err: error, serviceId: service.id }, 'could not update the service in the scheduler'))
+  }
+
+  /** Notes that a user kills the service. Resolves when it has gone. */
+  kill(service: ManagedService): Promise<void> {
+    return this.#versions.kill(service)
   }
 
   forget(service: ManagedService): void {

@@ -5,6 +5,7 @@ import type { Subscriptions } from '../routers/subscriptions.ts'
 import type { Autoscaler } from '../scaling/autoscaler.ts'
 import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
+import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
@@ -261,12 +262,12 @@ export class ServiceReviewer {
   #considerGarbage(service: ManagedService, nowMs: number): number {
     const { outstanding } = service.usage()
     const { effective } = service.definition
-    const broken = service.observeBroken(nowMs)
+    const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },
-        idleTimeoutMins: service.scaler.hasPlan ? 0 : effective['idle-timeout-mins'],
+        idleTimeoutMins: service.scaler.hasPlan || service.scaler.hasAlwaysOnToken ? 0 : effective['idle-timeout-mins'],
         ...(service.staleness === undefined
           ? {}
           : {

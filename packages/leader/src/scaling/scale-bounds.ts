@@ -36,7 +36,7 @@ export function nextBoundsChangeMs({ scaler, hold }: ManagedService, nowMs: Mill
 
 function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   const { scaler } = service
-  if (scaler.isChosen && !scaler.choice.scalesToZero) return false
+  if (scaler.hasAlwaysOnToken || (scaler.isChosen && !scaler.choice.scalesToZero)) return false
   if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
   // A service that has no instances, or is removing all of them, may stay at zero. The checks below only prevent the
   // removal of a last instance; they must not start one.
@@ -47,7 +47,7 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
 
 function mayLoseLast({ scaler, staleness }: ManagedService, clocks: Clocks): boolean {
   const { scalesToZero, keepsOneUntilMs } = scaler.choice
-  return scalesToZero && staleness === undefined && clocks.wallMs() >= keepsOneUntilMs
+  return scalesToZero && !scaler.hasAlwaysOnToken && staleness === undefined && clocks.wallMs() >= keepsOneUntilMs
 }
 
 /**

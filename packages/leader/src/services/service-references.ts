@@ -52,6 +52,10 @@ export class ServiceReferences {
     return true
   }
 
+  has(tokens: readonly SourceToken[]): boolean {
+    return tokens.length === 0 ? this.isOnTheFly : this.#sourceTokens.has(JSON.stringify(tokens))
+  }
+
   addOthers(sets: TokenSets): void {
     if (sets.length > 0) this.others = joinTokenSets(this.others ?? [], sets)
   }

@@ -26,6 +26,8 @@ export class ServiceScaler {
   isTakingOver = false
   /** A limit on instances that overrides every minimum. It is set for a version that a newer one has replaced. */
   ceiling: number | undefined
+  /** True if a token with `always-on` keeps the service from stopping for being idle. */
+  hasAlwaysOnToken = false
   lastStartSeconds: number | undefined
   #choice: ScalingChoice | undefined
   #memory: unknown

@@ -8,11 +8,24 @@ import type { ManagedService } from '../services/managed-service.ts'
 export const SERVICE_PREFIX = 'services/'
 
 /** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
-interface ArchivedService {
+export interface ArchivedService {
   readonly core: ServiceDescription
   readonly 'source-tokens': readonly (readonly SourceToken[])[]
   readonly 'on-the-fly'?: boolean
   readonly 'other-references'?: TokenSets | undefined
+  /** Set if a user has killed an always-on service: the writes that its tokens had at that moment. */
+  readonly 'killed-at'?: readonly SourceToken[] | undefined
+  /** True if the service did not start again after a reboot, because its token has moved on or is deleted. */
+  readonly 'is-replaced'?: boolean
+}
+
+export function archivedOf({ definition, references }: ManagedService): ArchivedService {
+  return {
+    core: definition.core,
+    'source-tokens': references.sourceTokens,
+    'other-references': references.others,
+    ...(references.isOnTheFly ? { 'on-the-fly': true } : {}),
+  }
 }
 
 /**
@@ -31,13 +44,16 @@ export class ServiceArchive {
   }
 
   save(service: ManagedService): void {
-    const value: ArchivedService = {
-      core: service.definition.core,
-      'source-tokens': service.references.sourceTokens,
-      'other-references': service.references.others,
-      ...(service.references.isOnTheFly ? { 'on-the-fly': true } : {}),
-    }
-    this.#enqueue(service.id, JSON.stringify(value))
+    this.put(service.id, archivedOf(service))
+  }
+
+  put(serviceId: ServiceId, record: ArchivedService): void {
+    this.#enqueue(serviceId, JSON.stringify(record))
+  }
+
+  /** Resolves when the writes that are queued now have ended. */
+  get written(): Promise<void> {
+    return this.#writes
   }
 
   /** Removes the record of a deleted service, so that the store does not grow without limit. */
@@ -51,33 +67,42 @@ export class ServiceArchive {
       .catch(error => this.#log.warn({ err: error, serviceId }, 'could not record a service definition'))
   }
 
-  /** Restores the token references of running services from the store. */
+  /**
+   * Restores the token references of running services from the store, and passes the other records to `onAbsent`.
+   *
+   * @returns false if the store could not be read
+   */
   async restore(
     services: ReadonlyMap<ServiceId, ManagedService>,
     onRestored: (service: ManagedService) => void,
-  ): Promise<void> {
+    onAbsent?: (serviceId: ServiceId, record: ArchivedService) => void,
+  ): Promise<boolean> {
     try {
       // List all records at once, because each single read would cost a round trip between the control nodes.
       for await (const { key, value } of this.#store.list(SERVICE_PREFIX)) {
-        const service = services.get(key.slice(SERVICE_PREFIX.length))
-        if (service === undefined) continue
-        this.#restore(service, value)
-        onRestored(service)
+        const serviceId = key.slice(SERVICE_PREFIX.length)
+        const service = services.get(serviceId)
+        try {
+          if (service === undefined) onAbsent?.(serviceId, JSON.parse(value) as ArchivedService)
+          else this.#restore(service, JSON.parse(value) as ArchivedService)
+        } catch (error) {
+          this.#log.warn({ err: error, serviceId }, 'could not read the stored service record')
+        }
+        if (service !== undefined) onRestored(service)
       }
+      return true
     } catch (error) {
       this.#log.warn({ err: error }, 'could not read the stored service records')
+      return false
     }
   }
 
-  #restore(service: ManagedService, value: string): void {
-    try {
-      const archived = JSON.parse(value) as ArchivedService
-      for (const tokens of archived['source-tokens']) service.references.add(tokens)
-      if (archived['on-the-fly'] === true) service.references.add([])
-      service.references.addOthers(archived['other-references'] ?? [])
-    } catch (error) {
-      this.#log.warn({ err: error, serviceId: service.id }, 'could not read the stored service record')
-    }
+  #restore(service: ManagedService, archived: ArchivedService): void {
+    for (const tokens of archived['source-tokens']) service.references.add(tokens)
+    if (archived['on-the-fly'] === true) service.references.add([])
+    service.references.addOthers(archived['other-references'] ?? [])
+    // The service runs after all, so clear the marks that would keep it stopped after a reboot.
+    if (archived['killed-at'] !== undefined || archived['is-replaced']) this.save(service)
   }
 
   async #write(key: string, value: string | undefined): Promise<void> {

@@ -3,13 +3,16 @@ import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   findWithdrawal,
+  type OverridesRecord,
   RAW_SERVICE_ID_PREFIX,
   ReferenceHistory,
   type StatusPage,
   type TokenRecord,
 } from '@waiter/services'
+import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import { AlwaysOnServices } from './always-on-services.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
@@ -17,6 +20,9 @@ import { SuccessionController } from './succession-controller.ts'
 import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { SupersededVersions } from './superseded-versions.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
+
+/** The retry delay after the stored service records could not be read. */
+const RESTORE_RETRY_MS = 1_000
 
 /**
  * Tracks services as versions of tokens: which tokens refer to them, whether they are stale, and which version replaces
@@ -33,9 +39,12 @@ export class ServiceVersions {
   readonly #knowledge: TokenKnowledge
   readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
+  readonly #alwaysOn: AlwaysOnServices
+  /** Resolves when the stored records of all services have been read once. */
+  readonly #restored = Promise.withResolvers<void>()
   readonly #tracker = new StalenessTracker()
 
-  constructor(state: LeaderState, commands: ServiceCommands) {
+  constructor(state: LeaderState, commands: ServiceCommands, overrides: StoreMirror<OverridesRecord>) {
     this.#state = state
     this.#commands = commands
     const { store, log } = state.options
@@ -46,6 +55,16 @@ export class ServiceVersions {
       findLive: token => this.#knowledge.findLive(token),
       servicesOf: token => this.#tracker.servicesOf(token),
     })
+    this.#alwaysOn = new AlwaysOnServices(state, {
+      commands,
+      knowledge: this.#knowledge,
+      tracker: this.#tracker,
+      archive: this.#archive,
+      findOverrides: serviceId => overrides.find(serviceId)?.overrides,
+    })
+    void Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() =>
+      this.#alwaysOn.start(),
+    )
     this.successions = new SuccessionController(state, this.#knowledge)
     this.rollouts = new RolloutReconciler(state, {
       knowledge: this.#knowledge,
@@ -106,9 +125,22 @@ export class ServiceVersions {
     this.#archive.save(service)
   }
 
-  /** Restores the stored references of running services. */
-  async restore(): Promise<void> {
-    await this.#archive.restore(this.#state.services, service => this.#follow(service))
+  /** Restores the stored references of running services. @param isFirst true after the scheduler's first listing */
+  async restore(isFirst = false): Promise<void> {
+    const isRead = await this.#archive.restore(
+      this.#state.services,
+      service => this.#follow(service),
+      isFirst ? (serviceId, record) => this.#alwaysOn.addAbsent(serviceId, record) : undefined,
+    )
+    if (!isRead) this.#state.later(RESTORE_RETRY_MS, () => void this.restore(isFirst))
+    else if (isFirst) this.#restored.resolve()
+  }
+
+  /** Notes that a user kills the service. Resolves when it has gone, and a later leader would not start it again. */
+  async kill(service: ManagedService): Promise<void> {
+    const isStored = this.#alwaysOn.noteKill(service)
+    await service.gone
+    if (isStored) await this.#archive.written
   }
 
   /** Returns true if any of these tokens is known to have been deleted. */
@@ -125,7 +157,7 @@ export class ServiceVersions {
     this.rollouts.review(service)
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
-    if (wantsSuccessor(service, nowMs)) {
+    if (wantsSuccessor(service, nowMs, this.#state.startedAtMs + this.#state.settings.settleMs)) {
       const latest = this.#knowledge.latestOf(service)
       if (latest !== undefined && latest.serviceId !== service.id)
         this.#commands.need(latest.definition, latest.reference)
@@ -135,7 +167,7 @@ export class ServiceVersions {
 
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
-    this.#archive.remove(service.id)
+    if (!this.#alwaysOn.forget(service)) this.#archive.remove(service.id)
     const { references } = service
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
   }
@@ -157,6 +189,7 @@ export class ServiceVersions {
       this.#state.touch(service)
     }
     this.#statusPages.prune(token)
+    this.#alwaysOn.tokenChanged(token)
     this.rollouts.resume(token)
   }
 
@@ -165,6 +198,7 @@ export class ServiceVersions {
     this.#tracker.add(service, this.#state.clock.nowMs())
     this.#statusPages.remember(service)
     this.#commands.redefine(service.id)
+    this.#alwaysOn.serviceChanged(service)
     this.#state.touch(service)
   }
 }

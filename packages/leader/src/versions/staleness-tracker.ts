@@ -84,9 +84,13 @@ export class StalenessTracker {
 /**
  * Returns true if a superseded service still gets requests, so that its successor should be kept warm. Clients may have
  * cached its address or may bypass Waiter. This is true at most every 5 s, and only after new requests.
+ *
+ * @param settledAtMs until this time, routers may still report requests that were made under the previous leader
  */
-export function wantsSuccessor(service: ManagedService, nowMs: Millis): boolean {
+export function wantsSuccessor(service: ManagedService, nowMs: Millis, settledAtMs: Millis): boolean {
   if (service.staleness === undefined || service.isWithdrawn) return false
+  // Requests from before the write do not count, because a write alone starts nothing.
+  if (service.lastUsedMs <= Math.max(service.staleness.sinceMs ?? 0, settledAtMs)) return false
   if (service.lastUsedMs <= service.succeededAtMs || nowMs < service.succeededAtMs + SUCCESSOR_EVERY_MS) return false
   // Ignore requests to the old version that arrived just after the last check. Otherwise they could restart the newer
   // version much later, after it has stopped for being idle.

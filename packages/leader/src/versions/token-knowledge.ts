@@ -88,6 +88,15 @@ export class TokenKnowledge {
     return record?.deleted === true ? undefined : record
   }
 
+  /** Returns true if the stored token or its history contains this text. That is much cheaper than parsing the token. */
+  mentions(name: string, text: string): boolean {
+    return this.#tokens.find(name)?.text.includes(text) === true
+  }
+
+  findMentioning(text: string): string[] {
+    return [...this.#tokens.entries()].filter(([, token]) => token.text.includes(text)).map(([name]) => name)
+  }
+
   /** Returns true if any of these tokens is known to have been deleted. */
   isAnyDeleted(sources: readonly SourceToken[]): boolean {
     return sources.some(({ token }) => this.#erased.has(token) || this.#find(token)?.deleted === true)

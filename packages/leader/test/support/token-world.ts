@@ -1,4 +1,10 @@
-import { createServicesConfig, type Descriptor, resolveDescriptor, type TokenRecord } from '@waiter/services'
+import {
+  createServicesConfig,
+  type Descriptor,
+  type PreviousToken,
+  resolveDescriptor,
+  type TokenRecord,
+} from '@waiter/services'
 import type { Test } from 'tap'
 import { World } from './scaling-world.ts'
 
@@ -12,7 +18,14 @@ export class TokenWorld extends World {
   /** Writes a version of the token. A key whose value is undefined is left out. */
   async write(version: string, changes: object = {}): Promise<void> {
     const time = { 'last-update-time': this.clock.wallMs() }
-    const text = JSON.stringify({ ...BASE, ...SYSTEM, ...time, version, ...changes, previous: this.#record })
+    const text = JSON.stringify({
+      ...BASE,
+      ...SYSTEM,
+      ...time,
+      version,
+      ...changes,
+      previous: truncate(this.#record, 5),
+    })
     this.#record = JSON.parse(text)
     await this.store.compareAndSet('tokens/shop', (await this.store.get('tokens/shop'))?.version ?? 0, text)
     await this.quiesce()
@@ -38,6 +51,17 @@ export class TokenWorld extends World {
     await this.serve(definition)
   }
 
+  /** Ends the leader, the router and every instance, and starts Waiter again on the same store. */
+  async reboot(meanwhile?: () => Promise<void>): Promise<void> {
+    this.front.crash()
+    await this.stop()
+    for (const id of [...this.scheduler.services.keys()]) this.scheduler.machine.delete(id)
+    await meanwhile?.()
+    await this.start()
+    this.front = this.router(`r${this.routers.length}`)
+    await this.pass(12_000, 4_000)
+  }
+
   /** Lists the version of every running instance. */
   versions(): readonly string[] {
     const services = [...this.scheduler.services.values()]
@@ -45,6 +69,12 @@ export class TokenWorld extends World {
       .flatMap(({ definition }) => this.scheduler.running(definition.id).map(() => definition.effective.version))
       .sort()
   }
+}
+
+function truncate(record: PreviousToken | undefined, length: number): object | undefined {
+  return record === undefined || length === 0
+    ? undefined
+    : { ...record, previous: truncate(record.previous, length - 1) }
 }
 
 export async function beginWithToken(t: Test): Promise<TokenWorld> {

@@ -141,7 +141,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     platforms: listPlatforms(settings).map(([name]) => name),
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
     remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
-    isOneUser: settings['authenticator-config'].kind === 'one-user',
+    oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
     unsupportedHeaders: properties['unsupported-headers'].map(name => name.toLowerCase().replace(/^x-waiter-/, '')),
   })

@@ -29,7 +29,7 @@ export function findSingleInstanceProblems(token: PreviousToken, config: Service
   if (!isSingleInstance(token)) return []
   const lines: string[] = []
   const user = token['run-as-user']
-  if ((user === undefined || user === '*') && config.isOneUser !== true)
+  if ((user === undefined || user === '*') && config.oneUser === undefined)
     lines.push('single-instance needs a concrete run-as-user, because each requester would otherwise get an instance.')
   if ((token['allowed-params'] ?? []).length > 0)
     lines.push('single-instance cannot be combined with allowed-params, because each value would get an instance.')

@@ -12,6 +12,7 @@ export const CORS_RULES_MAX = 32
 
 /** Token metadata that users may set, with its checks. */
 export const USER_METADATA: Readonly<Record<keyof TokenUserMetadata, ValueCheck>> = {
+  'always-on': booleanValue,
   'cors-rules': checkCorsRules,
   editor: nameText(USER_CHARS_MAX),
   'fallback-period-secs': integerBetween(0, 86_400),

@@ -224,6 +224,8 @@ function describe(
     warnings.push(
       `cluster has no effect. The token belongs to ${record.cluster}; only a write with update-mode=admin can name another cluster.`,
     )
+  if (record['always-on'] === true && (record['idle-timeout-mins'] ?? 0) > 0)
+    warnings.push('idle-timeout-mins does not stop the service of this token, because the token has always-on.')
   const alone = validateDescription({ ...description }, { config, missingRequiredAllowed: true })
   if (!alone.ok)
     warnings.push(...alone.error.problems.map(({ message }) => `This token does not work alone. ${message}.`))

@@ -17,6 +17,8 @@ export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
 
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
 export interface TokenUserMetadata {
+  /** If true, the token's service starts without a request, and does not stop for being idle. */
+  readonly 'always-on'?: boolean
   readonly 'cors-rules'?: readonly CorsRule[]
   /** A user who may edit everything except `editor`, `owner` and `run-as-user`. */
   readonly editor?: string

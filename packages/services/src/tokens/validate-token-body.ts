@@ -63,6 +63,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
       )
     }
   }
+  if (ownValue(body, 'always-on') === true) lines.push(...findAlwaysOnProblems(description, missing, config))
   // `interstitial-secs` (the "service is starting" page) needs all required parameters except `run-as-user`. Without
   // that one, the service runs as the requester, who is known before the page is shown.
   const missingForPage = missing.filter(name => name !== 'run-as-user')
@@ -78,6 +79,19 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   if (ownValue(body, 'service-mapping') === 'exclusive' && setsConfigToken) {
     lines.push(`Tokens with service-mapping exclusive cannot set ${CONFIG_TOKEN_VARIABLE} in env: Waiter sets it.`)
   }
+  return lines
+}
+
+function findAlwaysOnProblems(
+  description: ServiceDescription,
+  missing: readonly string[],
+  config: ServicesConfig,
+): string[] {
+  const lines: string[] = []
+  if ((description['run-as-user'] ?? '*') === '*' && config.oneUser === undefined)
+    lines.push('Tokens with always-on must specify a concrete run-as-user: there is no requester to run as.')
+  const others = missing.filter(name => name !== 'run-as-user')
+  if (others.length > 0) lines.push(`Tokens with always-on must specify all required parameters: ${sayMissing(others)}`)
   return lines
 }
 

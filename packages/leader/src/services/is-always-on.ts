@@ -1,0 +1,7 @@
+import { keepsRunning } from '@waiter/services'
+import type { ManagedService } from './managed-service.ts'
+
+/** Returns true if the leader keeps the service running without requests, even if its instances fail for a long time. */
+export function isAlwaysOn({ staleness, scaler, definition }: ManagedService): boolean {
+  return staleness === undefined && (scaler.hasAlwaysOnToken || keepsRunning(definition.effective))
+}

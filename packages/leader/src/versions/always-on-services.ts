@@ -1,0 +1,194 @@
+import type { ServiceId } from '@waiter/base'
+import type { SourceToken } from '@waiter/protocol'
+import {
+  type AlwaysOnInput,
+  computeEffectiveDescription,
+  isKillInForce,
+  keepsRunning,
+  planAlwaysOnToken,
+  planKeptService,
+  tokenEtag,
+  type WantedService,
+} from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import { isAlwaysOn } from '../services/is-always-on.ts'
+import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import { type ArchivedService, archivedOf, type ServiceArchive } from './service-archive.ts'
+import type { StalenessTracker } from './staleness-tracker.ts'
+import type { TokenKnowledge } from './token-knowledge.ts'
+
+/** How many tokens are reconciled in one turn of the event loop. */
+const TOKENS_PER_TURN = 20
+/** Services that headers alone describe are filed under this name, which no token can have. */
+const NO_TOKEN = ''
+
+export interface AlwaysOnParts {
+  readonly commands: ServiceCommands
+  readonly knowledge: TokenKnowledge
+  readonly tracker: StalenessTracker
+  readonly archive: ServiceArchive
+  readonly findOverrides: AlwaysOnInput['findOverrides']
+}
+
+/**
+ * The step of reconciliation that starts services without a request. It runs after a write, after a withdrawal, when a
+ * service appears or disappears, and when this node becomes leader. A service that has a stored record, but that the
+ * scheduler does not list, was running before a reboot.
+ */
+export class AlwaysOnServices {
+  readonly #state: LeaderState
+  readonly #parts: AlwaysOnParts
+  readonly #input: AlwaysOnInput
+  /** The stored records of the services that do not run, and that must either start again or stay stopped, by token. */
+  readonly #absent = new Map<string, Map<ServiceId, ArchivedService>>()
+  /** The services that a user is killing, with the writes that their tokens had at that moment. */
+  readonly #killed = new WeakMap<ManagedService, { writes: readonly SourceToken[]; isStored: boolean }>()
+  /** The always-on tokens that keep each service alive. */
+  readonly #keptBy = new WeakMap<ManagedService, Set<string>>()
+  readonly #queue = new Set<string>()
+  #isStarted = false
+  #isScheduled = false
+
+  constructor(state: LeaderState, parts: AlwaysOnParts) {
+    const { knowledge, findOverrides } = parts
+    this.#state = state
+    this.#parts = parts
+    this.#input = {
+      findLive: name => knowledge.findLive(name),
+      findRollout: name => knowledge.findRollout(name),
+      findOverrides,
+      config: state.options.services,
+    }
+  }
+
+  /** Begins to reconcile. The tokens, the overrides, the running services and their stored records must be known. */
+  start(): void {
+    this.#isStarted = true
+    for (const service of this.#state.services.values()) this.serviceChanged(service)
+    for (const name of [...this.#absent.keys(), ...this.#parts.knowledge.findMentioning('"always-on":true')])
+      this.tokenChanged(name)
+  }
+
+  tokenChanged(name: string): void {
+    if (!this.#isStarted) return
+    this.#queue.add(name)
+    this.#schedule()
+  }
+
+  /** Handles a service that has started, or has been reached through another write. */
+  serviceChanged(service: ManagedService): void {
+    const isKept = keepsRunning(service.definition.effective)
+    for (const name of service.references.tokenNames) {
+      this.#absent.get(name)?.delete(service.id)
+      if (isKept || this.#parts.knowledge.mentions(name, '"always-on":true')) this.tokenChanged(name)
+    }
+  }
+
+  /** Takes the stored record of a service that does not run. */
+  addAbsent(id: ServiceId, record: ArchivedService): void {
+    if (record['is-replaced']) return
+    const names = record['source-tokens'].flat().map(({ token }) => token)
+    for (const name of record['on-the-fly'] ? [NO_TOKEN, ...names] : names) {
+      this.#absent.set(name, (this.#absent.get(name) ?? new Map()).set(id, record))
+      this.tokenChanged(name)
+    }
+  }
+
+  /** Notes that a user kills the service. @returns true if the kill must be stored, so that the service stays stopped */
+  noteKill(service: ManagedService): boolean {
+    const writes = service.references.tokenNames.flatMap(token => {
+      const latest = this.#input.findLive(token)
+      return latest === undefined ? [] : [{ token, version: tokenEtag(latest) }]
+    })
+    // Before the start it is unknown which services are always on.
+    const isStored = writes.length > 0 && (isAlwaysOn(service) || !this.#isStarted)
+    this.#killed.set(service, { writes, isStored })
+    return isStored
+  }
+
+  /** Handles a service that the scheduler no longer has. @returns true if its stored record must stay */
+  forget(service: ManagedService): boolean {
+    const kill = this.#killed.get(service)
+    if (!(kill?.isStored ?? isAlwaysOn(service))) return false
+    const record = { ...archivedOf(service), 'killed-at': kill?.writes }
+    this.#parts.archive.put(service.id, record)
+    this.addAbsent(service.id, record)
+    return true
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#queue.size === 0) return
+    this.#isScheduled = true
+    this.#state.clock.soon(() => {
+      this.#isScheduled = false
+      if (this.#state.isStopped) return
+      let left = TOKENS_PER_TURN
+      for (const name of this.#queue) {
+        if (left-- === 0) break
+        this.#queue.delete(name)
+        this.#reconcile(name)
+      }
+      this.#schedule()
+    })
+  }
+
+  #reconcile(name: string): void {
+    const { tracker } = this.#parts
+    const { wanted, kept } = planAlwaysOnToken(name, this.#input)
+    this.#need(wanted, name)
+    for (const service of [...tracker.servicesOf(name)]) {
+      this.#keep(service, name, kept.includes(service.id))
+      if (this.#killed.has(service) || !keepsRunning(service.definition.effective)) continue
+      this.#need(planKeptService(service.definition, service.references.all(), this.#input).wanted, name)
+    }
+    const absent = this.#absent.get(name) ?? new Map<ServiceId, ArchivedService>()
+    for (const [id, record] of [...absent])
+      if (this.#state.services.has(id) || this.#settle(id, record, name)) absent.delete(id)
+    if (absent.size === 0) this.#absent.delete(name)
+  }
+
+  /** Starts a service that does not run, or its successor. @returns false if its record is still needed */
+  #settle(id: ServiceId, record: ArchivedService, name: string): boolean {
+    const { archive, findOverrides } = this.#parts
+    const { core, 'killed-at': killedAt } = record
+    if (killedAt !== undefined) {
+      if (isKillInForce(killedAt, this.#input)) return false
+      archive.remove(id)
+      return true
+    }
+    const effective = computeEffectiveDescription(core, this.#input.config, findOverrides(id))
+    if (!keepsRunning(effective)) return true
+    const references = [...(record['on-the-fly'] ? [[]] : []), ...record['source-tokens']].map(sources => ({ sources }))
+    const { wanted, isPaused } = planKeptService({ id, core, effective }, references, this.#input)
+    this.#need(wanted, name)
+    if (this.#state.services.has(id)) return true
+    // Keep the record instead of removing it, because the service may still run on a host that cannot be reached.
+    if (!isPaused) archive.put(id, { ...record, 'is-replaced': true })
+    return !isPaused
+  }
+
+  #need(wanted: readonly WantedService[], name: string): void {
+    for (const { definition, reference } of wanted) {
+      const service = this.#state.services.get(definition.id)
+      const killedAt = service
+        ? this.#killed.get(service)?.writes
+        : this.#absent.get(name)?.get(definition.id)?.['killed-at']
+      if (killedAt !== undefined && isKillInForce(killedAt, this.#input)) continue
+      // A running service gets the newest write as a reference, because its older ones drop out of the token's history.
+      if (service?.references.has(reference)) continue
+      this.#parts.commands.need(definition, reference)
+      if (service !== undefined) continue
+      this.#state.log.info({ serviceId: definition.id, token: name }, 'starting an always-on service')
+    }
+  }
+
+  #keep(service: ManagedService, name: string, isKept: boolean): void {
+    if (!isKept && !service.scaler.hasAlwaysOnToken) return
+    const names = this.#keptBy.get(service) ?? new Set()
+    if (isKept) names.add(name)
+    else names.delete(name)
+    this.#keptBy.set(service, names)
+    service.scaler.hasAlwaysOnToken = names.size > 0
+    this.#state.touch(service)
+  }
+}

@@ -1,0 +1,163 @@
+import type { ServiceId } from '@waiter/base'
+import type { ServicesConfig } from '../config.ts'
+import type { EffectiveDescription, ServiceDefinition } from '../description/description.ts'
+import type { ServiceOverrides } from '../description/effective-description.ts'
+import type { Descriptor } from '../request/descriptor.ts'
+import { resolveDescriptor } from '../request/resolve-descriptor.ts'
+import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
+import { tokenEtag } from '../tokens/token-etag.ts'
+import { writesOf } from '../versions/former-versions.ts'
+import { computeStaleness, type ServiceReference } from '../versions/references.ts'
+import { findWithdrawal } from '../versions/withdrawal.ts'
+import { type FindRollout, splitsTraffic } from './rollout-record.ts'
+
+export interface AlwaysOnInput {
+  /** Returns undefined if the token is deleted or absent. */
+  readonly findLive: (name: string) => TokenRecord | undefined
+  readonly findRollout: FindRollout
+  readonly findOverrides: (serviceId: ServiceId) => ServiceOverrides | undefined
+  readonly config: ServicesConfig
+}
+
+/** A service that must run without a request, and the token writes that lead to it. */
+export type WantedService = Pick<Descriptor, 'definition' | 'reference'>
+
+/** The parts of a request, besides its tokens, that select a service. */
+interface Variant {
+  readonly user: string | undefined
+  /** The `x-waiter-param-*` values by name. */
+  readonly params: readonly (readonly [name: string, value: string])[]
+}
+
+/** Token writes by name, in the order in which a request names them. */
+type Writes = ReadonlyMap<string, PreviousToken>
+
+/** Returns true if a service keeps running once it has been started. */
+export function keepsRunning(description: EffectiveDescription): boolean {
+  return description['idle-timeout-mins'] === 0 && description['min-instances'] >= 1
+}
+
+/**
+ * Returns the services of a token that says `always-on` (rules Z1 and Z2). `wanted` must run. `kept` must not stop for
+ * being idle; it includes the fallback, which runs until its successor is ready.
+ */
+export function planAlwaysOnToken(
+  name: string,
+  input: AlwaysOnInput,
+): { readonly wanted: readonly WantedService[]; readonly kept: readonly ServiceId[] } {
+  const token = input.findLive(name)
+  if (token?.['always-on'] !== true) return { wanted: [], kept: [] }
+  const variant = { user: input.config.oneUser, params: [] }
+  const writes = [token, input.findRollout(name)?.fallback?.token ?? token]
+  return {
+    wanted: token.maintenance === undefined ? resolveServing(new Map([[name, token]]), variant, input) : [],
+    kept: writes.flatMap(write => resolve(new Map([[name, write]]), variant, input)?.serviceId ?? []),
+  }
+}
+
+/**
+ * Returns the services that must run because this one runs, or ran before a reboot (rules Z2 to Z6): the service itself,
+ * or the versions that serve in its place. `isPaused` is true if the result can change when a maintenance ends.
+ */
+export function planKeptService(
+  definition: ServiceDefinition,
+  references: readonly ServiceReference[],
+  input: AlwaysOnInput,
+): { readonly wanted: readonly WantedService[]; readonly isPaused: boolean } {
+  const { findLive, findRollout, config } = input
+  const wanted: WantedService[] = []
+  let isPaused = false
+  for (const sources of keepsRunning(definition.effective) ? newestOf(references) : []) {
+    const used = findWrites(sources, source => findWrite(source, input))
+    const latest = findWrites(sources, ({ token }) => findLive(token))
+    if (used === undefined || latest === undefined) continue
+    if ([...latest.values()].some(({ maintenance }) => maintenance !== undefined)) {
+      isPaused = true
+      continue
+    }
+    const own = { serviceId: definition.id, references: [{ sources }] }
+    if (computeStaleness({ ...own, findToken: findLive, findRollout, config }) === undefined)
+      wanted.push({ definition, reference: sources })
+    const variant = findVariant(definition, used, input)
+    for (const one of variant === undefined ? [] : resolveServing(latest, variant, input))
+      if (one.serviceId === definition.id || (keepsRunning(one.effective) && mayStart(one, config))) wanted.push(one)
+  }
+  return { wanted, isPaused }
+}
+
+/** Returns true if a kill still holds, because none of the service's tokens has been written since (rule Z7). */
+export function isKillInForce(writesAtKill: readonly SourceToken[], { findLive }: AlwaysOnInput): boolean {
+  return writesAtKill.every(({ token, version }) => {
+    const latest = findLive(token)
+    return latest !== undefined && tokenEtag(latest) === version
+  })
+}
+
+/** Returns the last reference of each combination of tokens. */
+function newestOf(references: readonly ServiceReference[]): Iterable<readonly SourceToken[]> {
+  return new Map(references.map(({ sources }) => [sources.map(({ token }) => token).join(), sources])).values()
+}
+
+function findWrites(
+  sources: readonly SourceToken[],
+  find: (source: SourceToken) => PreviousToken | undefined,
+): Writes | undefined {
+  const writes = new Map<string, PreviousToken>()
+  for (const source of sources) {
+    const write = find(source)
+    if (write === undefined) return undefined
+    writes.set(source.token, write)
+  }
+  return writes
+}
+
+/** Finds a write by its etag. Writes from before a deletion of the token are not found. */
+function findWrite({ token, version }: SourceToken, input: AlwaysOnInput): PreviousToken | undefined {
+  const record = input.findRollout(token)
+  const recorded = [record?.latest, record?.fallback].find(one => one?.etags.includes(version))
+  return recorded?.token ?? writesOf(input.findLive(token)).find(write => tokenEtag(write) === version)
+}
+
+/** Reconstructs the request that led to a service. Returns undefined if other headers were part of its description. */
+function findVariant({ id, core }: ServiceDefinition, used: Writes, input: AlwaysOnInput): Variant | undefined {
+  const ownEnv: Readonly<Record<string, string>> = Object.assign({}, ...[...used.values()].map(({ env }) => env))
+  const params = Object.entries(core.env ?? {}).filter(
+    ([name, value]) => core['allowed-params']?.includes(name) && value !== ownEnv[name],
+  )
+  const variant = { user: core['run-as-user'], params }
+  return resolve(used, variant, input)?.serviceId === id ? variant : undefined
+}
+
+/** Resolves the versions that get requests: the latest, its fallback if it is withdrawn, or both sides of a split. */
+function resolveServing(writes: Writes, variant: Variant, input: AlwaysOnInput): readonly Descriptor[] {
+  const latest = resolve(writes, variant, input)
+  if (latest === undefined) return []
+  const withdrawnBy = findWithdrawal(latest, input.findRollout)?.token
+  const name = withdrawnBy ?? [...writes].find(([, write]) => splitsTraffic(write))?.[0]
+  const write = name === undefined ? undefined : input.findRollout(name)?.fallback?.token
+  const fallback = name && write && resolve(new Map(writes).set(name, write), variant, input)
+  return [...(withdrawnBy === undefined ? [latest] : []), ...(fallback ? [fallback] : [])]
+}
+
+/** Returns false if the version would run a command as a user who has neither written nor requested it. */
+function mayStart({ runAsUserSource, effective, discovery }: Descriptor, { oneUser }: ServicesConfig): boolean {
+  const user = effective['run-as-user']
+  if (runAsUserSource === 'token' || user === oneUser) return true
+  return discovery.records.every(({ record }) => record['last-update-user'] === user)
+}
+
+function resolve(writes: Writes, { user, params }: Variant, input: AlwaysOnInput): Descriptor | undefined {
+  const resolved = resolveDescriptor({
+    headers: new Map([
+      ['token', [...writes.keys()].join(',')],
+      ...params.map(([name, value]) => [`param-${name.toLowerCase()}`, value] as const),
+    ]),
+    host: undefined,
+    findToken: name => writes.get(name) as TokenRecord | undefined,
+    requester: user,
+    isOneUser: input.config.oneUser !== undefined,
+    findOverrides: input.findOverrides,
+    config: input.config,
+  })
+  return resolved.ok ? resolved.value : undefined
+}
