@@ -34,7 +34,7 @@ const FLOORS = {
     'background-writer|count-workers|own-user|service-password|version',
   ],
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
-  leader: ['leader', 'routers|versions|scheduler|scaling|status', 'state', 'services'],
+  leader: ['leader', 'routers|versions|scheduler|scaling|status', 'locks', 'state', 'services'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host', 'decide|remote'],
   drivers: ['marathon', 'process|kubernetes|mesos'],

@@ -32,6 +32,7 @@ export type {
   Scheduler,
   SchedulerEvent,
   ServiceRecord,
+  SilentHost,
   StartError,
 } from './scheduler.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'

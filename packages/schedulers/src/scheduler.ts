@@ -68,6 +68,11 @@ export interface Scheduler {
   countFitting?(service: ServiceDefinition): number | undefined
   /** Whether any host has been declared dead. If so, an unlisted instance may be running on that host. */
   hasGivenUpHost?(): boolean
+  /**
+   * Lists the hosts whose present state is unknown, and says whether each may run an instance of a matching service. A
+   * scheduler that runs `single-instance` services on several hosts must have this method.
+   */
+  findSilentHosts?(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[]
   /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */
   outage?(): PlatformOutage | null
   /**
@@ -108,6 +113,15 @@ export interface HostScheduler extends Scheduler {
    * @param announce receives the longest of these times
    */
   stopAll(graceMs: number, announce?: (graceMsMax: number) => void): Promise<void>
+}
+
+/** A host that is unreachable, or has yet to confirm a deletion that it missed. */
+export interface SilentHost {
+  readonly hostId: string
+  /** `up` while the host has been silent only briefly. */
+  readonly contact: 'up' | 'lost' | 'given-up'
+  /** Whether the host may run instances of the services in question. `unknown` if this leader has never reached it. */
+  readonly instances: 'none' | 'some' | 'unknown'
 }
 
 /** An outage of a platform's API. Instances keep serving, but none can be started or stopped. */

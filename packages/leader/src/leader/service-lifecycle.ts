@@ -10,6 +10,7 @@ import {
 } from '@waiter/services'
 import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
+import { InstanceLocks } from '../locks/instance-locks.ts'
 import { Autoscaler } from '../scaling/autoscaler.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
 import type { Subscriptions } from '../routers/subscriptions.ts'
@@ -31,6 +32,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #routers: RouterLifecycle
   readonly #overrides: StoreMirror<OverridesRecord>
   readonly #versions: ServiceVersions
+  readonly #locks: InstanceLocks
   readonly #busy: BusyInstances
   /**
    * Requests to start a service that arrived before the scheduler first listed the running services. They are handled
@@ -58,7 +60,9 @@ export class ServiceLifecycle implements ServiceCommands {
       log: state.log,
     })
     this.#versions = new ServiceVersions(state, this, this.#overrides)
-    this.autoscaler = new Autoscaler(state)
+    this.#locks = new InstanceLocks(state, this.#versions)
+    this.#versions.onTokenChange = token => this.#locks.tokenChanged(token)
+    this.autoscaler = new Autoscaler(state, this.#locks)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
       autoscaler: this.autoscaler,
@@ -78,7 +82,8 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
-    const watching = Promise.all([this.#overrides.run(), this.#versions.run()])
+    const loaded = Promise.all([this.#versions.tokensLoaded, this.listed.then(() => this.#restored)])
+    const watching = Promise.all([this.#locks.run(loaded), this.#overrides.run(), this.#versions.run()])
     // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
@@ -89,6 +94,7 @@ export class ServiceLifecycle implements ServiceCommands {
   stop(): void {
     this.#overrides.stop()
     this.#versions.stop()
+    this.#locks.stop()
     this.status.stop()
   }
 
@@ -183,6 +189,7 @@ export class ServiceLifecycle implements ServiceCommands {
     service.startingSinceMs = this.#state.clock.wallMs()
     this.#state.services.set(service.id, service)
     if (sourceTokens !== undefined) service.references.add(sourceTokens)
+    this.#locks.track(service)
     if (this.#overrides.isSynced) this.redefine(service.id)
     this.#subscriptions.admit(service)
     return service
@@ -195,6 +202,7 @@ export class ServiceLifecycle implements ServiceCommands {
   redefine(serviceId: ServiceId): void {
     const service = this.#state.services.get(serviceId)
     if (service === undefined) return
+    this.#locks.track(service)
     const overrides = this.#overrides.find(serviceId)?.overrides
     const { core, effective: known } = service.definition
     const isComputed = service.appliedOverrides === overrides
@@ -250,6 +258,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state.publish(service)
     service.resolveGone()
     this.#versions.forget(service)
+    this.#locks.forget(service)
     if (service.isWantedAgain) this.#revive(service)
   }
 
@@ -276,7 +285,11 @@ export class ServiceLifecycle implements ServiceCommands {
   review(service: ManagedService, nowMs: Millis): Millis {
     service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)
-    const nextMs = Math.min(this.#versions.review(service, nowMs), this.reviewer.review(service, nowMs))
+    const nextMs = Math.min(
+      this.#versions.review(service, nowMs),
+      this.#locks.review(service, nowMs),
+      this.reviewer.review(service, nowMs),
+    )
     this.status.reviewed(service, nowMs)
     return nextMs
   }

@@ -1,6 +1,7 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { ScaleDecision, Traffic } from '@waiter/scaling'
 import { isBypassService } from '@waiter/services'
+import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -25,13 +26,15 @@ export class Autoscaler {
   readonly demand: DemandRecorder
   readonly #history: ScalingHistory
   readonly #state: LeaderState
+  readonly #locks: InstanceLocks
   readonly #shares: FairShares | undefined
   readonly #platformShares: PlatformShares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState) {
+  constructor(state: LeaderState, locks: InstanceLocks) {
     const { capacity } = state.settings
     this.#state = state
+    this.#locks = locks
     this.demand = new DemandRecorder(state.clock)
     this.#history = new ScalingHistory(state)
     this.#shares = capacity && new FairShares(state, capacity)
@@ -150,12 +153,20 @@ export class Autoscaler {
   }
 
   /** @param shortage the reason why `wish` has been lowered already, if it has */
+  #withinLock(service: ManagedService, wish: ScaleDecision): ScaleDecision {
+    const from = wish.scaleTo - wish.amount
+    const to = this.#locks.admit(service, from, wish.scaleTo)
+    if (to === wish.scaleTo) return wish
+    return decisionOf(from, to, service.lockWait?.message ?? 'The token allows a single instance.')
+  }
+
   #withinShare(
     service: ManagedService,
-    wish: ScaleDecision,
+    wanted: ScaleDecision,
     isReplacing: boolean,
     shortage: string | null = null,
   ): ScaleDecision {
+    const wish = this.#withinLock(service, wanted)
     const configured = this.#shares?.grant(service, wish.scaleTo, isReplacing)
     const grant = this.#platformShares.limit(service, configured?.count ?? wish.scaleTo) ?? configured
     this.#report(service, grant?.shortage ?? shortage)

@@ -28,7 +28,7 @@ import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import { LenderLists } from './lender-lists.ts'
 import { LostInstances } from './lost-instances.ts'
-import type { Deletion, Removal } from './service-ending.ts'
+import type { Deletion, Removal, StartWait } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
@@ -112,6 +112,7 @@ export class ManagedService {
   readonly scaler: ServiceScaler
   readonly decisions: DecisionLog = new DecisionLog()
   #shortage: string | null = null
+  #lockWait: StartWait | null = null
   lastModifiedMs: Millis
   /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
@@ -226,6 +227,16 @@ export class ManagedService {
   set shortage(shortage: string | null) {
     if (shortage !== this.#shortage) this.#changeFigures()
     this.#shortage = shortage
+  }
+
+  /** The reason why the lock of its token keeps the service from starting an instance. */
+  get lockWait(): StartWait | null {
+    return this.#lockWait
+  }
+
+  set lockWait(wait: StartWait | null) {
+    this.#lockWait = wait
+    this.#changeFigures()
   }
 
   /** True while other services are freeing platform capacity for this one, so its requests should keep waiting. */
@@ -547,20 +558,22 @@ export class ManagedService {
     const staying = this.staying()
     const healthy = this.healthyCount
     const { outstanding, total, lastRequestMs } = this.usage()
+    // A service that waits for its lock is starting, although the scheduler has no request for an instance yet.
+    const requested = this.#lockWait === null ? this.requested : Math.max(1, this.requested)
     return {
       status: statusLabel({
         hasDeploymentError: this.problem !== null,
-        requested: this.#shortage === null ? this.requested : Math.max(1, this.requested),
+        requested: this.#shortage === null ? requested : Math.max(1, requested),
         scheduled: staying.length,
         healthy,
       }),
       healthy,
       unhealthy: staying.length - healthy,
-      requested: this.requested,
+      requested,
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,
       startTrouble: this.#describeTrouble(staying.length),
-      startProgress: this.#starts.progress,
+      startProgress: this.#lockWait?.message ?? this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,
       startingSinceMs: healthy === 0 ? this.startingSinceMs : 0,
@@ -575,6 +588,7 @@ export class ManagedService {
   }
 
   #describeTrouble(scheduled: number): string | null {
+    if (this.#lockWait?.isTrouble) return this.#lockWait.message
     const refusal = scheduled < this.requested ? this.#startTrouble : null
     if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
     if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage

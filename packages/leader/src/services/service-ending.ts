@@ -25,9 +25,18 @@ export interface Deletion {
   readonly reason: string
   /** The deadline for in-flight requests. */
   readonly drainUntilMs: Millis
+  /** When streams are closed, if that is earlier than shortly before `drainUntilMs`. */
+  readonly closeStreamsAtMs?: Millis
   /** True if a new request cancels the deletion. */
   readonly isRevocable: boolean
   /** True once routers were told to close the service's WebSockets, because its drain time is nearly over. */
   isClosing?: boolean
   isStarted: boolean
+}
+
+/** The reason why a service may not start an instance before another one has ended. */
+export interface StartWait {
+  readonly message: string
+  /** True if the wait may last until an operator acts. */
+  readonly isTrouble: boolean
 }

@@ -33,6 +33,8 @@ export class ServiceVersions {
   readonly rollouts: RolloutReconciler
   /** The token references of services that are not running. */
   readonly history: ReferenceHistory = new ReferenceHistory()
+  /** Called after a token has changed. */
+  onTokenChange: (token: string) => void = () => undefined
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #archive: ServiceArchive
@@ -104,6 +106,20 @@ export class ServiceVersions {
     if (references.isOnTheFly) return []
     const tokens = references.tokenNames.flatMap(name => this.#knowledge.findLive(name) ?? [])
     return tokens.length === 0 ? undefined : tokens
+  }
+
+  /** Resolves when all tokens are known. */
+  get tokensLoaded(): Promise<void> {
+    return this.#knowledge.ready
+  }
+
+  findLive(token: string): TokenRecord | undefined {
+    return this.#knowledge.findLive(token)
+  }
+
+  /** Returns true if a token sends new requests to the service. */
+  isCurrent(service: ManagedService): boolean {
+    return service.references.tokenNames.length > 0 && this.#knowledge.staleness(service) === undefined
   }
 
   /** Handles an update of an instance's record. */
@@ -189,6 +205,7 @@ export class ServiceVersions {
       this.#state.touch(service)
     }
     this.#statusPages.prune(token)
+    this.onTokenChange(token)
     this.#alwaysOn.tokenChanged(token)
     this.rollouts.resume(token)
   }

@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import { isSingleInstance, REMOTE_PLATFORM_REASON, type ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { readPlatformOutput } from './platform-output.ts'
@@ -15,6 +15,7 @@ import type {
   PlatformStatus,
   Scheduler,
   SchedulerEvent,
+  SilentHost,
 } from '../scheduler.ts'
 import { schedulerClock } from '../clock.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
@@ -70,6 +71,12 @@ export class CompositeScheduler implements Scheduler {
 
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const link = this.#admit(definition.id, fence) ?? this.#place(definition)
+    // The token was accepted when it was written, but the default platform may have changed since.
+    if (link.platform.isRemote && isSingleInstance(definition.core))
+      throw schedulerError(
+        'WTR_UNSUPPORTED_SERVICE',
+        `single-instance is not available on the platform ${link.platform.name}. ${REMOTE_PLATFORM_REASON}`,
+      )
     this.#view.expect(link, { definition, requested: count })
     try {
       await (await link.reach()).create(definition, count, fence)
@@ -139,6 +146,10 @@ export class CompositeScheduler implements Scheduler {
 
   hasGivenUpHost(): boolean {
     return [...this.#links.values()].some(({ supervisor }) => supervisor?.hasGivenUpHost?.())
+  }
+
+  findSilentHosts(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[] {
+    return [...this.#links.values()].flatMap(({ supervisor }) => supervisor?.findSilentHosts?.(matches) ?? [])
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {

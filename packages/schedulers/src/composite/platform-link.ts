@@ -113,7 +113,7 @@ export class PlatformLink {
    * services, the fallback inventory of instances that the previous leader saved.
    */
   get supervisor():
-    | Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost' | 'countFitting'>
+    | Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost' | 'countFitting' | 'findSilentHosts'>
     | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }

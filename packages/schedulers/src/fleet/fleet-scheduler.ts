@@ -12,6 +12,7 @@ import type {
   LogRange,
   Scheduler,
   SchedulerEvent,
+  SilentHost,
 } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
 import { schedulerClock } from '../clock.ts'
@@ -233,6 +234,10 @@ export class FleetScheduler implements Scheduler {
     return [...this.#followers.values()].some(({ contact }) => contact === 'given-up')
   }
 
+  findSilentHosts(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[] {
+    return [...this.#followers.values()].flatMap(follower => follower.describeSilence(matches) ?? [])
+  }
+
   noteUse(id: ServiceId): void {
     for (const { host, isReachable } of this.#holdersOf(id)) if (isReachable) host.scheduler.noteUse?.(id)
   }
@@ -322,13 +327,18 @@ export class FleetScheduler implements Scheduler {
 
   /** Handles a listing from a host that has (re)connected, and applies the changes that the host missed. */
   #onListing(follower: HostFollower): void {
-    const { host, mirror } = follower
+    const { host, mirror, unconfirmedDeletions } = follower
     const toForget = this.#forgotten.get(host.hostId) ?? new Set<ServiceId>()
     this.#forgotten.delete(host.hostId)
+    for (const id of unconfirmedDeletions.keys())
+      if (!toForget.has(id) || !mirror.has(id)) unconfirmedDeletions.delete(id)
     for (const id of [...mirror.serviceIds]) {
       if (toForget.has(id)) {
         mirror.forget(id)
-        this.#settle(follower, 'delete', async fence => await host.scheduler.delete(id, fence))
+        this.#settle(follower, 'delete', async fence => {
+          await host.scheduler.delete(id, fence)
+          unconfirmedDeletions.delete(id)
+        })
         continue
       }
       const service = mirror.find(id)
@@ -400,6 +410,8 @@ export class FleetScheduler implements Scheduler {
     if (follower.contact === 'given-up') {
       const ids = this.#forgotten.get(host.hostId) ?? new Set()
       this.#forgotten.set(host.hostId, ids.add(id))
+      const definition = mirror.find(id)?.definition
+      if (definition !== undefined) follower.unconfirmedDeletions.set(id, definition)
       mirror.forget(id)
       return
     }

@@ -1,5 +1,6 @@
-import { type CancelTimer, type Clock, type Logger, type Millis, sleep } from '@waiter/base'
-import type { Scheduler, SchedulerEvent } from '../scheduler.ts'
+import { type CancelTimer, type Clock, type Logger, type Millis, sleep, type ServiceId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
+import type { Scheduler, SchedulerEvent, SilentHost } from '../scheduler.ts'
 import { SchedulerMirror } from '../scheduler-mirror.ts'
 import type { HostCapacity } from './choose-hosts.ts'
 import { type ContactLimits, type HostContact, judgeContact } from './host-contact.ts'
@@ -37,6 +38,10 @@ export class HostFollower {
    * The CPU and memory of instances that the leader has assigned to this host, but that the host has not reported yet.
    */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
+  /** The `single-instance` services that this host was asked to start, without a known outcome. */
+  readonly unconfirmedStarts: Map<ServiceId, ServiceDefinition> = new Map()
+  /** The services that were deleted while this host was unreachable, until the host has deleted them too. */
+  readonly unconfirmedDeletions: Map<ServiceId, ServiceDefinition> = new Map()
   /** True while the host is draining. It then gets new instances only if no other host can take them. */
   drains = false
   /** True if the host's running instances should move too, because another host can take them. */
@@ -46,6 +51,7 @@ export class HostFollower {
   #silentSinceMs: Millis | undefined
   #contact: HostContact = 'up'
   #cancelTimer: CancelTimer | undefined
+  #hasListed = false
   #retryMs = RETRY_MS_FIRST
 
   constructor(options: HostFollowerOptions) {
@@ -61,6 +67,21 @@ export class HostFollower {
 
   get contact(): HostContact {
     return this.#contact
+  }
+
+  /** Describes the host if it is unreachable, or has yet to delete a matching service. */
+  describeSilence(matches: (definition: ServiceDefinition) => boolean): SilentHost | undefined {
+    const known = { hostId: this.host.hostId, contact: this.#contact }
+    if ([...this.unconfirmedDeletions.values()].some(matches)) return { ...known, instances: 'some' }
+    if (this.isReachable) return undefined
+    if (!this.#hasListed) return { ...known, instances: 'unknown' }
+    const mayRun = (id: ServiceId): boolean => {
+      const service = this.mirror.find(id)
+      const count = this.mirror.requested(id) + this.mirror.running(id).length + this.mirror.stopping(id)
+      return service !== undefined && count > 0 && matches(service.definition)
+    }
+    const hasSome = [...this.unconfirmedStarts.values()].some(matches) || [...this.mirror.serviceIds].some(mayRun)
+    return { ...known, instances: hasSome ? 'some' : 'none' }
   }
 
   start(): void {
@@ -95,6 +116,8 @@ export class HostFollower {
     if (!this.isReachable && event.kind === 'listing') {
       if (this.#contact !== 'up') log.info({ hostId: host.hostId }, 'a host is reachable again')
       this.#silentSinceMs = undefined
+      this.#hasListed = true
+      this.unconfirmedStarts.clear()
       this.#retryMs = RETRY_MS_FIRST
       this.#contact = 'up'
       this.#cancelTimer?.()

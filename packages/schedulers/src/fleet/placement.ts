@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type ServiceId, WaiterError } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import { isSingleInstance, type ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import type { Fence } from '../scheduler.ts'
 import { chooseHosts, holdsAnother, type HostLoad } from './choose-hosts.ts'
@@ -62,7 +62,7 @@ export class Placement {
     let refusal: WaiterError | undefined
     let missing = count
     do {
-      const followers = this.#candidates().filter(follower => !refusing.has(follower))
+      const followers = this.#candidatesFor(definition.id).filter(follower => !refusing.has(follower))
       const places = this.#choose(followers, definition, missing)
       if (places.length === 0) throw refusal ?? noHost()
       const outcomes = await Promise.allSettled(
@@ -72,7 +72,8 @@ export class Placement {
       for (const [at, outcome] of outcomes.entries()) {
         const place = places[at]
         if (outcome.status === 'fulfilled' || place === undefined) continue
-        if (!mayWorkElsewhere(outcome.reason)) throw outcome.reason
+        const mayHaveStarted = place.follower.unconfirmedStarts.has(definition.id)
+        if (mayHaveStarted || !mayWorkElsewhere(outcome.reason)) throw outcome.reason
         this.#options.log.warn(
           { err: outcome.reason, serviceId: definition.id, hostId: place.follower.host.hostId },
           'cannot start a service on a host; trying another host',
@@ -90,6 +91,12 @@ export class Placement {
     if (!(await host.scheduler.lower?.(id, before - count, fence))) return 0
     await this.#options.reports.until(() => mirror.requested(id) < before)
     return Math.max(0, before - mirror.requested(id))
+  }
+
+  /** A `single-instance` service that a host may have started already is requested from that host again. */
+  #candidatesFor(id: ServiceId): readonly HostFollower[] {
+    const asked = [...this.#options.followers.values()].find(one => one.isReachable && one.unconfirmedStarts.has(id))
+    return asked === undefined ? this.#candidates() : [asked]
   }
 
   /** Returns the reachable hosts. Draining hosts are included only if there are no others. */
@@ -155,7 +162,7 @@ export class Placement {
 
   /** Requests `share` more instances on this host. */
   async startAt(
-    { host, mirror, pending }: HostFollower,
+    { host, mirror, pending, unconfirmedStarts }: HostFollower,
     definition: ServiceDefinition,
     share: number,
     fence: Fence,
@@ -166,10 +173,15 @@ export class Placement {
     const to = mirror.requested(id) + share
     pending.cpus += cpus
     pending.memMb += memMb
+    if (share > 0 && isSingleInstance(definition.core)) unconfirmedStarts.set(id, definition)
     try {
       if (mirror.has(id)) await host.scheduler.scale(id, to, fence)
       else await host.scheduler.create(definition, share, fence)
       await this.#options.reports.until(() => mirror.has(id) && mirror.requested(id) >= to)
+      if (share > 0 && mirror.requested(id) >= to) unconfirmedStarts.delete(id)
+    } catch (error) {
+      if (isRefusal(error)) unconfirmedStarts.delete(id)
+      throw error
     } finally {
       pending.cpus -= cpus
       pending.memMb -= memMb
@@ -185,6 +197,11 @@ export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
 /** Whether another host might succeed. For example, it may have a user account that this host lacks. */
 function mayWorkElsewhere(error: unknown): error is WaiterError {
   return error instanceof WaiterError && (error.retryable || error.code === 'WTR_NO_ACCOUNT')
+}
+
+/** Whether the host has answered that it starts nothing. After other errors, it may have carried out the order. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof WaiterError && (!error.retryable || error.code === 'WTR_STATE_NOT_WRITTEN')
 }
 
 function noHost(): WaiterError {

@@ -97,7 +97,8 @@ export class ServiceMover {
       const { limit } = this.#options
       if (limit.countStartable(service.definition, count) < count)
         return await limit.start(service.definition, count, fence)
-      await this.#options.placement.startAt(to, service.definition, count, fence).catch(async () => {
+      await this.#options.placement.startAt(to, service.definition, count, fence).catch(async error => {
+        if (to.unconfirmedStarts.has(id)) throw error
         this.#options.failedStarts.note(id, to.host.hostId, this.#options.clock.nowMs())
         await limit.start(service.definition, count, fence)
       })

@@ -1,0 +1,278 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { SilentHost } from '@waiter/schedulers'
+import {
+  decideLock,
+  isSingleInstance,
+  type LockInput,
+  type LockMember,
+  type LockRecord,
+  type PreviousToken,
+  type ServiceDefinition,
+  stopsBeforeStart,
+  type TokenRecord,
+} from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { StartWait } from '../services/service-ending.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
+import { describeWait, hasInstances, isShared, lockNamesOf, ownTokenOf } from './lock-members.ts'
+import { LockStore } from './lock-store.ts'
+
+/** A lock that waits for a host is checked at this interval, because a host without services causes no event. */
+const SILENT_CHECK_MS = 1_000
+const NOT_LOADED: StartWait = { message: 'The leader is loading its records.', isTrouble: false }
+
+/** The leader's knowledge of tokens. */
+export interface LockTokens {
+  findLive(token: string): TokenRecord | undefined
+  /** Returns true if a token sends new requests to the service. */
+  isCurrent(service: ManagedService): boolean
+}
+
+/**
+ * Keeps the versions of a token from running at the same time, if the token asks for that. `decideLock` decides; this
+ * class gathers the facts, stores the holder, and stops old versions. The autoscaler asks it before every start.
+ */
+export class InstanceLocks {
+  readonly #state: LeaderState
+  readonly #tokens: LockTokens
+  readonly #store: LockStore
+  readonly #members = new Map<string, Set<ManagedService>>()
+  readonly #names = new WeakMap<ManagedService, readonly string[]>()
+  /** The services whose last scaling decision asked for more instances, with the count that they had then. */
+  readonly #wanting = new WeakMap<ManagedService, number>()
+  /** The services that have had an instance, or were allowed one. */
+  readonly #admitted = new WeakSet<ManagedService>()
+  /** The token whose lock has set a service's `lockWait`. */
+  readonly #waitsFor = new WeakMap<ManagedService, string>()
+  /** The locks for which this leader knows that no instance runs on a host that it has never reached. */
+  readonly #located = new Set<string>()
+  /** The locks for which a check of the silent hosts is scheduled. */
+  readonly #rechecked = new Set<string>()
+  readonly #modes = new WeakMap<TokenRecord, LockInput['mode']>()
+  #isReady = false
+
+  constructor(state: LeaderState, tokens: LockTokens) {
+    this.#state = state
+    this.#tokens = tokens
+    this.#store = new LockStore(state, token => this.#reconcile(token))
+  }
+
+  /** Watches the stored locks until `stop`. @param loaded resolves when tokens, services and references are known */
+  async run(loaded: Promise<unknown>): Promise<void> {
+    void Promise.all([loaded, this.#store.ready]).then(() => {
+      this.#isReady = true
+      for (const service of this.#state.services.values()) this.#setWait(service, '', undefined)
+      for (const token of this.#store.tokens) this.#reconcile(token)
+    })
+    await this.#store.run()
+  }
+
+  stop(): void {
+    this.#store.stop()
+  }
+
+  /** Registers a service under its tokens. Call it when the service or a reference to it is added. */
+  track(service: ManagedService): void {
+    const [before = [], names] = [this.#names.get(service), lockNamesOf(service)]
+    for (const token of before) if (!names.includes(token)) this.#leave(service, token)
+    this.#names.set(service, names)
+    for (const token of names) this.#members.set(token, (this.#members.get(token) ?? new Set()).add(service))
+  }
+
+  forget(service: ManagedService): void {
+    for (const token of this.#names.get(service) ?? []) this.#leave(service, token)
+  }
+
+  /**
+   * Limits a change of a service's instance count to what the locks of its tokens allow. The caller must set
+   * `isScaling` in the same turn of the event loop if the result is an increase.
+   *
+   * @returns the allowed count
+   */
+  admit(service: ManagedService, from: number, to: number): number {
+    const names = this.#names.get(service) ?? []
+    const wasWanting = this.#wanting.has(service)
+    if (to <= from && !wasWanting) return to
+    if (to > from) this.#wanting.set(service, from)
+    else this.#wanting.delete(service)
+    const locks = names.filter(token => this.#isInUse(token))
+    // Before the records are loaded, any service with a limit of one instance may belong to a lock.
+    const isUnknown = !this.#isReady && (locks.length > 0 || service.definition.effective['max-instances'] === 1)
+    if (isUnknown) this.#setWait(service, '', to > from ? NOT_LOADED : undefined)
+    for (const token of locks) this.#reconcile(token)
+    if (to <= from) return to
+    // A service that is being deleted gets no `lockWait`, so it is refused here.
+    if (service.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return from
+    this.#admitted.add(service)
+    const isSingle = locks.some(token => this.#modeOf(token) === 'single-instance' && this.#isMember(service, token))
+    return isSingle ? Math.max(from, 1) : to
+  }
+
+  /** Reconciles the locks of a service's tokens. @returns when the service's next review is due */
+  review(service: ManagedService, nowMs: Millis): Millis {
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const token of this.#names.get(service) ?? []) {
+      const isInUse = this.#isInUse(token)
+      if (isInUse || service.lockWait !== null) this.#reconcile(token)
+      const isLeaving = service.removals.size > 0 || service.deletion !== undefined
+      if (isLeaving && (isInUse || service.deletion?.closeStreamsAtMs !== undefined)) {
+        const limits = drainLimitsOf(this.#state, this.#tokens.findLive(token))
+        nextMs = Math.min(nextMs, limitDrains(this.#state, service, limits, nowMs))
+      }
+    }
+    if (isSingleInstance(service.definition.core)) stopSurplus(this.#state, service)
+    return nextMs
+  }
+
+  /** Updates a stored lock whose token has changed. The token's services are reviewed anyway. */
+  tokenChanged(token: string): void {
+    if (this.#store.find(token) !== undefined) this.#reconcile(token)
+  }
+
+  /** Brings one token's lock up to date. */
+  #reconcile(token: string): void {
+    if (!this.#isReady || this.#state.isStopped) return
+    const all = [...(this.#members.get(token) ?? [])]
+    const stored = this.#store.find(token)
+    const services = all.filter(service => this.#isMember(service, token))
+    const mode = this.#modeOf(token)
+    const hosts = this.#findSilentHosts(token, services, stored)
+    const released = stored?.['released-hosts'].filter(id => hosts.all.some(({ hostId }) => hostId === id)) ?? []
+    const decision = decideLock({
+      mode,
+      members: services.map(service => this.#describe(service)),
+      holder: stored?.holder,
+      isHostSilent: hosts.awaited.length > 0,
+    })
+    // A host is often silent for a moment after an election. Record it only once it counts as lost.
+    const awaited = hosts.awaited.some(({ contact }) => contact !== 'up') ? hosts.awaited.map(one => one.hostId) : []
+    const isUndecided = hosts.awaited.length > 0 && awaited.length === 0
+    const record =
+      decision.holder === undefined && awaited.length === 0
+        ? undefined
+        : { holder: decision.holder ?? null, 'awaited-hosts': awaited, 'released-hosts': released }
+    const isStored = isUndecided || this.#store.ensure(token, record)
+    for (const service of all) {
+      const isMember = services.includes(service)
+      const wait = decision.waits.get(service.id) ?? (isStored || !isMember ? undefined : 'not-stored')
+      const shown = wait === 'silent-host' && isUndecided ? 'own-instance' : wait
+      const described = shown && describeWait(shown, token, awaited)
+      this.#setWait(service, token, described?.isTrouble || this.#wantsInstance(service) ? described : undefined)
+      if (decision.stops.includes(service.id))
+        stopVersion(this.#state, service, drainLimitsOf(this.#state, this.#tokens.findLive(token)))
+    }
+    if (hosts.awaited.length > 0) this.#recheckLater(token)
+    if (record === undefined && all.length === 0) this.#located.delete(token)
+  }
+
+  /** Returns true if the token has a lock, or is about to get one. */
+  #isInUse(token: string): boolean {
+    if (this.#modeOf(token) !== 'none' || this.#store.find(token) !== undefined) return true
+    for (const { definition } of this.#members.get(token) ?? []) if (isSingleInstance(definition.core)) return true
+    return false
+  }
+
+  #modeOf(token: string): LockInput['mode'] {
+    const record = this.#tokens.findLive(token)
+    if (record === undefined) return 'none'
+    if (isSingleInstance(record)) return 'single-instance'
+    const mode =
+      this.#modes.get(record) ?? (stopsBeforeStart(record, this.#state.options.services) ? 'stop-first' : 'none')
+    this.#modes.set(record, mode)
+    return mode
+  }
+
+  /** An old version that another token still uses belongs to that token, so a single instance does not wait for it. */
+  #isMember(service: ManagedService, token: string): boolean {
+    if (this.#modeOf(token) !== 'single-instance' || isSingleInstance(service.definition.core)) return true
+    return !(isShared(service, token) && this.#tokens.isCurrent(service))
+  }
+
+  /** Returns true from a decision to start an instance until the scheduler is asked for that instance. */
+  #wantsInstance(service: ManagedService): boolean {
+    const from = this.#wanting.get(service)
+    if (from === undefined || service.deletion !== undefined) return false
+    if (service.isScaling && this.#admitted.has(service)) return false
+    return !service.isCreated || service.requested - service.pendingRemovals <= from
+  }
+
+  #describe(service: ManagedService): LockMember {
+    const isRunning = hasInstances(service)
+    if (isRunning || service.instances.size > 0) this.#admitted.add(service)
+    const hasRun = this.#admitted.has(service)
+    return {
+      id: service.id,
+      isSingleInstance: isSingleInstance(service.definition.core),
+      isCurrent: this.#tokens.isCurrent(service),
+      wantsInstance: this.#wantsInstance(service),
+      hasRequests: service.loads.outstanding > 0 || service.scaler.expectsRequestUntilMs > this.#state.clock.nowMs(),
+      isActive: isRunning || (hasRun && service.isScaling),
+      hasRun,
+    }
+  }
+
+  /** Returns all unreachable hosts, and those for which the lock must wait. */
+  #findSilentHosts(
+    token: string,
+    services: readonly ManagedService[],
+    stored: LockRecord | undefined,
+  ): { readonly all: readonly SilentHost[]; readonly awaited: readonly SilentHost[] } {
+    const latest = this.#tokens.findLive(token)
+    const isStrict =
+      stored !== undefined ||
+      [latest ?? {}, ...services.map(({ definition }) => definition.core)].some(isSingleInstance)
+    if (!isStrict) return { all: [], awaited: [] }
+    const ids = new Set<ServiceId | null | undefined>([stored?.holder, ...services.map(({ id }) => id)])
+    const isOfToken = (definition: ServiceDefinition): boolean =>
+      ids.has(definition.id) || (isSingleInstance(definition.core) && ownTokenOf(definition) === token)
+    const all = this.#state.scheduler.findSilentHosts?.(isOfToken) ?? []
+    // The stored holder has at most one instance. So if a reachable host has it, no other host does.
+    const isFree = stored === undefined ? !hasRunUnlocked(latest) : stored.holder === null
+    if (isFree || services.some(service => service.id === stored?.holder && hasInstances(service)))
+      this.#located.add(token)
+    const awaited = all.filter(({ hostId, instances }) => {
+      if (stored?.['released-hosts'].includes(hostId)) return false
+      if (instances !== 'unknown') return instances === 'some'
+      return !this.#located.has(token) || stored?.['awaited-hosts'].includes(hostId)
+    })
+    if (awaited.length === 0) this.#located.add(token)
+    return { all, awaited }
+  }
+
+  #setWait(service: ManagedService, token: string, wait: StartWait | undefined): void {
+    if (wait === undefined && (this.#waitsFor.get(service) ?? token) !== token) return
+    if (wait === undefined) this.#waitsFor.delete(service)
+    else this.#waitsFor.set(service, token)
+    if (wait?.message === service.lockWait?.message) return
+    if (wait?.isTrouble)
+      this.#state.log.warn({ serviceId: service.id, token, reason: wait.message }, 'a lock waits for a host')
+    service.lockWait = wait ?? null
+    this.#state.touch(service)
+  }
+
+  #recheckLater(token: string): void {
+    if (this.#rechecked.has(token)) return
+    this.#rechecked.add(token)
+    this.#state.later(SILENT_CHECK_MS, () => {
+      this.#rechecked.delete(token)
+      this.#reconcile(token)
+    })
+  }
+
+  #leave(service: ManagedService, token: string): void {
+    const wasInUse = this.#isInUse(token)
+    const members = this.#members.get(token)
+    members?.delete(service)
+    if (members?.size === 0) this.#members.delete(token)
+    this.#setWait(service, token, undefined)
+    if (wasInUse) this.#reconcile(token)
+  }
+}
+
+/** Returns true if a version in the token's history could run without the lock. */
+function hasRunUnlocked(token: PreviousToken | undefined): boolean {
+  for (let version = token; version !== undefined; version = version.previous)
+    if (!isSingleInstance(version)) return true
+  return false
+}
