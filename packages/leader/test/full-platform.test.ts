@@ -94,3 +94,27 @@ t.test('services in different places do not compete', async t => {
   await w.pass(2_000)
   t.strictSame([w.count(flood), w.scheduler.count('kill')], [4, 0])
 })
+
+t.test('an idle service gives way to a waiting request, and stays stopped until its next request', async t => {
+  const w = await beginWithCpus(t, 1)
+  const models = [service('one', { cpus: 1, wear: 1_000 }), service('two', { cpus: 1, wear: 1_000 })]
+  for (const model of [...models, ...models]) {
+    await w.send(1, model)
+    await w.pass(1_000)
+    t.equal(w.front.waiting, 0)
+    await w.answer(model)
+    await w.pass(1_000)
+    const requested = models.map(({ id }) => w.scheduler.services.get(id)?.requested ?? 0)
+    t.strictSame(requested, model === models[0] ? [1, 0] : [0, 1])
+  }
+})
+
+for (const changes of [{ 'min-instances': 1 }, { 'node-selector': { gpu: 'large' } }])
+  t.test(`an idle service with ${Object.keys(changes)} keeps its instance`, async t => {
+    const w = await beginWithCpus(t, 1)
+    const idle = service('idle', { cpus: 1, wear: 1_000, ...changes })
+    await w.serve(idle)
+    await w.send(1, service('other', { cpus: 1 }))
+    await w.pass(15_000)
+    t.equal(w.count(idle), 1)
+  })

@@ -103,6 +103,6 @@ export {
 } from './takeover.ts'
 export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
 export { CapacityUsage } from './turns/capacity-usage.ts'
-export { ServiceActivity, TURN_TIMES } from './turns/service-activity.ts'
+export { ServiceActivity, TURN_TIMES, turnMsOf } from './turns/service-activity.ts'
 export { shareInTurns } from './turns/share-in-turns.ts'
 export type { TurnClaim } from './turns/turn-claim.ts'

@@ -1,9 +1,10 @@
-import type { Millis } from '@waiter/base'
+import { type Millis, NO_MEMBERS } from '@waiter/base'
 import { type Contender, FullPlatform } from '@waiter/scaling'
 import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { findIdleNeighbours, hasDemand, mayGiveWay } from './idle-neighbours.ts'
 import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './share-inputs.ts'
 
 /** The timeout for freeing capacity for a service on a full platform is the drain timeout plus this long. */
@@ -17,6 +18,8 @@ const NAMES: Readonly<Record<PlatformResource, string>> = {
   instances: 'room for instances',
 }
 
+const GAVE_WAY = 'The platform is full, so the idle service has made room for another. The next request starts it.'
+
 type Place = FullPlatform<ManagedService, PlatformResource>
 
 /** Shares a full platform fairly among the services whose instances it rejects. No configured capacity is needed. */
@@ -25,6 +28,8 @@ export class PlatformShares {
   readonly #places = new Map<string, Place>()
   /** The number of instances that each service on a full platform wants. */
   readonly #wanted = new Map<ManagedService, number>()
+  /** The idle services that have stopped for another. They request no instance until their next request. */
+  readonly #gaveWay = new Set<ManagedService>()
   #isUpdateDue = false
 
   constructor(state: LeaderState) {
@@ -33,6 +38,10 @@ export class PlatformShares {
 
   /** Limits a service to its share of full platforms. @returns undefined if no platform limits the service */
   limit(service: ManagedService, wanted: number): Grant | undefined {
+    if (this.#gaveWay.has(service)) {
+      if (wanted > 0 && !hasDemand(service, this.#state.clock.nowMs())) return { count: 0, shortage: GAVE_WAY }
+      this.#gaveWay.delete(service)
+    }
     const noRoom = noRoomOf(service)
     if (noRoom === undefined && !this.#wanted.has(service)) return undefined
     this.#wanted.set(service, wanted)
@@ -50,6 +59,7 @@ export class PlatformShares {
   }
 
   forget(service: ManagedService): void {
+    this.#gaveWay.delete(service)
     if (this.#wanted.delete(service)) for (const place of this.#places.values()) place.remove(service)
   }
 
@@ -90,11 +100,16 @@ export class PlatformShares {
     const members = new Set<ManagedService>()
     const gettingRoom = new Set<ManagedService>()
     for (const [name, place] of this.#places) {
+      const idle = this.#enlistIdle(name, place, nowMs)
       const sharesBefore = new Map(Array.from(place.members, service => [service, place.shareOf(service)]))
-      place.update(service => this.#describe(service, name, nowMs), nowMs)
+      place.update(service => {
+        const contender = this.#describe(service, name, nowMs)
+        return idle.has(service) ? { ...contender, isIdle: true } : contender
+      }, nowMs)
       for (const [service, before] of sharesBefore) {
         if (place.has(service)) members.add(service)
         if (place.isGettingRoom(service)) gettingRoom.add(service)
+        if (idle.has(service) && place.shareOf(service) === 0) this.#gaveWay.add(service)
         if (place.shareOf(service) === before) continue
         for (const removal of service.removals.values()) removal.isPatient = false
         this.#state.touch(service)
@@ -106,6 +121,20 @@ export class PlatformShares {
       if (!members.has(service)) this.#wanted.delete(service)
     }
     if (this.#places.size > 0) this.#updateLater()
+  }
+
+  /** Makes idle services share their room while requests wait for a service that has no instance. Returns them. */
+  #enlistIdle(name: string, place: Place, nowMs: Millis): ReadonlySet<ManagedService> {
+    const refused = [...place.members].find(
+      service => service.loads.waiting > 0 && countPlaced(service) === 0 && noRoomOf(service)?.place === name,
+    )
+    if (refused === undefined) return NO_MEMBERS
+    // The service that is added first wins a tie, so add the most recently used one first.
+    for (const service of findIdleNeighbours(refused, this.#state.services.values(), nowMs).toReversed()) {
+      if (!this.#wanted.has(service)) this.#wanted.set(service, service.requested)
+      this.#join(service, name)
+    }
+    return new Set([...place.members].filter(service => mayGiveWay(service, nowMs)))
   }
 
   #setGettingRoom(service: ManagedService, isGettingRoom: boolean): void {
