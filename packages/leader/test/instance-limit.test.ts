@@ -1,7 +1,7 @@
 import type { ServiceDefinition, ServiceDescription } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { service } from './support/leader-world.ts'
-import { begin, type World } from './support/scaling-world.ts'
+import { begin, cpus, type World } from './support/scaling-world.ts'
 
 const POLICIES = ['waiter', 'adaptive', 'kpa'] as const
 
@@ -152,3 +152,17 @@ t.test('an instance that fits only once stops before its replacement starts', as
   )
   t.equal(w.view(definition.id)?.summary.startTrouble, null)
 })
+
+for (const [key, capacity] of [
+  ['scaling.capacity', { capacity: cpus(2), quotas: new Map() }],
+  ['scaling.quotas', { capacity: cpus(8), quotas: new Map([['*', cpus(2)]]) }],
+] as const)
+  t.test(`a service that can never fit ${key} fails at once, and takes no room from others`, async t => {
+    const w = await begin(t, { capacity })
+    const [large, small] = [service('large', { cpus: 3 }), service('small', { 'min-instances': 2, cpus: 1 })]
+    await w.serve(small)
+    await w.send(1, large)
+    t.match(w.view(large.id)?.summary.problem?.message, `raise ${key}`)
+    await w.pass(60_000, 5_000)
+    t.strictSame([w.count(large), w.count(small), w.scheduler.count('kill')], [0, 2, 0])
+  })

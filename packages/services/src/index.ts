@@ -91,6 +91,7 @@ export {
   computeInstanceEnvironment,
   type InstanceEnvironmentInput,
 } from './description/instance-environment.ts'
+export { describeOversize } from './description/oversize.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export {
   type BackendProto,
@@ -101,7 +102,7 @@ export {
   type ParameterName,
   type ParameterRule,
 } from './description/parameters.ts'
-export { chooseScaling, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
+export { chooseScaling, isParameterSet, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {

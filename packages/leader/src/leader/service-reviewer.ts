@@ -56,6 +56,7 @@ export class ServiceReviewer {
   create(service: ManagedService, countMin = 0): void {
     const { clock, scheduler, fence, log } = this.#state
     const count = this.#autoscaler.decideFirst(service, countMin)
+    if (count === undefined) return
     log.info({ serviceId: service.id, count }, 'starting a service on demand')
     changeRequested(this.#state, service, 'start', async () => {
       try {

@@ -42,10 +42,12 @@ export class Autoscaler {
     this.#limit = new InstanceLimit(state)
   }
 
-  /** Sets and returns the number of instances with which a service is created. */
-  decideFirst(service: ManagedService, countMin: number): number {
+  /** Sets and returns the number of instances with which a service is created. Undefined if none can ever fit. */
+  decideFirst(service: ManagedService, countMin: number): number | undefined {
+    if (this.#limit.refuseOversize(service)) return undefined
+    service.instanceLimit = this.#limit.limitOf(service)
     const least = Math.max(1, countMin, service.definition.effective['min-instances'])
-    const wanted = Math.min(least, this.#limit.limitOf(service))
+    const wanted = Math.min(least, service.instanceLimit)
     const why = countMin > 0 ? 'This version is to take over from another one' : NO_INSTANCE
     const decision = this.#withinShare(service, decisionOf(0, wanted, `${why}: start ${wanted}.`), false)
     service.requested = decision.scaleTo
@@ -55,6 +57,7 @@ export class Autoscaler {
 
   /** Starts autoscaling a service that the scheduler has listed as running. */
   adopt(service: ManagedService): void {
+    this.#limit.refuseOversize(service)
     this.#report(service, this.#shares?.grant(service, service.requested).shortage ?? null)
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
@@ -106,6 +109,7 @@ export class Autoscaler {
     const wish = scaler.decide(spec, snapshot, traffic, nowMs)
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
     const limit = this.#limit.limitOf(service)
+    service.instanceLimit = limit
     const allowed = withinLimit(service, isColdStart ? COLD_START : wish, limit)
     const decision = this.#withinShare(service, allowed.decision, expired.size > 0, allowed.shortage)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))

@@ -1,5 +1,6 @@
 import { countOf, type InstanceId, type Millis } from '@waiter/base'
 import { chooseSurplus, LINGERING_REQUEST_MS, type ScaleDecision } from '@waiter/scaling'
+import { describeOversize, isParameterSet } from '@waiter/services'
 import { decisionOf } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Removal } from '../services/service-ending.ts'
@@ -17,8 +18,8 @@ const AWAITED_STREAMS_MS = 5_000
 const AWAITED_REQUESTS_MS_MAX = 240_000
 
 /**
- * Replaces the instances of services that are at their instance limit: the old instance stops first, and requests wait
- * for the new one. The scheduler delays the new instance until the old one has ended.
+ * Knows how many instances each service may have, and replaces instances at that limit: the old one stops first, and
+ * requests wait for the new one. The scheduler delays the new instance until the old one has ended.
  */
 export class InstanceLimit {
   readonly #state: LeaderState
@@ -35,12 +36,25 @@ export class InstanceLimit {
    */
   limitOf({ definition, appliedOverrides }: ManagedService): number {
     const { core, effective } = definition
-    const { profiles, chosenDefaults = [] } = this.#state.options.services
-    const sources = [core, appliedOverrides, profiles[core.profile ?? '']?.defaults]
-    const isSet = sources.some(one => one?.['max-instances'] !== undefined) || chosenDefaults.includes('max-instances')
+    const isOverridden = appliedOverrides?.['max-instances'] !== undefined
+    const isSet = isOverridden || isParameterSet('max-instances', core, this.#state.options.services)
     const fitting = isSet ? undefined : this.#state.scheduler.countFitting?.(definition)
     if (fitting === undefined) return effective['max-instances']
     return Math.min(effective['max-instances'], Math.max(effective['min-instances'], fitting))
+  }
+
+  /**
+   * Fails the requests of a service of which not even one instance fits the capacity or its user's quota.
+   *
+   * @returns whether the service is refused
+   */
+  refuseOversize(service: ManagedService): boolean {
+    const { effective } = service.definition
+    const message = describeOversize(effective, effective['run-as-user'], this.#state.settings.capacity)
+    if (message === undefined) return false
+    service.refusal = { key: 'WTR_UNSUPPORTED_SERVICE', message, details: {}, sinceMs: this.#state.clock.nowMs() }
+    this.#state.touch(service)
+    return true
   }
 
   /**

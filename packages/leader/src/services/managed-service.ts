@@ -134,6 +134,8 @@ export class ManagedService {
   placed = 0
   /** The number of instances that may still have processes although they have failed or were told to stop. */
   stopping = 0
+  /** The highest number of instances that the service may have, as of the last scaling decision. */
+  instanceLimit: number = Number.POSITIVE_INFINITY
   #isGettingRoom = false
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false

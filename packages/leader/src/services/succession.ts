@@ -88,7 +88,7 @@ export class Succession {
   computeWanted(): number {
     const { successor, predecessor, request } = this
     if (predecessor === undefined) return this.#wanted
-    this.#wanted = computeSuccessorSize({
+    const size = computeSuccessorSize({
       predecessor: {
         target: predecessor.lastDecision?.target ?? predecessor.requested,
         outstanding: predecessor.usage().outstanding,
@@ -97,6 +97,7 @@ export class Succession {
       successor: scaleSpecOf(successor.definition.effective, { isStale: false }),
       share: request.share,
     })
+    this.#wanted = Math.min(size, successor.instanceLimit)
     return this.#wanted
   }
 

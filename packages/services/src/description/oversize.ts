@@ -26,7 +26,7 @@ export function describeOversize(
   for (const [place, key, limit] of places) {
     if (limit === undefined || (cpus <= limit.cpus && mem <= limit.memMb)) continue
     const [name, size, most] = mem > limit.memMb ? ['mem', mem, limit.memMb] : ['cpus', cpus, limit.cpus]
-    return `No instance can start: ${name} is ${size}, but ${place} is ${most}. Lower ${name}, or ask an administrator to raise ${key}.`
+    return `The service can never fit: ${name} is ${size}, but ${place} is ${most}. Lower ${name}, or ask an administrator to raise ${key}.`
   }
   return undefined
 }

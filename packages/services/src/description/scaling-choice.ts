@@ -45,7 +45,7 @@ export interface ScalingChoiceInput {
 }
 
 /** Returns true if the description, its profile or the cluster's configuration sets this parameter. */
-function isParameterSet(
+export function isParameterSet(
   name: keyof DefaultedParameters,
   description: ServiceDescription,
   config: ServicesConfig,
