@@ -48,6 +48,25 @@ async function findCredentials(waiter: StartedWaiter, headers: Record<string, st
   return Object.keys(seen.headers).filter(name => seen.headers[name] === credentials)
 }
 
+/** Checks that the recorded split and withdrawal are intact, and outlast more writes than the history has. */
+async function expectRollouts(t: Test, waiter: StartedWaiter): Promise<void> {
+  const stateOf = async (token: string, version: string): Promise<string | undefined> => {
+    const versions = await waiter.api(`/token-versions?token=${token}`)
+    return versions.find((one: { version: string }) => one.version === version)?.state
+  }
+  for (const token of ['split', 'unlucky']) {
+    const stored = await waiter.api(`/token?token=${token}`)
+    for (let mins = 20; mins < 26; mins++) await postToken(waiter, token, { ...stored, 'stale-timeout-mins': mins })
+    await postToken(waiter, token, stored)
+    await eventually(async () => {
+      const isServed = (await ask(waiter, token)).status === 200 && (await stateOf(token, '1')) === 'serving'
+      return isServed || undefined
+    }, `version 1 of ${token} to serve`)
+  }
+  t.equal(await stateOf('unlucky', '2'), 'withdrawn', 'the withdrawal is intact')
+  t.equal(await stateOf('split', '2'), 'serving', 'both versions of the split serve')
+}
+
 for (const release of RELEASES) {
   t.test(`a data directory of ${release} opens, and its tokens can be written and rolled back`, async t => {
     const data = unpackData(release)
@@ -62,6 +81,7 @@ for (const release of RELEASES) {
     t.equal((await ask(waiter, 'deleted')).status, 404, 'a deleted token stays deleted')
     const tokens: { token: string }[] = await waiter.api('/tokens')
     t.strictSame(tokens.map(({ token }) => token).sort(), Object.keys(STATUSES).sort())
+    await expectRollouts(t, waiter)
     for (const [token, status] of Object.entries(STATUSES)) {
       t.equal((await ask(waiter, token)).status, status, `${token} answers as before`)
       const rollBack = await deploy(t, waiter, token)

@@ -1,4 +1,5 @@
 import { detailsOfView } from '@waiter/protocol'
+import { createServicesConfig, nextRollout, type RolloutRecord, type TokenRecord } from '@waiter/services'
 import type { ServiceStatus, StatusChanges } from '@waiter/services/status'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
@@ -40,6 +41,46 @@ async function world(t: Test) {
     },
   }
 }
+
+t.test('history and rollback find the version that serves, however many writes have followed it', async t => {
+  const { write, post, json, store, call } = await world(t)
+  const read = async (): Promise<TokenRecord> => JSON.parse((await store.get('tokens/shop'))!.value)
+  let record: RolloutRecord | undefined
+  for (const version of '12345678') {
+    const { id: serviceId, sources } = await write(version)
+    const withdrawal = {
+      ...sources[0]!,
+      serviceId,
+      predecessorId: '',
+      code: 'latency',
+      reason: 'Slow.',
+      atMs: 1,
+    } as const
+    const observation = version === '1' ? undefined : ({ kind: 'bad', withdrawal } as const)
+    const input = { record, token: await read(), withdrawals: undefined, observation }
+    record = nextRollout({ ...input, config: createServicesConfig(), nowMs: Date.now() }).record
+  }
+  await store.compareAndSet('rollouts/shop', 0, JSON.stringify(record))
+  const versions = await eventually(async () => {
+    const versions = await json({ path: '/token-versions?token=shop' })
+    return versions.length === 7 ? versions : undefined
+  }, 'the router to read the record')
+  t.match(versions.at(-1), { version: '1', state: 'current' })
+  const serving = () => call({ path: '/service-id', headers: { 'x-waiter-token': 'shop' } }).then(({ text }) => text)
+  const good = await serving()
+  t.equal((await post('/token-rollback?token=shop&to=1')).status, 200)
+  t.equal((await read()).version, '1')
+  t.equal(await serving(), good)
+  // The leader would apply each write. Only a retry, which is a second write, ends the withdrawal.
+  const writes = t.capture(store, 'compareAndSet', store.compareAndSet)
+  await post('/token-rollback?token=shop&to=8')
+  const written = writes().flatMap(({ args: [key, , text] }) =>
+    key === 'tokens/shop' ? [JSON.parse(String(text))] : [],
+  )
+  for (const token of written)
+    record = nextRollout({ record, token, withdrawals: undefined, config: createServicesConfig(), nowMs: 0 }).record
+  t.equal(record?.withdrawn[0]?.write?.version, '7', 'a rollback to a withdrawn version retries it')
+})
 
 t.test('rows follow tokens, services, withdrawals and leaders', async t => {
   const { write, rows, withdraw, call, port } = await world(t)

@@ -326,3 +326,55 @@ t.test('a new leader knows that a version has taken over, and goes on watching i
   await w.pass(SECOND)
   t.match(state(), { kind: 'withdrawn' })
 })
+
+t.test('a version is withdrawn although its predecessor has no service, and its requests wait until then', async t => {
+  const { w, router, oldService, newService, request, state, withdrawals } = await world(t, { isHealthy: false })
+  const deleted = w.leader.delete(oldService.id)
+  await w.pass(10 * SECOND)
+  await deleted
+  router.sourceTokens = request.sourceTokens
+  router.request(newService)
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'pending' })
+  crash(w, newService.id)
+  crash(w, newService.id)
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'withdrawn' })
+  t.match(await withdrawals(), [{ serviceId: newService.id }])
+  t.equal(w.view(oldService.id), undefined, 'only a request starts the fallback')
+})
+
+t.test('a leader starts nothing for a deleted token or a superseded write', async t => {
+  for (const change of ['soft', 'hard', 'superseded']) {
+    const { w, newService, request, latest } = await world(t, { load: 1 })
+    const next = { ...latest, ...(change === 'soft' ? { deleted: true } : { version: '3' }), previous: latest }
+    const stored = await w.store.get('tokens/app')
+    await w.store.compareAndSet('tokens/app', stored!.version, change === 'hard' ? undefined : JSON.stringify(next))
+    await w.pass(SECOND)
+    if (change !== 'superseded') w.leader.need(newService, request.sourceTokens)
+    await w.stop()
+    await w.start()
+    w.leader.succeed(request)
+    await w.pass(SECOND)
+    t.equal(w.view(newService.id), undefined, change)
+    t.equal((await w.store.get('rollouts/app')) !== undefined, change === 'superseded')
+  }
+})
+
+t.test('a new leader writes no record for idle tokens, and finishes the work of the one before it', async t => {
+  const w = new LeaderWorld()
+  const write = (name: string, atMs: number) => {
+    const previous = { cmd: 'serve', version: '1', 'last-update-time': atMs - 1 }
+    const token = { cmd: 'serve', version: '2', 'last-update-time': atMs, previous }
+    return w.store.compareAndSet(`tokens/${name}`, 0, JSON.stringify(token))
+  }
+  await w.clock.advance(60 * MINUTE)
+  await write('idle', w.clock.wallMs() - 30 * MINUTE)
+  await write('recent', w.clock.wallMs())
+  await w.store.compareAndSet('rollouts/erased', 0, '{}')
+  await w.start()
+  t.teardown(() => w.stop())
+  await w.pass(SECOND)
+  const stored = await Array.fromAsync(w.store.list('rollouts/'), ({ key }) => key)
+  t.strictSame(stored, ['rollouts/recent'])
+})

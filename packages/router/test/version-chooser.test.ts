@@ -3,6 +3,7 @@ import {
   createServicesConfig,
   createSimpleEntitlements,
   type Descriptor,
+  nextRollout,
   resolveDescriptor,
   type ResolveInput,
   tokenEtag,
@@ -313,5 +314,53 @@ t.test('a version that was scaled to zero does not serve, but a bad successor ca
   t.equal(w.versionOf(choice), '2')
   t.match(w.wanted, [{ predecessorId: definition.id, withdrawIfBad: true }])
   w.tell(2, 0, [w.state(1, 'withdrawn')])
+  t.equal(w.versionOf(choice), '1')
+})
+
+t.test('a queued request moves to the version that serves, even after the cached choices were cleared', async t => {
+  const w = world(t, [{}, {}])
+  const { resolution } = w.choose()
+  const queued = resolution.ok ? resolution.value : w.descriptors[0]!
+  const replacement = () => {
+    const found = w.versions.findReplacement(queued)
+    return typeof found === 'object' ? found.core.version : found
+  }
+  w.versions.forgetAll()
+  t.equal(replacement(), undefined, 'it waits for the new version')
+  w.tell(2, 0, [w.state(1, 'withdrawn')])
+  t.equal(replacement(), '1', 'the new version is withdrawn')
+  const third = { ...w.records[1]!, version: '3', previous: w.records[1]! }
+  w.tokens.set('app', third)
+  t.equal(replacement(), '3', 'a newer version is written')
+  w.tokens.set('app', { ...third, owner: 'bob' })
+  t.equal(replacement(), undefined, 'it is not sent to another owner')
+  w.tokens.set('app', { ...third, deleted: true })
+  w.table.applyAssignment({ isFull: false, upserts: [], removals: [queued.serviceId] })
+  t.equal(replacement(), 'deleted')
+})
+
+t.test('a version from before a deletion never serves', async t => {
+  const w = world(t, [{}, {}])
+  const deleted = { ...w.records[0]!, deleted: true, previous: w.records[0]! }
+  w.tokens.set('app', { ...w.records[1]!, previous: deleted })
+  w.tell(1, 1)
+  const latest = resolveDescriptor(w.input)
+  const choice = latest.ok && w.versions.choose(latest.value, w.input, { isRemembered: false, isLatest: false })
+  t.equal(choice && w.versionOf(choice), '2')
+})
+
+t.test('a version that has taken over keeps its requests while it is idle, but not when it fails', async t => {
+  const w = world(t, [{}, {}])
+  const { serviceId, tokens } = w.descriptors[1]!
+  const observation = { kind: 'serving', etag: tokens[0]!.version, serviceId } as const
+  const input = { record: undefined, token: w.records[1], withdrawals: undefined, config, nowMs: WRITTEN_MS }
+  w.stored.set('app', nextRollout({ ...input, observation }).record!)
+  w.tell(1, 1)
+  const choice = w.choose()
+  t.equal(w.versionOf(choice), '2')
+  w.tell(2, 0)
+  t.equal(w.versionOf(choice), '2', 'requests wait for its start')
+  w.tell(2, 1)
+  w.tell(2, 0)
   t.equal(w.versionOf(choice), '1')
 })

@@ -6,7 +6,7 @@ import type { PreviousToken } from '../tokens/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import { isSettled, type RolloutRecord, splitsTraffic } from './rollout-record.ts'
 
-/** Returns true if the latest version can still be withdrawn in favour of the fallback (rules Y7 and Y8). */
+/** Returns true if the latest version can still be withdrawn in favour of the fallback (rules RO7 and RO8). */
 export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: Millis): boolean {
   const { latest, fallback } = record
   if (fallback?.isGood !== true || isSettled(record, nowMs)) return false

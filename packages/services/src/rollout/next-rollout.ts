@@ -21,6 +21,8 @@ import {
 const IDS_MAX = 32
 /** How many of the newest withdrawals keep their write. A write may have 64 KiB, and a stored value 1 MiB. */
 const WITHDRAWN_WRITES_MAX = 5
+/** A write that was the newest for this long without being recorded was made under a leader of an earlier release. */
+const UNRECORDED_MS = 10_000
 
 /** An event that the leader has observed. */
 export type RolloutObservation =
@@ -56,7 +58,7 @@ export interface RolloutStep {
   readonly actions: readonly RolloutAction[]
 }
 
-/** Computes a token's next rollout record, and the actions that the leader must take (rules Y1 to Y11). */
+/** Computes a token's next rollout record, and the actions that the leader must take (rules RO1 to RO11). */
 export function nextRollout(input: RolloutInput): RolloutStep {
   const writes = writesOf(input.token)
   if (writes.length === 0) return { record: undefined, actions: ['remove'] }
@@ -93,8 +95,13 @@ function catchUp(writes: readonly PreviousToken[], input: RolloutInput): Rollout
     unseen = Math.max(0, retried) + 1
   }
   let next = importWithdrawals(record, withdrawals)
-  for (const write of writes.slice(0, unseen).reverse())
+  for (let index = unseen - 1; index >= 0; index--) {
+    const write = writes[index]!
     next = importWithdrawals(applyWrite(next, write, config), withdrawals)
+    // Such a leader does not record which versions have served, so presume that this one has.
+    const lastedMs = (writes[index - 1]?.['last-update-time'] ?? 0) - (write['last-update-time'] ?? 0)
+    if (lastedMs >= UNRECORDED_MS && !usesFallback(next)) next = { ...next, latest: { ...next.latest, isGood: true } }
+  }
   return next
 }
 

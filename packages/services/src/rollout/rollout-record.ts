@@ -71,7 +71,7 @@ export function isSettled(record: RolloutRecord, nowMs: Millis): boolean {
 }
 
 /**
- * Returns true if an earlier write may get requests in place of the latest (rule Y12). The fallback may be started for
+ * Returns true if an earlier write may get requests in place of the latest (rule RO12). The fallback may be started for
  * them. Any other version must be healthy already, and must have had all the requests.
  */
 export function mayStandIn(write: PreviousToken, isHealthy: boolean, record: RolloutRecord | undefined): boolean {
