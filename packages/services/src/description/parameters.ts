@@ -291,7 +291,7 @@ const DECLARATIONS: Declarations = {
     ...OVERRIDABLE,
     check: checkInstanceCount,
     default: 500,
-    about: 'There are never more instances.',
+    about: 'There are never more instances, [except on unreachable hosts](scaling.md#the-instance-limit).',
   },
   'max-queue-length': {
     ...OVERRIDABLE,
