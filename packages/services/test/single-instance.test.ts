@@ -61,6 +61,7 @@ t.test('N4 no request derives a further service', async t => {
   t.equal(resolved({ ...known, with: { 'x-waiter-token': raw } }).serviceId, serviceId)
   const asRequester = { a: record({ ...single, 'run-as-user': '*' }) }
   t.match(refused({ tokens: asRequester, with: { 'x-waiter-token': 'a' } }).message, /concrete run-as-user/)
+  t.ok(resolved({ tokens: asRequester, with: { 'x-waiter-token': 'a' }, config: { ...config, oneUser: 'rita' } }))
 })
 
 t.test('N5 no header, profile or default sets single-instance', async t => {

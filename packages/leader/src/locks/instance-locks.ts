@@ -154,11 +154,9 @@ export class InstanceLocks {
         : { holder: decision.holder ?? null, 'awaited-hosts': awaited, 'released-hosts': released }
     const isStored = isUndecided || this.#store.ensure(token, record)
     for (const service of all) {
-      const isMember = services.includes(service)
-      const wait = decision.waits.get(service.id) ?? (isStored || !isMember ? undefined : 'not-stored')
-      const shown = wait === 'silent-host' && isUndecided ? 'own-instance' : wait
-      const described = shown && describeWait(shown, token, awaited)
-      this.#setWait(service, token, described?.isTrouble || this.#wantsInstance(service) ? described : undefined)
+      const wait =
+        decision.waits.get(service.id) ?? (isStored || !services.includes(service) ? undefined : 'not-stored')
+      this.#showWait(service, token, wait && describeWait(wait, token, awaited))
       if (decision.stops.includes(service.id))
         stopVersion(this.#state, service, drainLimitsOf(this.#state, this.#tokens.findLive(token)))
     }
@@ -238,6 +236,11 @@ export class InstanceLocks {
     })
     if (awaited.length === 0) this.#located.add(token)
     return { all, awaited }
+  }
+
+  /** Trouble is shown at once. An ordinary wait matters only to a service that wants an instance. */
+  #showWait(service: ManagedService, token: string, wait: StartWait | undefined): void {
+    this.#setWait(service, token, wait?.isTrouble || this.#wantsInstance(service) ? wait : undefined)
   }
 
   #setWait(service: ManagedService, token: string, wait: StartWait | undefined): void {

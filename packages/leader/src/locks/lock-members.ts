@@ -43,9 +43,10 @@ const MESSAGES: Readonly<Record<Exclude<LockWait, 'silent-host'>, string>> = {
   superseded: 'This version gets no instance, because another version has replaced it.',
 }
 
-/** Explains a wait to users. @param hostIds the unreachable hosts that may run an instance */
+/** Explains a wait to users. @param hostIds the lost hosts that may run an instance */
 export function describeWait(wait: LockWait, token: string, hostIds: readonly string[]): StartWait {
   if (wait !== 'silent-host') return { message: MESSAGES[wait], isTrouble: false }
+  if (hostIds.length === 0) return { message: 'A host has yet to report its instances.', isTrouble: false }
   const message =
     `The single instance may still run on an unreachable host (${hostIds.join(', ')}), so no other one starts. ` +
     `If you are sure that it has ended, run: waiter release ${token}`

@@ -67,7 +67,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   if (!users.ok) return users
   const { description, source: runAsUserSource } = users.value
   // The token may have been written while this Waiter had only one user.
-  if (isSingleInstance(discovery.template) && runAsUserSource === 'requester' && !input.isOneUser)
+  if (isSingleInstance(discovery.template) && runAsUserSource === 'requester' && input.config.oneUser === undefined)
     return err(headerError('A single-instance token needs a concrete run-as-user', {}))
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
