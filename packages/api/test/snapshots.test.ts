@@ -42,10 +42,10 @@ async function contentOf(store: KeyValueStore): Promise<Record<string, string>> 
 }
 
 t.test('a snapshot contains the user data, and restores into an empty cluster', async t => {
-  const told = { 'tokens/a': '1', 'overrides/s': '2', 'suspensions/s': '3', 'withdrawals/a': '4' }
+  const told = { 'tokens/a': '1', 'overrides/s': '2', 'rollouts/a': '5', 'suspensions/s': '3', 'withdrawals/a': '4' }
   const bytes = await takeSnapshot(await storeWith({ ...told, 'members/1': 'x', 'routers/n/1': 'y' }), header)
   const empty = await storeWith({ 'members/7': 'z' })
-  t.strictSame(await restoreSnapshot(empty, bytes, false), { written: 4, removed: 0, pieces: 1 })
+  t.strictSame(await restoreSnapshot(empty, bytes, false), { written: 5, removed: 0, pieces: 1 })
   t.strictSame(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
 })
 

@@ -378,3 +378,23 @@ t.test('a new leader writes no record for idle tokens, and finishes the work of 
   const stored = await Array.fromAsync(w.store.list('rollouts/'), ({ key }) => key)
   t.strictSame(stored, ['rollouts/recent'])
 })
+
+t.test('a record that a snapshot restores before its token is kept', async t => {
+  const { w, newService, request, latest } = await world(t, { isHealthy: false })
+  w.leader.succeed(request)
+  await w.quiesce()
+  crash(w, newService.id)
+  crash(w, newService.id)
+  await w.pass(SECOND)
+  const record = (await w.store.get('rollouts/app'))!.value
+  const put = async (key: string, value: string | undefined) => {
+    await w.store.compareAndSet(key, (await w.store.get(key))?.version ?? 0, value)
+    await w.pass(SECOND)
+  }
+  for (const meanwhile of [undefined, JSON.stringify({ ...latest, version: '3', previous: latest })]) {
+    await put('tokens/app', meanwhile)
+    await put('rollouts/app', record)
+    await put('tokens/app', JSON.stringify(latest))
+    t.equal((await w.store.get('rollouts/app'))?.value, record)
+  }
+})
