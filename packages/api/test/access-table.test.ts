@@ -331,7 +331,7 @@ t.test('a former owner’s version serves only after a hand-over that keeps its 
     ['retaken-split', ['delete', 'bob'], split, false],
     ['handed-over', ['hand over', 'bob'], {}, true],
     ['handed-over-open', ['hand over', 'bob'], open, false],
-    ['recreated', ['delete', 'alice'], {}, true],
+    ['recreated', ['delete', 'alice'], {}, false],
   ] as const) {
     const hers = { ...PROGRAM, name: token, 'run-as-user': 'alice', 'permitted-user': '*' }
     const next = { ...hers, version: '2', ...change }

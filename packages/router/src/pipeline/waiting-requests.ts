@@ -4,7 +4,7 @@ import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts } from '../request/request-environment.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import type { VersionChooser } from './version-chooser.ts'
+import type { VersionChooser } from '../versions/version-chooser.ts'
 
 const TOKEN_DELETED = {
   code: 'token-deleted',
