@@ -33,6 +33,7 @@ export const TOOLS = {
     mesos: ['test/platforms/mesos/chaos-main.ts', 'kills Waiter after each call to Mesos'],
     raft: ['packages/raft-ts/simulation/chaos/main.ts', 'kills, pauses and partitions three Raft processes'],
     redis: ['benchmarks/redis-chaos/main.ts', 'kills, pauses and fails over Redis during writes'],
+    'single-instance': ['test/single-instance/chaos-main.ts', 'updates and restarts SQLite during writes'],
     soak: ['benchmarks/soak/main.ts', 'half an hour of leaving clients, slow readers and killed instances'],
   },
 }
