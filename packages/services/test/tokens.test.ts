@@ -173,7 +173,9 @@ t.test('W1 warns if an instance is larger than the quota of its user, or else of
   const using = { ...config, resourceLimits: { capacity, quotas: new Map([['*', { cpus: 1, memMb: 65_536 }]]) } }
   const { 'run-as-user': _, ...unbound } = complete
   for (const body of [complete, unbound])
-    t.match(posted({ config: using, body: { ...body, cpus: 2 } }).body.warnings, [/^The service can never fit: cpus is 2/])
+    t.match(posted({ config: using, body: { ...body, cpus: 2 } }).body.warnings, [
+      /^The service can never fit: cpus is 2/,
+    ])
   t.notOk('warnings' in posted({ config: using, body: { ...complete, cpus: 1 } }).body)
 })
 
