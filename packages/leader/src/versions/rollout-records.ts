@@ -130,6 +130,7 @@ export class RolloutRecords {
       token,
       withdrawals: this.#withdrawals.find(name),
       observation,
+      isLeader: true,
       isNew: writesOf(token).length === 1 && (token?.['last-update-time'] ?? 0) >= this.#startedAtWallMs,
       config: this.#state.options.services,
       nowMs: this.#state.clock.wallMs(),

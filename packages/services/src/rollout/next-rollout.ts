@@ -41,6 +41,11 @@ export interface RolloutInput {
   readonly observation?: RolloutObservation | undefined
   /** True if the leader has watched the token since its creation. It then presumes nothing about its versions. */
   readonly isNew?: boolean
+  /**
+   * True for the leader, which sees each write before its record. A record that is ahead of the token then means that
+   * the write was lost, for example in a failover of Redis.
+   */
+  readonly isLeader?: boolean
   readonly config: ServicesConfig
   /** The wall-clock time. */
   readonly nowMs: Millis
@@ -89,7 +94,7 @@ function catchUp(writes: readonly PreviousToken[], input: RolloutInput): Rollout
   if (unseen < 0) {
     // A router may receive the record before the write that caused it.
     const etag = tokenEtag(writes[0]!)
-    if (record.parentEtag === etag || record.latest.etags.includes(etag)) return record
+    if (record.parentEtag === etag || record.latest.etags.includes(etag)) return input.isLeader ? undefined : record
     const retried = writes.findIndex(write => parentEtagOf(write) === record.parentEtag && isRetry(record, write))
     if (retried < 0 && config.token.historyLengthMax > 0) return undefined
     unseen = Math.max(0, retried) + 1
