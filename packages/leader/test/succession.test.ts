@@ -118,14 +118,6 @@ t.test('a version that does not become large enough takes over after a minute', 
   t.match(state(), { kind: 'ready' })
 })
 
-t.test('a version that is started without a rollout request grows first, too', async t => {
-  const { w, newService, request, state } = await world(t, { load: 5, isHealthy: false })
-  w.leader.need(newService, request.sourceTokens)
-  await w.pass(SECOND)
-  t.match(state(), { kind: 'pending', wanted: 5 })
-  t.equal(w.view(newService.id)?.summary.requested, 5)
-})
-
 t.test(
   'a version that fails more often is withdrawn, its traffic moves back, and the withdrawal is stored',
   async t => {

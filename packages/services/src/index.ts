@@ -174,7 +174,6 @@ export {
   stopsBeforeStart,
 } from './description/single-instance.ts'
 export {
-  type AlwaysOnInput,
   isKillInForce,
   keepsRunning,
   planAlwaysOnToken,
@@ -183,6 +182,7 @@ export {
 } from './rollout/always-on.ts'
 export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
+export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'
 export {
   descriptionKey,

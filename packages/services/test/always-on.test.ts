@@ -1,5 +1,5 @@
 import {
-  type AlwaysOnInput,
+  type VersionLookup,
   isKillInForce,
   nextRollout,
   planAlwaysOnToken,
@@ -16,7 +16,7 @@ const { 'run-as-user': _, ...withoutUser } = complete
 const KEPT = { ...complete, version: '1', 'idle-timeout-mins': 0 }
 const MAINTENANCE = { maintenance: { message: 'Soon' } }
 
-function inputOf(token: TokenRecord, oneUser?: string): AlwaysOnInput {
+function inputOf(token: TokenRecord, oneUser?: string): VersionLookup {
   const rollout = nextRollout({ record: undefined, token, withdrawals: undefined, config, nowMs: 0 }).record
   return {
     findLive: () => (token.deleted ? undefined : token),

@@ -1,13 +1,13 @@
 import type { ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
-  type AlwaysOnInput,
   computeEffectiveDescription,
   isKillInForce,
   keepsRunning,
   planAlwaysOnToken,
   planKeptService,
   tokenEtag,
+  type VersionLookup,
   type WantedService,
 } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -27,7 +27,7 @@ export interface AlwaysOnParts {
   readonly knowledge: TokenKnowledge
   readonly tracker: StalenessTracker
   readonly archive: ServiceArchive
-  readonly findOverrides: AlwaysOnInput['findOverrides']
+  readonly findOverrides: VersionLookup['findOverrides']
 }
 
 /**
@@ -38,7 +38,7 @@ export interface AlwaysOnParts {
 export class AlwaysOnServices {
   readonly #state: LeaderState
   readonly #parts: AlwaysOnParts
-  readonly #input: AlwaysOnInput
+  readonly #input: VersionLookup
   /** The stored records of the services that do not run, and that must either start again or stay stopped, by token. */
   readonly #absent = new Map<string, Map<ServiceId, ArchivedService>>()
   /** The services that a user is killing, with the writes that their tokens had at that moment. */

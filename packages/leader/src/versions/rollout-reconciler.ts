@@ -1,6 +1,6 @@
 import { BoundedMap, type ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
-import { mayGoBack, RAW_SERVICE_ID_PREFIX, type RolloutRecord } from '@waiter/services'
+import { findFallbackId, mayGoBack, RAW_SERVICE_ID_PREFIX, type RolloutRecord } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
@@ -88,12 +88,15 @@ export class RolloutReconciler {
     const hasTakenOver = record.takeover?.serviceIds.includes(service.id) === true
     // A service without instances must not be started here, because a write starts nothing.
     if (!hasTakenOver && (service.requested === 0 || !this.isNewest(sources))) return
-    const fallbackId = knowledge.findFallbackId(token, service)
-    const running = [...this.#parts.tracker.servicesOf(token)].filter(
-      other => other !== service && leadsTo(other, record.fallback?.etags ?? []),
-    )
-    // The fallback's id is unknown if request headers or other tokens are part of the service's description.
-    const predecessorId = fallbackId ?? (running.length === 1 ? running[0]!.id : '')
+    const lookup = {
+      findLive: (name: string) => knowledge.findLive(name),
+      findRollout: (name: string) => knowledge.findRollout(name),
+      // Overrides do not change service ids.
+      findOverrides: () => undefined,
+      config: this.#state.options.services,
+    }
+    // Do not guess an unknown id: another service of the fallback may belong to another user or to other headers.
+    const predecessorId = findFallbackId(service.definition, { sources, token }, lookup) ?? ''
     const request = {
       definition: service.definition,
       sourceTokens: sources,
@@ -129,8 +132,4 @@ export class RolloutReconciler {
       if (!mustGrow) knowledge.observe(token, { kind: 'serving', etag, serviceId: service.id })
     }
   }
-}
-
-function leadsTo({ references }: ManagedService, etags: readonly string[]): boolean {
-  return references.sourceTokens.some(sources => sources.some(({ version }) => etags.includes(version)))
 }

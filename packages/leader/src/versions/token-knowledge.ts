@@ -1,4 +1,4 @@
-import { BoundedMap, type ServiceId } from '@waiter/base'
+import { BoundedMap } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   computeStaleness,
@@ -153,13 +153,6 @@ export class TokenKnowledge {
     const latest = this.#resolve(token, this.findLive(token), requester)
     if (latest === undefined || findWithdrawal(latest, name => this.findRollout(name)) === undefined) return latest
     return this.#resolve(token, this.findRollout(token)?.fallback?.token, requester)
-  }
-
-  /** Returns the id of the fallback's service, if the given service is the one that the token alone describes. */
-  findFallbackId(token: string, { id, definition }: ManagedService): ServiceId | undefined {
-    const user = definition.effective['run-as-user']
-    if (this.#resolve(token, this.findLive(token), user)?.serviceId !== id) return undefined
-    return this.#resolve(token, this.findRollout(token)?.fallback?.token, user)?.serviceId
   }
 
   #find(name: string): TokenRecord | undefined {

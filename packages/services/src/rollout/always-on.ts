@@ -1,36 +1,24 @@
 import type { ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import type { EffectiveDescription, ServiceDefinition } from '../description/description.ts'
-import type { ServiceOverrides } from '../description/effective-description.ts'
 import type { Descriptor } from '../request/descriptor.ts'
-import { resolveDescriptor } from '../request/resolve-descriptor.ts'
-import type { PreviousToken, SourceToken, TokenRecord } from '../tokens/token.ts'
+import type { SourceToken } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
-import { writesOf } from '../versions/former-versions.ts'
 import { computeStaleness, type ServiceReference } from '../versions/references.ts'
 import { findWithdrawal } from '../versions/withdrawal.ts'
-import { type FindRollout, splitsTraffic } from './rollout-record.ts'
-
-export interface AlwaysOnInput {
-  /** Returns undefined if the token is deleted or absent. */
-  readonly findLive: (name: string) => TokenRecord | undefined
-  readonly findRollout: FindRollout
-  readonly findOverrides: (serviceId: ServiceId) => ServiceOverrides | undefined
-  readonly config: ServicesConfig
-}
+import {
+  findVariant,
+  findWrite,
+  findWrites,
+  resolveVariant,
+  type Variant,
+  type VersionLookup,
+  type Writes,
+} from './request-variant.ts'
+import { splitsTraffic } from './rollout-record.ts'
 
 /** A service that must run without a request, and the token writes that lead to it. */
 export type WantedService = Pick<Descriptor, 'definition' | 'reference'>
-
-/** The parts of a request, besides its tokens, that select a service. */
-interface Variant {
-  readonly user: string | undefined
-  /** The `x-waiter-param-*` values by name. */
-  readonly params: readonly (readonly [name: string, value: string])[]
-}
-
-/** Token writes by name, in the order in which a request names them. */
-type Writes = ReadonlyMap<string, PreviousToken>
 
 /** Returns true if a service keeps running once it has been started. */
 export function keepsRunning(description: EffectiveDescription): boolean {
@@ -43,7 +31,7 @@ export function keepsRunning(description: EffectiveDescription): boolean {
  */
 export function planAlwaysOnToken(
   name: string,
-  input: AlwaysOnInput,
+  input: VersionLookup,
 ): { readonly wanted: readonly WantedService[]; readonly kept: readonly ServiceId[] } {
   const token = input.findLive(name)
   if (token?.['always-on'] !== true) return { wanted: [], kept: [] }
@@ -51,7 +39,7 @@ export function planAlwaysOnToken(
   const writes = [token, input.findRollout(name)?.fallback?.token ?? token]
   return {
     wanted: token.maintenance === undefined ? resolveServing(new Map([[name, token]]), variant, input) : [],
-    kept: writes.flatMap(write => resolve(new Map([[name, write]]), variant, input)?.serviceId ?? []),
+    kept: writes.flatMap(write => resolveVariant(new Map([[name, write]]), variant, input)?.serviceId ?? []),
   }
 }
 
@@ -62,7 +50,7 @@ export function planAlwaysOnToken(
 export function planKeptService(
   definition: ServiceDefinition,
   references: readonly ServiceReference[],
-  input: AlwaysOnInput,
+  input: VersionLookup,
 ): { readonly wanted: readonly WantedService[]; readonly isPaused: boolean } {
   const { findLive, findRollout, config } = input
   const wanted: WantedService[] = []
@@ -86,7 +74,7 @@ export function planKeptService(
 }
 
 /** Returns true if a kill still holds, because none of the service's tokens has been written since (rule Z7). */
-export function isKillInForce(writesAtKill: readonly SourceToken[], { findLive }: AlwaysOnInput): boolean {
+export function isKillInForce(writesAtKill: readonly SourceToken[], { findLive }: VersionLookup): boolean {
   return writesAtKill.every(({ token, version }) => {
     const latest = findLive(token)
     return latest !== undefined && tokenEtag(latest) === version
@@ -98,44 +86,14 @@ function newestOf(references: readonly ServiceReference[]): Iterable<readonly So
   return new Map(references.map(({ sources }) => [sources.map(({ token }) => token).join(), sources])).values()
 }
 
-function findWrites(
-  sources: readonly SourceToken[],
-  find: (source: SourceToken) => PreviousToken | undefined,
-): Writes | undefined {
-  const writes = new Map<string, PreviousToken>()
-  for (const source of sources) {
-    const write = find(source)
-    if (write === undefined) return undefined
-    writes.set(source.token, write)
-  }
-  return writes
-}
-
-/** Finds a write by its etag. Writes from before a deletion of the token are not found. */
-function findWrite({ token, version }: SourceToken, input: AlwaysOnInput): PreviousToken | undefined {
-  const record = input.findRollout(token)
-  const recorded = [record?.latest, record?.fallback].find(one => one?.etags.includes(version))
-  return recorded?.token ?? writesOf(input.findLive(token)).find(write => tokenEtag(write) === version)
-}
-
-/** Reconstructs the request that led to a service. Returns undefined if other headers were part of its description. */
-function findVariant({ id, core }: ServiceDefinition, used: Writes, input: AlwaysOnInput): Variant | undefined {
-  const ownEnv: Readonly<Record<string, string>> = Object.assign({}, ...[...used.values()].map(({ env }) => env))
-  const params = Object.entries(core.env ?? {}).filter(
-    ([name, value]) => core['allowed-params']?.includes(name) && value !== ownEnv[name],
-  )
-  const variant = { user: core['run-as-user'], params }
-  return resolve(used, variant, input)?.serviceId === id ? variant : undefined
-}
-
 /** Resolves the versions that get requests: the latest, its fallback if it is withdrawn, or both sides of a split. */
-function resolveServing(writes: Writes, variant: Variant, input: AlwaysOnInput): readonly Descriptor[] {
-  const latest = resolve(writes, variant, input)
+function resolveServing(writes: Writes, variant: Variant, input: VersionLookup): readonly Descriptor[] {
+  const latest = resolveVariant(writes, variant, input)
   if (latest === undefined) return []
   const withdrawnBy = findWithdrawal(latest, input.findRollout)?.token
   const name = withdrawnBy ?? [...writes].find(([, write]) => splitsTraffic(write))?.[0]
   const write = name === undefined ? undefined : input.findRollout(name)?.fallback?.token
-  const fallback = name && write && resolve(new Map(writes).set(name, write), variant, input)
+  const fallback = name && write && resolveVariant(new Map(writes).set(name, write), variant, input)
   return [...(withdrawnBy === undefined ? [latest] : []), ...(fallback ? [fallback] : [])]
 }
 
@@ -144,20 +102,4 @@ function mayStart({ runAsUserSource, effective, discovery }: Descriptor, { oneUs
   const user = effective['run-as-user']
   if (runAsUserSource === 'token' || user === oneUser) return true
   return discovery.records.every(({ record }) => record['last-update-user'] === user)
-}
-
-function resolve(writes: Writes, { user, params }: Variant, input: AlwaysOnInput): Descriptor | undefined {
-  const resolved = resolveDescriptor({
-    headers: new Map([
-      ['token', [...writes.keys()].join(',')],
-      ...params.map(([name, value]) => [`param-${name.toLowerCase()}`, value] as const),
-    ]),
-    host: undefined,
-    findToken: name => writes.get(name) as TokenRecord | undefined,
-    requester: user,
-    isOneUser: input.config.oneUser !== undefined,
-    findOverrides: input.findOverrides,
-    config: input.config,
-  })
-  return resolved.ok ? resolved.value : undefined
 }
