@@ -159,6 +159,33 @@ t.test("a rollback skips withdrawn and equal versions, and keeps the token's own
   t.equal((await post('/token-rollback?token=shop&to=2')).status, 409, 'the deleted token was another one')
 })
 
+t.test('a rollback to a withdrawn version deletes its failing service, as a retry does', async t => {
+  const { write, withdraw, post, json, link } = await world(t)
+  await write('1')
+  const two = await write('2')
+  await withdraw(two)
+  await write('3')
+  await eventually(
+    async () => (await json({ path: '/token-versions?token=shop' }))[1].reason ?? undefined,
+    'the withdrawal',
+  )
+  const view = exampleView(two.id)
+  link.services = [{ ...view, summary: { ...view.summary, sourceTokens: [two.sources], isOnTheFly: false } }]
+  t.equal((await post('/token-rollback?token=shop&to=2')).status, 200)
+  t.strictSame(link.deleted, [two.id])
+})
+
+t.test('a request that waits for a withdrawn version does not start a suspended one', async t => {
+  const { write, withdraw, post, call, link } = await world(t)
+  const [one, two] = [await write('1'), await write('2')]
+  await post(`/apps/${one.id}/suspend`)
+  const waiting = call({ path: '/', headers: { 'x-waiter-token': 'shop', 'x-waiter-queue-timeout': '5000' } })
+  await eventually(async () => link.needs[0], 'the request to wait')
+  await withdraw(two)
+  t.match(await waiting, { status: 503, text: /Service Suspended/ })
+  t.notOk(link.needs.includes(one.id))
+})
+
 t.test('a withdrawn version shows its output while other instances still start', async t => {
   const view = exampleView(RUNNING.id)
   const successions = [{ kind: 'withdrawn' }] as unknown as typeof view.summary.successions

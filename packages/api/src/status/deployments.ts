@@ -76,8 +76,8 @@ export class Deployments {
     // A withdrawal outlasts writes, but a user who names a withdrawn version wants it to be tried again.
     if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record)))
       return { etag, version: record.version ?? null }
-    const retried = await this.#write(record, editableOf(record), { isRetry: true })
-    return { etag: retried.etag, version: record.version ?? null }
+    const { standing } = await this.#inspector.inspect(token, record, requester)
+    return await this.#tryAgain(record, standing.latest.service)
   }
 
   /** Gives a withdrawn version another try, with new instances. */
@@ -90,9 +90,12 @@ export class Deployments {
         409,
         `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${token}`,
       )
+    return await this.#tryAgain(record, latest.service)
+  }
+
+  async #tryAgain(record: TokenRecord, service: ServiceStatus | undefined): Promise<VersionWritten> {
     // Delete the old service. Its failures would count against the retry, and its backoff would delay the next start.
-    if (latest.service !== undefined && (await this.#isOnlyOurs(latest.service)))
-      await this.#inspector.link.deleteService(latest.service.id)
+    if (service !== undefined && (await this.#isOnlyOurs(service))) await this.#inspector.link.deleteService(service.id)
     const { etag } = await this.#write(record, editableOf(record), { isRetry: true })
     return { etag, version: record.version ?? null }
   }

@@ -8,6 +8,7 @@ import {
   type Entitlements,
   mayInspect,
   type ServiceDescription,
+  type SuspensionRecord,
   type WaiterHeaders,
 } from '@waiter/services'
 import type { AccessLog } from '../access-log/access-log.ts'
@@ -267,8 +268,13 @@ export class Pipeline {
     const { logPart } = this.#planOf(to)
     const start = (authorization: BackendAuthorization): void => {
       const runtime = table.open(to.definition)
+      const moved = { ...parts, runtime, descriptor: to, logPart, authorization }
+      if (runtime.suspension !== undefined) {
+        this.#answerSuspended(moved, moved, runtime.suspension)
+        return
+      }
       table.countFallback(parts.runtime.id, runtime)
-      this.#start({ ...parts, runtime, descriptor: to, logPart, authorization })
+      this.#start(moved)
     }
     const authorization = backendFields.authorizationFor(parts.exchange, to)
     if (authorization instanceof Promise) void authorization.then(start)
@@ -292,15 +298,8 @@ export class Pipeline {
     const plan = this.#planOf(descriptor)
     const runtime = this.#options.table.open(descriptor.definition)
     if (runtime.suspension !== undefined) {
-      runtime.metrics.onError('suspended', performance.now())
-      const about = { serviceId: runtime.id, token: descriptor.tokens[0]?.token }
-      const own = this.#logged(exchange, context, 'waiter-proxy', { service: plan.logPart })
-      this.#options.ownAnswers.answerError(
-        own,
-        { ...context, identity, answerHeaders },
-        suspendedError(runtime, runtime.suspension),
-        about,
-      )
+      const parts = { exchange, runtime, descriptor, logPart: plan.logPart }
+      this.#answerSuspended(parts, { ...context, identity, answerHeaders }, runtime.suspension)
       return
     }
     if (fallbackFrom !== undefined) this.#options.table.countFallback(fallbackFrom, runtime)
@@ -317,6 +316,22 @@ export class Pipeline {
       answerHeaders,
       requestTarget,
     })
+  }
+
+  #answerSuspended(
+    {
+      exchange,
+      runtime,
+      descriptor,
+      logPart,
+    }: Pick<ProxiedRequestParts, 'exchange' | 'runtime' | 'descriptor' | 'logPart'>,
+    context: RequestContext,
+    suspension: SuspensionRecord,
+  ): void {
+    runtime.metrics.onError('suspended', performance.now())
+    const about = { serviceId: runtime.id, token: descriptor.tokens[0]?.token }
+    const own = this.#logged(exchange, context, 'waiter-proxy', { service: logPart })
+    this.#options.ownAnswers.answerError(own, context, suspendedError(runtime, suspension), about)
   }
 
   #start(parts: ProxiedRequestParts): void {
