@@ -41,6 +41,27 @@ for (const [load, everyMs, workMs] of [
     t.equal(traffic.instancesMax, 1)
   })
 
+t.test('a single-instance service does not take back the room that it has made for another one', async t => {
+  const traffic = await beginTraffic(t, roomFor(1), START_MS)
+  const { scheduler, clock } = traffic.world
+  // Each instance takes a second to exit.
+  scheduler.onStop = () => {
+    scheduler.isHolding = true
+    queueMicrotask(() => {
+      scheduler.isHolding = false
+    })
+    clock.schedule(1_000, () => scheduler.letGo())
+  }
+  const singles = ['one', 'two'].map(name =>
+    model(name, { 'single-instance': true, env: { WAITER_CONFIG_TOKEN: name } }),
+  )
+  await traffic.pass(60_000, passedMs => {
+    if (passedMs % 500 === 0) for (const one of singles) traffic.send(one, 200)
+  })
+  t.ok(traffic.waitMsMax < 22_000, `the longest wait is ${traffic.waitMsMax} ms`)
+  t.ok(traffic.starts <= 5, `${traffic.starts} starts`)
+})
+
 t.test('a client that pauses briefly between its requests keeps the instance for a turn', async t => {
   const traffic = await beginTraffic(t, roomFor(1), START_MS)
   const last = [traffic.send(a), traffic.send(b)]

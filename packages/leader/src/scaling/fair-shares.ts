@@ -39,7 +39,7 @@ export class FairShares {
   grant(service: ManagedService, wanted: number, isReplacing = false): Grant {
     const account = this.#accounts.get(service) ?? new ShareAccount(service)
     this.#accounts.set(service, account)
-    const { share, activity } = account
+    const { share, activity, wanted: wantedBefore } = account
     const { waitingSinceMs, hasWork: hadWork } = activity
     const countBefore = this.#usage.countOf(account)
     account.wanted = wanted
@@ -53,7 +53,8 @@ export class FairShares {
     const fitting = Math.max(service.requested + Math.max(0, room), account.borrows ? 1 : 0)
     const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, fitting))
     this.#usage.set(account, Math.max(count, granted))
-    const isNewlyWaiting = granted === 0 && activity.waitingSinceMs !== undefined && waitingSinceMs === undefined
+    const isNews = waitingSinceMs === undefined || (wantedBefore === 0 && wanted > 0)
+    const isNewlyWaiting = granted === 0 && activity.waitingSinceMs !== undefined && isNews
     const hasMadeWay = count < countBefore || (hadWork && !activity.hasWork)
     if (isNewlyWaiting || (hasMadeWay && this.#isAnyWaiting)) this.#rebalanceSoon()
     else if (granted < wanted || room < 0) this.#rebalanceAfter(rebalanceMsFor(this.#accounts.size))
@@ -94,11 +95,15 @@ export class FairShares {
     ShareAccount.updateClaims(this.#accounts, this.#config, nowMs)
     this.#calls.update(this.#accounts, nowMs)
     this.#isAnyWaiting = accounts.some(({ waitingSinceMs }) => waitingSinceMs !== undefined)
+    const isRoomAwaited = accounts.some(({ waitingSinceMs, wanted }) => waitingSinceMs !== undefined && wanted > 0)
     for (const [account, { count, borrows }] of shareInTurns(accounts, this.#config, nowMs)) {
       const { service } = account
       if (borrows && !account.borrows) this.#logBorrowing(account)
       account.borrows = borrows
-      account.share = count < account.wanted ? count : Number.POSITIVE_INFINITY
+      // A single-instance service asks for nothing until its old instance has ended. Without a share of 0, it would then
+      // take back the room that it has just made for a waiting service.
+      const isHeldBack = isRoomAwaited && account.wanted === 0 && service.lockWait !== null
+      account.share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
       // Count a borrowed instance at once, so that no other service starts in the room that was found for it.
       this.#usage.set(account, Math.max(this.#usage.countOf(account), borrows ? 1 : 0))
       this.#hurryRemovals(service, count, nowMs)
