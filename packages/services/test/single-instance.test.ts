@@ -113,6 +113,13 @@ const ROWS: readonly Row[] = [
   ['Y2 an active holder gets no second instance', { holder: 'a', a: `${NEXT} active` }, 'a', '', { a: 'own-instance' }],
   ['Y3 the holder wins a tie', { holder: 'b', a: NEXT, b: NEXT }, 'b', '', { a: 'other-version' }],
   [
+    'Y3 an old service that also uses another token gives way',
+    { a: 'current active', b: NEXT },
+    undefined,
+    'a',
+    { a: 'other-version', b: 'other-version' },
+  ],
+  [
     'Y3 an old version that returns does not displace the current one',
     { mode: 'none', a: 'single active', b: 'current active' },
     undefined,

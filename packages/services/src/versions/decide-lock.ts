@@ -47,8 +47,9 @@ export function decideLock(input: LockInput): LockDecision {
   return isLocked ? decideExclusive(input) : decideUnlocked(input)
 }
 
-function decideExclusive({ mode, members, holder }: LockInput): LockDecision {
-  const chosen = chooseHolder(members, holder)
+function decideExclusive(input: LockInput): LockDecision {
+  const { mode, members, holder } = input
+  const chosen = chooseHolder(input)
   if (chosen === undefined) {
     const isIdle = holder !== undefined && !members.some(one => one.isActive)
     return { holder: isIdle ? null : holder, stops: [], waits: waitsOf(members, () => 'superseded') }
@@ -65,9 +66,11 @@ function decideExclusive({ mode, members, holder }: LockInput): LockDecision {
   return { holder: stops.length > 0 ? holder : chosen.id, stops, waits: waitsOf(members, waitOf) }
 }
 
-function chooseHolder(members: readonly LockMember[], holder: LockInput['holder']): LockMember | undefined {
+function chooseHolder({ mode, members, holder }: LockInput): LockMember | undefined {
   const holderFirst = members.toSorted((a, b) => Number(b.id === holder) - Number(a.id === holder))
-  const current = holderFirst.filter(one => one.isCurrent)
+  // An old service that combines this token with another one stays current through that token. It must still give way.
+  const hasSingle = mode === 'single-instance' && members.some(one => one.isCurrent && one.isSingleInstance)
+  const current = holderFirst.filter(one => one.isCurrent && (one.isSingleInstance || !hasSingle))
   return (
     current.find(one => one.isActive) ??
     current.find(one => one.wantsInstance) ??
