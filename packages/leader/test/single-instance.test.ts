@@ -8,6 +8,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import t, { type Test } from 'tap'
+import type { LeaderSettings } from '../src/state/leader-settings.ts'
 import { LeaderWorld } from './support/leader-world.ts'
 import { TOKEN_RECORD } from './support/model-router.ts'
 
@@ -19,10 +20,10 @@ class LockWorld extends LeaderWorld {
   silent: readonly SilentHost[] = []
   #record: TokenRecord | undefined
 
-  static async open(t: Test): Promise<LockWorld> {
+  static async open(t: Test, settings: Partial<LeaderSettings> = {}): Promise<LockWorld> {
     const world = new LockWorld()
     Object.assign(world.scheduler, { findSilentHosts: () => world.silent })
-    await world.start()
+    await world.start(settings)
     t.teardown(() => world.stop())
     return world
   }
@@ -107,6 +108,15 @@ t.test('an old version that a late request names gets no instance', async t => {
   await world.ask(old)
   await world.pass(10_000)
   t.strictSame(world.running, ['2'])
+})
+
+t.test('a version that can never fit is withdrawn, and the old one keeps running', async t => {
+  const world = await LockWorld.open(t, { capacity: { capacity: { cpus: 8, memMb: 100 }, quotas: new Map() } })
+  await world.deploy('1', SINGLE)
+  const { serviceId } = await world.deploy('2', { ...SINGLE, mem: 200 })
+  await world.pass(2_000)
+  t.match(world.view(serviceId)?.summary.successions[0], { kind: 'withdrawn', reason: /can never fit/ })
+  t.strictSame(world.running, ['1'])
 })
 
 t.test('an instance on an unreachable host is replaced only after a release, and stopped if it returns', async t => {

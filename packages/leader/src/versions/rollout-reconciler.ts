@@ -38,7 +38,7 @@ export class RolloutReconciler {
   }
 
   review(service: ManagedService): void {
-    const phase = service.healthyCount > 0 ? 'healthy' : service.requested > 0 ? 'starting' : 'idle'
+    const phase = service.healthyCount > 0 ? 'healthy' : isStarting(service) ? 'starting' : 'idle'
     if (this.#phases.get(service) === phase || !this.#parts.knowledge.isLoaded) return
     this.#phases.set(service, phase)
     this.#parts.successions.showWithdrawals(service)
@@ -87,7 +87,7 @@ export class RolloutReconciler {
     if ([...service.successions.values()].some(({ request }) => request.token === token)) return
     const hasTakenOver = record.takeover?.serviceIds.includes(service.id) === true
     // A service without instances must not be started here, because a write starts nothing.
-    if (!hasTakenOver && (service.requested === 0 || !this.isNewest(sources))) return
+    if (!hasTakenOver && (!isStarting(service) || !this.isNewest(sources))) return
     const lookup = {
       findLive: (name: string) => knowledge.findLive(name),
       findRollout: (name: string) => knowledge.findRollout(name),
@@ -132,4 +132,9 @@ export class RolloutReconciler {
       if (!mustGrow) knowledge.observe(token, { kind: 'serving', etag, serviceId: service.id })
     }
   }
+}
+
+/** A service that was refused has no requested instance, but its start has been tried. */
+function isStarting({ requested, refusal }: ManagedService): boolean {
+  return requested > 0 || refusal !== null
 }
