@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { exampleView, startTestRouter } from '../../router/test/support/started-router.ts'
 
@@ -40,6 +41,26 @@ t.test('a ping with debug returns the service id in a header', async t => {
     'service-description': { version: '1', 'run-as-user': 'alice' },
     'service-state': { result: 'excluded', 'service-id': id },
   })
+})
+
+t.test('a ping of a withdrawn single-instance version fails at once', async t => {
+  const { call, json: get, store } = await startTestRouter(t)
+  for (const version of ['1', '2']) {
+    const body = JSON.stringify({ ...TOKEN, version, 'single-instance': true })
+    await call({ method: 'POST', path: '/token?token=app', body })
+  }
+  const headers = { 'x-waiter-token': 'app', 'x-waiter-timeout': '1' }
+  const serviceId = (await call({ path: '/service-id?latest=true', headers })).text
+  const version = String((await call({ path: '/token?token=app' })).headers.etag)
+  const facts = { predecessorId: '', code: 'crash-loop', reason: 'It exits.', atMs: Date.now() }
+  const withdrawals = [{ token: 'app', version, serviceId, ...facts }]
+  await store.compareAndSet('withdrawals/app', 0, JSON.stringify({ withdrawals }))
+  const ping = async () => (await get({ path: '/waiter-ping?exclude=service-state', headers }))['ping-response']
+  const refused = await eventually(async () => {
+    const response = await ping()
+    return response.result === 'timed-out' ? undefined : response
+  }, 'the router knows the withdrawal')
+  t.match(refused, { status: 503, message: /was withdrawn.*waiter status app/ })
 })
 
 t.test('ejects an instance on request, unless it is unknown or in use', async t => {

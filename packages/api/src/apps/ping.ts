@@ -1,6 +1,14 @@
 import type { RequestError } from '@waiter/auth'
 import { askRouters, debugHeadersOf, requestErrorOf, type ServiceRuntime, visibleDetails } from '@waiter/router'
-import { type DescriptorError, type Discovery, isOfFormerOwner, mergeDefaults } from '@waiter/services'
+import {
+  type Descriptor,
+  type DescriptorError,
+  type Discovery,
+  findWithdrawal,
+  isOfFormerOwner,
+  mergeDefaults,
+  stopsBeforeStart,
+} from '@waiter/services'
 import { addHeaders, answer, type ApiCall, type ApiParts, mayLookInside } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include, text } from '../contract/query.ts'
@@ -72,7 +80,7 @@ async function ping(
   if (!resolution.ok) return refuse({ result: 'descriptor-error', error: requestErrorOf(resolution.error) })
   const descriptor = resolution.value
   const runtime = parts.table.open(descriptor.definition)
-  const result = await pingService(parts, call, runtime, descriptor)
+  const result = refuseWithdrawn(parts, descriptor) ?? (await pingService(parts, call, runtime, descriptor))
   // The token's current owner controls the web pages that its service serves. If a former owner opens such a page, its
   // scripts must not use the visitor's login to read the instance output of the former owner's version.
   const isInherited = discovery !== undefined && isOfFormerOwner(discovery, descriptor.discovery)
@@ -84,6 +92,15 @@ async function ping(
     'service-description': visibleDescription(descriptor.core, isInsider),
     'service-state': hasState ? await agree(parts, runtime, result) : { result: 'excluded', 'service-id': runtime.id },
   })
+}
+
+/** A withdrawn version that must not run beside the last good one gets no instance, so its ping would only time out. */
+function refuseWithdrawn({ options, rollouts }: ApiParts, descriptor: Descriptor): PingResult | undefined {
+  const { token } = findWithdrawal(descriptor, name => rollouts.find(name)) ?? {}
+  const isBarred = descriptor.discovery.records.some(({ record }) => stopsBeforeStart(record, options.services))
+  if (token === undefined || !isBarred) return undefined
+  const message = `This version was withdrawn, so it gets no instance. See: waiter status ${token}`
+  return { result: 'waiter-response', error: { status: 503, message, details: { 'service-id': descriptor.serviceId } } }
 }
 
 /**
