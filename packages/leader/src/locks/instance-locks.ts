@@ -1,4 +1,4 @@
-import type { Millis, ServiceId } from '@waiter/base'
+import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
 import type { SilentHost } from '@waiter/schedulers'
 import {
   decideLock,
@@ -20,6 +20,8 @@ import { LockStore } from './lock-store.ts'
 
 /** A lock that waits for a host is checked at this interval, because a host without services causes no event. */
 const SILENT_CHECK_MS = 1_000
+/** The limit on deleted services that are remembered because an unreachable host may still run them. */
+const DEPARTED_MAX = 10_000
 const NOT_LOADED: StartWait = { message: 'The leader is loading its records.', isTrouble: false }
 
 /** The leader's knowledge of tokens. */
@@ -49,6 +51,8 @@ export class InstanceLocks {
   readonly #located = new Set<string>()
   /** The locks for which a check of the silent hosts is scheduled. */
   readonly #rechecked = new Set<string>()
+  /** The tokens of each deleted service that an unreachable host may still run. */
+  readonly #departed = new BoundedMap<ServiceId, readonly string[]>(DEPARTED_MAX)
   readonly #modes = new WeakMap<TokenRecord, LockInput['mode']>()
   #isReady = false
 
@@ -81,7 +85,10 @@ export class InstanceLocks {
   }
 
   forget(service: ManagedService): void {
-    for (const token of this.#names.get(service) ?? []) this.#leave(service, token)
+    const names = this.#names.get(service) ?? []
+    const hosts = this.#state.scheduler.findSilentHosts?.(({ id }) => id === service.id) ?? []
+    if (hosts.some(({ instances }) => instances === 'some')) this.#departed.setNewest(service.id, names)
+    for (const token of names) this.#leave(service, token)
   }
 
   /**
@@ -223,7 +230,9 @@ export class InstanceLocks {
     if (!isStrict) return { all: [], awaited: [] }
     const ids = new Set<ServiceId | null | undefined>([stored?.holder, ...services.map(({ id }) => id)])
     const isOfToken = (definition: ServiceDefinition): boolean =>
-      ids.has(definition.id) || (isSingleInstance(definition.core) && ownTokenOf(definition) === token)
+      ids.has(definition.id) ||
+      this.#departed.get(definition.id)?.includes(token) ||
+      (isSingleInstance(definition.core) && ownTokenOf(definition) === token)
     const all = this.#state.scheduler.findSilentHosts?.(isOfToken) ?? []
     // The stored holder has at most one instance. So if a reachable host has it, no other host does.
     const isFree = stored === undefined ? !hasRunUnlocked(latest) : stored.holder === null

@@ -38,7 +38,7 @@ export class HostFollower {
    * The CPU and memory of instances that the leader has assigned to this host, but that the host has not reported yet.
    */
   readonly pending: { cpus: number; memMb: number } = { cpus: 0, memMb: 0 }
-  /** The `single-instance` services that this host was asked to start, without a known outcome. */
+  /** The services that this host was asked to start, without a known outcome. */
   readonly unconfirmedStarts: Map<ServiceId, ServiceDefinition> = new Map()
   /** The services that were deleted while this host was unreachable, until the host has deleted them too. */
   readonly unconfirmedDeletions: Map<ServiceId, ServiceDefinition> = new Map()

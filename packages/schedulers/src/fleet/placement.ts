@@ -62,7 +62,7 @@ export class Placement {
     let refusal: WaiterError | undefined
     let missing = count
     do {
-      const followers = this.#candidatesFor(definition.id).filter(follower => !refusing.has(follower))
+      const followers = this.#candidatesFor(definition).filter(follower => !refusing.has(follower))
       const places = this.#choose(followers, definition, missing)
       if (places.length === 0) throw refusal ?? noHost()
       const outcomes = await Promise.allSettled(
@@ -72,7 +72,7 @@ export class Placement {
       for (const [at, outcome] of outcomes.entries()) {
         const place = places[at]
         if (outcome.status === 'fulfilled' || place === undefined) continue
-        const mayHaveStarted = place.follower.unconfirmedStarts.has(definition.id)
+        const mayHaveStarted = mayRunSingle(place.follower, definition)
         if (mayHaveStarted || !mayWorkElsewhere(outcome.reason)) throw outcome.reason
         this.#options.log.warn(
           { err: outcome.reason, serviceId: definition.id, hostId: place.follower.host.hostId },
@@ -94,8 +94,8 @@ export class Placement {
   }
 
   /** A `single-instance` service that a host may have started already is requested from that host again. */
-  #candidatesFor(id: ServiceId): readonly HostFollower[] {
-    const asked = [...this.#options.followers.values()].find(one => one.isReachable && one.unconfirmedStarts.has(id))
+  #candidatesFor(definition: ServiceDefinition): readonly HostFollower[] {
+    const asked = [...this.#options.followers.values()].find(one => one.isReachable && mayRunSingle(one, definition))
     return asked === undefined ? this.#candidates() : [asked]
   }
 
@@ -173,7 +173,7 @@ export class Placement {
     const to = mirror.requested(id) + share
     pending.cpus += cpus
     pending.memMb += memMb
-    if (share > 0 && isSingleInstance(definition.core)) unconfirmedStarts.set(id, definition)
+    if (share > 0) unconfirmedStarts.set(id, definition)
     try {
       if (mirror.has(id)) await host.scheduler.scale(id, to, fence)
       else await host.scheduler.create(definition, share, fence)
@@ -197,6 +197,11 @@ export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
 /** Whether another host might succeed. For example, it may have a user account that this host lacks. */
 function mayWorkElsewhere(error: unknown): error is WaiterError {
   return error instanceof WaiterError && (error.retryable || error.code === 'WTR_NO_ACCOUNT')
+}
+
+/** Whether the host may have started a `single-instance` service without having reported it. */
+function mayRunSingle({ unconfirmedStarts }: HostFollower, { id, core }: ServiceDefinition): boolean {
+  return isSingleInstance(core) && unconfirmedStarts.has(id)
 }
 
 /** Whether the host has answered that it starts nothing. After other errors, it may have carried out the order. */

@@ -48,3 +48,16 @@ t.test('a start whose answer is lost is not repeated on another host', async t =
   await a.cutOff()
   t.strictSame(silent(), ['a some'])
 })
+
+t.test('a host that has not answered a start may run an ordinary service, even after its deletion', async t => {
+  const [a, b] = [new MemoryHost('a'), new MemoryHost('b')]
+  const { fleet, silent } = await openFleet(t, [a, b])
+  a.create = async () => {
+    await a.cutOff()
+    throw schedulerError('WTR_HOST_UNREACHABLE', 'no answer')
+  }
+  await fleet.create(createExampleDefinition('s', 'true'), 1, FENCE)
+  t.ok(b.has('s'))
+  await fleet.delete('s', FENCE)
+  t.strictSame(silent(), ['a some'])
+})
