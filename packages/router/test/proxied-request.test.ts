@@ -742,3 +742,16 @@ t.test('load reports cover the explicit time-outs of open requests', async t => 
   long.targets[0]?.onBackendFree?.()
   t.equal(allowedMs(), 0)
 })
+
+t.test('a queued request whose instance is taken away asks for the service with its token', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  w.request()
+  w.request()
+  w.assign({})
+  t.strictSame(
+    w.table.collectNeeds().map(({ sourceTokens }) => sourceTokens),
+    [[{ token: 'hello', version: 'E-1' }]],
+    'without it, the leader would keep the service after the token is changed or deleted',
+  )
+})

@@ -58,6 +58,7 @@ export async function pingService(
       if (refusal !== undefined) waiter.failed(refusal)
       runtime.armTimer()
       if (waiter.isWaiting && runtime.leases.size === 0) parts.table.need(runtime, descriptor.reference)
+      else runtime.sourceTokens = descriptor.reference
     }
     const outcome = await waiter.outcome
     if (!('slot' in outcome)) return failureResult(runtime, outcome.failure, timeoutMs)

@@ -187,6 +187,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (!this.isWaiting) return
     runtime.armTimer()
     if (runtime.leases.size === 0) this.environment.needService(runtime, descriptor)
+    // If the instances are taken away, the router asks for the service again, and must then name the request's tokens.
+    else runtime.sourceTokens = descriptor.reference
   }
 
   onResponseTrailers(get: HeaderGetter): void {

@@ -87,6 +87,7 @@ export class World {
       isPreauthorized: true,
       discovery: { names: ['hello'] },
       tokens: [{ token: 'hello', version: 'E-1' }],
+      reference: [{ token: 'hello', version: 'E-1' }],
     } as unknown as Descriptor
     this.table.connect({
       noteLoadChange: () => void this.loadNotes++,
