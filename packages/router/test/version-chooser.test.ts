@@ -237,7 +237,7 @@ t.test('a traffic split', async t => {
     let newest = 0
     for (let index = 0; index < count; index++) {
       const picked = choice.splitter?.pick({ get: name => head[name] })
-      if (picked?.value.core.version === '2') newest += 1
+      if (picked?.ok && picked.value.core.version === '2') newest += 1
     }
     return newest / count
   }
@@ -260,6 +260,23 @@ t.test('a traffic split', async t => {
     w.clock.nowMs += 86_400 * SECOND
     w.tell(1, 2)
     t.equal(w.versionOf(choice), '1', 'and the other way round, at any time')
+  })
+
+  await t.test('starts its versions only for a request', async t => {
+    const w = split({})
+    const started: string[] = []
+    const ignore = (): void => undefined
+    const needService = ({ id }: { id: string }): void => void started.push(id)
+    w.table.connect({ needService, followService: ignore, noteLoadChange: ignore, noteReducedUse: ignore })
+    w.tell(1, 1)
+    w.tell(2, 1, [w.state(1, 'ready')])
+    const choice = w.choose()
+    w.clock.nowMs += 60 * SECOND
+    w.tell(2, 0, [w.state(1, 'ready')])
+    w.tell(1, 0)
+    t.strictSame([started, w.wanted], [[], []], 'the idle versions stay stopped')
+    t.equal(share(choice, {}, 1), 1)
+    t.strictSame(started, [w.descriptors[0]!.serviceId])
   })
 
   await t.test('pins a user to a version by a header', async t => {

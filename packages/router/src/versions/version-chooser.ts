@@ -22,6 +22,8 @@ export type { HeaderReader }
 
 /** The limit on the services that are remembered as started. */
 const STARTED_MAX = 10_000
+/** For this long after a request, the cached choice of a traffic split may ask the leader to start its versions. */
+const REQUESTED_MS = 5_000
 
 /**
  * The version chosen for one requester and the tokens that the request names. It is kept up to date while it is cached.
@@ -29,7 +31,7 @@ const STARTED_MAX = 10_000
 export interface Choice {
   resolution: Resolution
   /** If set, the splitter picks the version for each request. */
-  splitter: TrafficSplitter | undefined
+  splitter: { pick(head: HeaderReader): Resolution } | undefined
 }
 
 export interface VersionChooserOptions {
@@ -45,6 +47,8 @@ export interface VersionChooserOptions {
 interface Followed extends Choice {
   readonly rollout: Rollout
   readonly requester: string | undefined
+  /** When a request last caused the choice to be made. Requests that only read the choice do not count. */
+  requestedAtMs: Millis
   timer: NodeJS.Timeout | undefined
 }
 
@@ -93,7 +97,8 @@ export class VersionChooser implements VersionFacts {
     }
     // Subscribe to all candidate versions, because a router knows the health only of services that it subscribes to.
     for (const { serviceId } of rollout.versions) this.#options.table.follow(serviceId)
-    const followed: Followed = { rollout, requester, resolution, splitter: undefined, timer: undefined }
+    const requestedAtMs = this.#options.clocks.nowMs()
+    const followed: Followed = { rollout, requester, requestedAtMs, resolution, splitter: undefined, timer: undefined }
     const delayMs = this.#update(followed)
     if (!isRemembered || !followed.resolution.ok) return followed
     for (const { serviceId } of rollout.versions) {
@@ -210,15 +215,25 @@ export class VersionChooser implements VersionFacts {
     // Token versions carry wall-clock timestamps.
     const wallMs = clocks.wallMs()
     const before = rollout.choose(this, wallMs)
-    this.#announce(followed, before)
+    // A split has no time limit. If its cached choice kept starting the versions, an idle token would never stop.
+    const isIdleSplit = before.partner !== undefined && clocks.nowMs() >= followed.requestedAtMs + REQUESTED_MS
+    if (!isIdleSplit) this.#announce(followed, before)
     // Choose again, because a rollout that was just requested from the leader can change which version serves.
     const state = rollout.choose(this, wallMs)
     const { chosen, newest, partner } = state
     const isFallback = chosen !== rollout.versions[0]
     followed.resolution = this.#permit(chosen, isFallback ? rollout.versions[0]!.serviceId : undefined, requester)
-    followed.splitter = chosen === newest && partner !== undefined ? this.#split(newest, partner, requester) : undefined
+    if (isIdleSplit) followed.splitter = { pick: head => this.#pickAfresh(followed, head) }
+    else followed.splitter = chosen === newest && partner ? this.#split(newest, partner, requester) : undefined
     if (followed.resolution.ok) this.#options.references.note(chosen)
     return Math.min(state.choice.untilMs - wallMs, this.#requests.answerDueAtMs(newest.serviceId) - clocks.nowMs())
+  }
+
+  /** Repeats the choice of a traffic split for a request, which starts the versions that do not run. */
+  #pickAfresh(followed: Followed, head: HeaderReader): Resolution {
+    followed.requestedAtMs = this.#options.clocks.nowMs()
+    this.#arm(followed, this.#update(followed))
+    return followed.splitter?.pick(head) ?? followed.resolution
   }
 
   #arm(followed: Followed, delayMs: Millis): void {
