@@ -25,6 +25,8 @@ export interface FleetLimitOptions extends PlacementOptions {
 export class FleetLimit {
   readonly #options: FleetLimitOptions
   readonly #retries = new Map<ServiceId, CancelTimer>()
+  /** The services that are about to be deleted. A move that is in progress must not start their instances. */
+  readonly deleting: Set<ServiceId> = new Set()
   #isStopped = false
 
   constructor(options: FleetLimitOptions) {
@@ -34,6 +36,7 @@ export class FleetLimit {
   /** Requests `count` more instances, now or when there is room. The caller must have the service's turn. */
   async start(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const { view, placement } = this.#options
+    if (this.deleting.has(definition.id)) return
     const wanted = view.postponed(definition.id) + count
     const startable = this.countStartable(definition, wanted)
     // A service without instances must still be stored on a host.

@@ -27,6 +27,8 @@ import { ServiceMover } from './service-mover.ts'
 
 /** A new leader waits this long for the listings of all hosts. Then it proceeds without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
+/** The limit on the deletions that are kept for an unreachable host which is not known to run those services. */
+const FORGOTTEN_MAX = 10_000
 
 export interface FleetSchedulerOptions {
   /** The scheduler's name. Default `fleet`. */
@@ -202,7 +204,13 @@ export class FleetScheduler implements Scheduler {
   }
 
   async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
+    this.#note(fence)
+    this.#limit.deleting.add(id)
     await this.#inTurn(id, fence, async () => {
+      this.#limit.deleting.delete(id)
+      // An unreachable host may run the service without this leader knowing it.
+      for (const follower of this.#followers.values())
+        if (!follower.isReachable && !follower.mirror.has(id)) this.#deleteOnReturn(follower, id)
       const outcomes = await Promise.allSettled(
         this.#holdersOf(id).map(async follower => await this.#deleteAt(follower, id, fence, reason)),
       )
@@ -334,6 +342,7 @@ export class FleetScheduler implements Scheduler {
       if (!toForget.has(id) || !mirror.has(id)) unconfirmedDeletions.delete(id)
     for (const id of [...mirror.serviceIds]) {
       if (toForget.has(id)) {
+        unconfirmedDeletions.set(id, mirror.find(id)!.definition)
         mirror.forget(id)
         this.#settle(follower, 'delete', async fence => {
           await host.scheduler.delete(id, fence)
@@ -408,8 +417,7 @@ export class FleetScheduler implements Scheduler {
   async #deleteAt(follower: HostFollower, id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     const { host, mirror } = follower
     if (follower.contact === 'given-up') {
-      const ids = this.#forgotten.get(host.hostId) ?? new Set()
-      this.#forgotten.set(host.hostId, ids.add(id))
+      this.#deleteOnReturn(follower, id)
       const definition = mirror.find(id)?.definition
       if (definition !== undefined) follower.unconfirmedDeletions.set(id, definition)
       mirror.forget(id)
@@ -418,6 +426,11 @@ export class FleetScheduler implements Scheduler {
     await this.#requireHeard(follower)
     await host.scheduler.delete(id, fence, reason)
     await this.#reports.until(() => !follower.isReachable || !mirror.has(id))
+  }
+
+  #deleteOnReturn({ host, mirror }: HostFollower, id: ServiceId): void {
+    const ids = this.#forgotten.get(host.hostId) ?? new Set()
+    if (mirror.has(id) || ids.size < FORGOTTEN_MAX) this.#forgotten.set(host.hostId, ids.add(id))
   }
 
   #holdersOf(id: ServiceId): readonly HostFollower[] {

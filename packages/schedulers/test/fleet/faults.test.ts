@@ -283,3 +283,20 @@ t.test('a stopped fleet sends no commands', async test => {
   fleet.stop()
   await test.rejects(fleet.create(SERVICE, 1, FENCE), { code: 'WTR_SCHEDULER_STOPPED' })
 })
+
+t.test('a deletion also reaches a host that the leader has never seen', async test => {
+  const clock = new WarpClock()
+  const hosts = [new MemoryHost('a'), new MemoryHost('b')] as const
+  for (const host of hosts) await host.create(SERVICE, 1, FENCE)
+  await hosts[1].cutOff()
+  const fleet = new FleetScheduler({ clock, limits: LIMITS })
+  test.teardown(() => fleet.stop())
+  fleet.setHosts(hosts)
+  await using view = new SchedulerView(fleet)
+  clock.advance(1_000)
+  await fleet.delete('s', FENCE)
+  hosts[1].restore()
+  clock.advance(1_000)
+  await view.until('the host has listed', () => view.listings > 1)
+  test.notOk(hosts[1].has('s'))
+})

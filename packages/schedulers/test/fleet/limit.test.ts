@@ -145,3 +145,21 @@ t.test('a start waits for the memory of a stopping instance', async t => {
   await clock.advance(STOP_MS)
   t.strictSame(await running(), [1])
 })
+
+t.test('a move that is in progress starts nothing once the service is to be deleted', async t => {
+  const { clock, hosts, lead } = createHosts(t)
+  const [from, to] = hosts.map(({ scheduler }) => scheduler.machine) as [MemoryMachine, MemoryMachine]
+  from.program = { startsAs: () => 'starting', stopMs: () => STOP_MS }
+  let starts = 0
+  to.program = { startsAs: () => 'starting', started: () => void starts++ }
+  const { fleet } = await lead()
+  await fleet.create(createExampleDefinition('s', 'true'), 1, FENCE)
+  for (let failure = 0; failure < 2; failure++) {
+    from.fail(from.running('s')[0]!)
+    await clock.settle()
+  }
+  const deleted = fleet.delete('s', FENCE)
+  await clock.advance(2 * STOP_MS)
+  await deleted
+  t.equal(starts, 0)
+})
