@@ -78,7 +78,9 @@ export class Autoscaler {
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
   earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
-    const isColdStart = last.to === 0 && service.shortage === null && isAskedFor(service, nowMs)
+    // A decision for zero that could not be carried out must not be repeated without a pause.
+    const isAtZero = last.to === 0 && service.requested <= service.pendingRemovals
+    const isColdStart = isAtZero && service.shortage === null && isAskedFor(service, nowMs)
     return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
   }
 
@@ -91,6 +93,7 @@ export class Autoscaler {
   decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis, floor: number): Millis {
     const { scaler, lastDecision: last } = service
     this.#limit.shortenDrains(service, nowMs)
+    if (service.hasOnlyDeletedTokens) return Number.POSITIVE_INFINITY
     if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
     const notBeforeMs = this.earliestDecisionMs(service, last, nowMs)
     if (nowMs < notBeforeMs) return notBeforeMs

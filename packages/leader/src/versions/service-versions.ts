@@ -13,6 +13,7 @@ import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
+import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
@@ -171,6 +172,7 @@ export class ServiceVersions {
   /** Checks whether any token still refers to the service. @returns when the next check is due */
   review(service: ManagedService, nowMs: Millis): Millis {
     this.rollouts.review(service)
+    if (service.hasOnlyDeletedTokens) deleteUnlessServing(service, nowMs)
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
     if (wantsSuccessor(service, nowMs, this.#state.startedAtMs + this.#state.settings.settleMs)) {
@@ -200,6 +202,7 @@ export class ServiceVersions {
   /** Handles a write of a token, or a change of its rollout record. */
   #tokenChanged(token: string): void {
     for (const service of this.#tracker.tokenChanged(token)) {
+      service.hasOnlyDeletedTokens = hasOnlyDeletedTokens(service, this.#knowledge)
       this.#commands.chooseScaling(service)
       this.rollouts.invalidate(service)
       this.#state.touch(service)
@@ -211,6 +214,7 @@ export class ServiceVersions {
   }
 
   #follow(service: ManagedService): void {
+    service.hasOnlyDeletedTokens = hasOnlyDeletedTokens(service, this.#knowledge)
     this.rollouts.invalidate(service)
     this.#tracker.add(service, this.#state.clock.nowMs())
     this.#statusPages.remember(service)
