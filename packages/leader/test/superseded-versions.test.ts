@@ -65,3 +65,42 @@ t.test('the older side of a traffic split keeps its size', async t => {
   await w.pass(10 * MINUTE, MINUTE)
   t.equal(w.count(old.definition), 4)
 })
+
+t.test('the leader pauses between attempts to cancel the start of a superseded version', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1')
+  const { definition, reference } = w.resolve()
+  w.scheduler.startFailure = { exitCode: 1 }
+  let attempts = 0
+  w.scheduler.lower = async () => {
+    if (++attempts > 1_000) throw new Error('the leader spins')
+    return false
+  }
+  w.leader.need(definition, reference)
+  await w.write('2')
+  w.scheduler.startFailure = undefined
+  await w.visit()
+  await w.pass(3 * SECOND, SECOND)
+  void w.leader.delete(w.resolve().serviceId)
+  await w.pass(5 * SECOND, SECOND)
+  t.ok(attempts > 0 && attempts <= 100, `${attempts} attempts`)
+})
+
+t.test('a version that is superseded and written again within a moment can still be withdrawn', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1')
+  await w.visit()
+  w.scheduler.isHealthyAtOnce = false
+  for (const version of ['2', '3', '2']) {
+    await w.write(version)
+    const { definition, reference } = w.resolve()
+    w.leader.need(definition, reference)
+    await w.pass(100, 100)
+  }
+  const { serviceId } = w.resolve()
+  for (let failure = 0; failure < 2; failure++) {
+    w.scheduler.setState(w.scheduler.running(serviceId)[0]!.instanceId, 'failed', { exitCode: 1 })
+    await w.pass(SECOND, SECOND)
+  }
+  t.ok(await w.store.get('withdrawals/shop'))
+})

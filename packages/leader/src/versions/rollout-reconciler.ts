@@ -84,7 +84,9 @@ export class RolloutReconciler {
     const { token, record } = changed
     if (record.withdrawn.some(({ serviceId }) => serviceId === service.id)) return
     if (!mayGoBack(record, this.#state.options.services, this.#state.clock.wallMs())) return
-    if ([...service.successions.values()].some(({ request }) => request.token === token)) return
+    // A succession of an earlier write does not count. It is left over if the token has moved on and come back.
+    const { etags } = record.latest
+    if ([...service.successions.values()].some(({ request }) => etags.includes(request.version))) return
     const hasTakenOver = record.takeover?.serviceIds.includes(service.id) === true
     // A service without instances must not be started here, because a write starts nothing.
     if (!hasTakenOver && (!isStarting(service) || !this.isNewest(sources))) return
