@@ -61,7 +61,10 @@ export class Placement {
     const refusing = new Set<HostFollower>()
     let refusal: WaiterError | undefined
     let missing = count
+    let refusedBefore: number
+    // Repeat after every refusal, even if no instance is missing: some host must store a service without instances.
     do {
+      refusedBefore = refusing.size
       const followers = this.#candidatesFor(definition).filter(follower => !refusing.has(follower))
       const places = this.#choose(followers, definition, missing)
       if (places.length === 0) throw refusal ?? noHost()
@@ -82,7 +85,7 @@ export class Placement {
         refusing.add(place.follower)
         missing += place.share
       }
-    } while (missing > 0)
+    } while (refusing.size > refusedBefore)
   }
 
   /** Lowers a host's requested count without stopping any instance. @returns by how much it was lowered */

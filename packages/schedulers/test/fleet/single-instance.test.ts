@@ -61,3 +61,13 @@ t.test('a host that has not answered a start may run an ordinary service, even a
   await fleet.delete('s', FENCE)
   t.strictSame(silent(), ['a some'])
 })
+
+t.test('a service that waits for its first instance is stored on a host, or refused', async t => {
+  const [a, b] = [new MemoryHost('a'), new MemoryHost('b')]
+  const { fleet } = await openFleet(t, [a, b])
+  for (const host of [a, b]) host.refusal = 'WTR_NO_ACCOUNT'
+  await t.rejects(fleet.create(SINGLE, 0, FENCE), { code: 'WTR_NO_ACCOUNT' })
+  b.refusal = undefined
+  await fleet.create(SINGLE, 0, FENCE)
+  t.ok(b.has('s'))
+})
