@@ -381,3 +381,15 @@ t.test('a version that has taken over keeps its requests while it is idle, but n
   w.tell(2, 0)
   t.equal(w.versionOf(choice), '1')
 })
+
+t.test('a write that returns to a version which still fails to start leaves requests at the good one', async t => {
+  const w = world(t, [{}, {}])
+  const { definition, serviceId } = w.descriptors[1]!
+  const summary = { ...summaryOf(0, []), problem: { key: 'bad-startup-command', message: 'It exits', details: {} } }
+  w.table.applyAssignment({ isFull: false, upserts: [{ definition, leases: [], summary }], removals: [] })
+  t.equal(w.versionOf(w.choose()), '1')
+  t.ok(
+    w.references.collect(false).some(row => row.serviceId === serviceId),
+    'the leader learns of the write',
+  )
+})

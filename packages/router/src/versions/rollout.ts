@@ -6,6 +6,7 @@ import {
   formerVersions,
   isOfFormerOwner,
   latestUpdateMs,
+  mayGoBack,
   mayServeInPlaceOf,
   mayStandIn,
   type ResolveInput,
@@ -26,6 +27,8 @@ export interface VersionFacts {
   isScaledToZero(serviceId: ServiceId): boolean
   /** Checks whether a version has taken over, and lacks a healthy instance only because it was idle or stopped. */
   isResting(version: Descriptor): boolean
+  /** Checks whether a service cannot start, and the leader is not judging it. */
+  isFailingUnjudged(serviceId: ServiceId): boolean
   isWithdrawn(version: Descriptor): boolean
   /** Checks whether the newest version is still scaling up to take over from its predecessor. */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
@@ -52,6 +55,11 @@ export class Rollout {
   readonly versions: readonly Descriptor[]
   /** The token change that created the newest version. */
   readonly newestChange: SourceToken | undefined
+  /**
+   * Checks whether a write has returned to a version that is still failing to start. It is passed over until the leader judges
+   * it again, because its requests would fail at once.
+   */
+  readonly isPassedOver: () => boolean
   readonly #fallbackUntilMs: number
   readonly #roles: ReadonlyMap<Descriptor, Role>
 
@@ -59,8 +67,9 @@ export class Rollout {
     latest: Descriptor,
     former: ReadonlyMap<Descriptor, Role>,
     newestChange: SourceToken | undefined,
-    fallbackUntilMs: number,
+    { fallbackUntilMs, isPassedOver }: { fallbackUntilMs: number; isPassedOver: () => boolean },
   ) {
+    this.isPassedOver = isPassedOver
     this.versions = [latest, ...former.keys()]
     this.newestChange = newestChange
     this.#fallbackUntilMs = fallbackUntilMs
@@ -75,7 +84,12 @@ export class Rollout {
     const periodSecs = fallbackPeriodSecs(latest, input)
     // While a token splits traffic between two versions, the older one may serve without a time limit.
     const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
-    if (nowMs >= untilMs && !facts.isWithdrawn(latest)) return undefined
+    const hasWayBack = ({ token }: SourceToken): boolean => {
+      const record = facts.findRollout(token)
+      return record !== undefined && mayGoBack(record, input.config, nowMs)
+    }
+    const isPassedOver = (): boolean => facts.isFailingUnjudged(latest.serviceId) && latest.tokens.some(hasWayBack)
+    if (nowMs >= untilMs && !facts.isWithdrawn(latest) && !isPassedOver()) return undefined
     const history = [...formerVersions(latest, input)]
     const former = new Map<Descriptor, Role>()
     for (const { descriptor } of history) {
@@ -88,12 +102,14 @@ export class Rollout {
         former.set(descriptor, 'fallback')
       newestChange ??= source
     }
-    return former.size === 0 ? undefined : new Rollout(latest, former, newestChange, untilMs)
+    return former.size === 0
+      ? undefined
+      : new Rollout(latest, former, newestChange, { fallbackUntilMs: untilMs, isPassedOver })
   }
 
   /** Chooses a version from the current facts. */
   choose(facts: VersionFacts, nowMs: number): RolloutState {
-    const withdrawnIds = new Set<ServiceId>()
+    const withdrawnIds = new Set<ServiceId>(this.isPassedOver() ? [this.versions[0]!.serviceId] : [])
     const states = this.versions.map(version => {
       // An older version with the same service id as a rolled-back (withdrawn) version counts as rolled back too.
       const isWithdrawn = withdrawnIds.has(version.serviceId) || facts.isWithdrawn(version)

@@ -163,6 +163,11 @@ export class VersionChooser implements VersionFacts {
     return summary?.requested === 0 && summary.problem === null
   }
 
+  isFailingUnjudged(serviceId: ServiceId): boolean {
+    const summary = this.#summaryOf(serviceId)
+    return Boolean(summary?.problem) && summary?.healthy === 0 && summary.successions.length === 0
+  }
+
   isResting(version: Descriptor): boolean {
     const { serviceId } = version
     const summary = this.#summaryOf(serviceId)
@@ -226,6 +231,8 @@ export class VersionChooser implements VersionFacts {
     if (isIdleSplit) followed.splitter = { pick: head => this.#pickAfresh(followed, head) }
     else followed.splitter = chosen === newest && partner ? this.#split(newest, partner, requester) : undefined
     if (followed.resolution.ok) this.#options.references.note(chosen)
+    // The reference to the newest write makes the leader judge the version.
+    if (rollout.isPassedOver()) this.#options.references.note(rollout.versions[0]!)
     return Math.min(state.choice.untilMs - wallMs, this.#requests.answerDueAtMs(newest.serviceId) - clocks.nowMs())
   }
 
