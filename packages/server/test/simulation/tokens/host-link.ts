@@ -82,13 +82,13 @@ export class HostLink implements FleetHost {
       name: 'simulated',
       watch: signal => this.#watch(signal),
       create: async (definition, count) => {
-        if (count > 0) world.checks.orderedStart(definition, process, term)
+        if (count > 0) world.checks.orderedStart(definition, process, term, 'fleet')
         await this.#order(host => host.create(definition, count))
       },
       scale: async (id, to) => {
         const service = machine.services.get(id)
         if (service !== undefined && to > service.requested)
-          world.checks.orderedStart(service.definition, process, term)
+          world.checks.orderedStart(service.definition, process, term, 'fleet')
         await this.#order(host => host.scale(id, to))
       },
       lower: (id, to) => this.#order<boolean>(host => host.lower(id, to)),

@@ -22,7 +22,8 @@ for (let seed = first; seed < first + count; seed++) {
   const lines: string[] = []
   const trace = values.trace ? (line: string) => void lines.push(line) : undefined
   const { counts, violation, faults } = await simulateTokens({ seed, tokens, trace, mutant: planted })
-  for (const line of lines) say(line)
+  // Of several seeds, only those with a violation are traced.
+  if (count === 1 || violation !== undefined) for (const line of lines) say(line)
   for (const [key, value] of Object.entries(counts)) sums[key] = (sums[key] ?? 0) + value
   if (violation === undefined) continue
   violatingSeeds.push(seed)
@@ -57,5 +58,5 @@ function parseOptions() {
 }
 
 function findMutant(mutant: TokenMutant) {
-  return findFirstFailure(MUTANT_SEEDS_MAX, seed => simulateTokens({ seed, tokens, mutant }), mutant.shownBy)
+  return findFirstFailure(MUTANT_SEEDS_MAX, seed => simulateTokens({ seed, mutant }), mutant.shownBy)
 }

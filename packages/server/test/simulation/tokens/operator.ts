@@ -84,7 +84,7 @@ export class Operator {
       return
     }
     this.#world.checks.calling(this.token, 1)
-    router.send({ ...request, query: `token=${this.token}` }, ({ status, text = '' }) => {
+    router.send({ ...request, query: `token=${this.token}&${request.query ?? ''}` }, ({ status, text = '' }) => {
       this.#world.checks.calling(this.token, -1)
       this.#world.note(`${action} of ${this.token} at ${router.id}: ${status} ${status === 200 ? '' : text}`)
       if (status === 400 || status === 500) this.#world.checks.refusedCall(`${action} of ${this.token}`, status, text)
@@ -96,7 +96,10 @@ export class Operator {
     const present = this.#world.checks.tokens.editableOf(this.token)
     const write = (body: Body): ClientRequest => ({ method: 'POST', path: '/token', body })
     if (action === 'good' || action === 'broken' || action === 'failing') return write(this.#nextVersion(action))
-    if (present === undefined) return write(this.#nextVersion('good'))
+    if (present === undefined)
+      return this.#world.happens(200)
+        ? { method: 'DELETE', path: '/token', query: 'hard-delete=true' }
+        : write(this.#nextVersion('good'))
     switch (action) {
       case 'many broken':
       case 'many splits':

@@ -52,8 +52,12 @@ export class SimInstance {
     return this.ending === undefined
   }
 
+  get isStopping(): boolean {
+    return this.ending !== undefined
+  }
+
   get isFailing(): boolean {
-    return this.ending === 'failed' && this.record.endedAtMs === null
+    return this.ending === 'failed'
   }
 
   get isListening(): boolean {
@@ -144,12 +148,13 @@ export class SimMachine {
     const service = this.services.get(serviceId)
     const instance = service?.running.get(instanceId)
     if (service === undefined || instance === undefined) return { kind: 'no-such-instance' }
+    const hasEnded = instance.record.endedAtMs !== null
     if (instance.isActive) {
       this.#stop(service, instance, 'killed', graceMs)
       this.#request(service, Math.max(0, service.requested - 1))
     }
     await instance.exited.promise
-    return { kind: 'killed' }
+    return { kind: hasEnded ? 'no-such-instance' : 'killed' }
   }
 
   async delete(id: ServiceId): Promise<void> {
@@ -176,11 +181,13 @@ export class SimMachine {
     this.#reconcile(service)
   }
 
-  /** Makes an instance fail. One that hangs takes time to stop; one that crashes ends at once. */
-  fail(instance: SimInstance, how: 'crashes' | 'hangs'): void {
+  /** Makes an instance fail. After a crash, its child processes may take time to stop. */
+  fail(instance: SimInstance, how: 'crashes' | 'hangs' | 'leaves children'): void {
     const service = this.services.get(instance.record.serviceId)
     if (service === undefined || !instance.isActive) return
-    this.#stop(service, instance, 'failed', how === 'hangs' ? STOP_MS_MAX : 0)
+    this.#stop(service, instance, 'failed', how === 'crashes' ? 0 : STOP_MS_MAX)
+    this.#publish({ kind: 'service', ...describeRequest(service) })
+    if (how !== 'hangs') this.#reportEnd(service, instance)
     applyFailure(service, instance as never, this.#nowMs)
     this.#reconcile(service)
   }
@@ -248,21 +255,27 @@ export class SimMachine {
   #stop(service: Service, instance: SimInstance, state: 'killed' | 'failed', graceMs: number): void {
     const { clock } = this.process
     instance.ending = state
-    const report = (): void => {
-      const failure = state === 'failed' && { exitCode: 1, message: 'Exited with code 1' }
-      instance.record = { ...instance.record, state, endedAtMs: clock.wallMs(), ...failure }
-      applyEnded(service, instance.record)
+    const finish = (): void => {
+      this.#reportEnd(service, instance)
       service.running.delete(instance.record.instanceId)
-      this.#publish({ kind: 'instance', instance: instance.record })
       this.#request(service, service.requested)
       instance.exited.resolve()
     }
-    const isHasty = this.#world.mutant?.confirmsEndAtSignal?.(instance.definition) === true
-    if (isHasty) clock.soon(report)
+    const isHasty = this.#world.mutant?.confirmsEndAtSignal === true
+    if (isHasty) clock.soon(finish)
     clock.schedule(Math.min(graceMs, this.#world.random.below(STOP_MS_MAX)), () => {
       this.#world.ended(instance)
-      if (!isHasty) report()
+      if (!isHasty) finish()
     })
+  }
+
+  #reportEnd(service: Service, instance: SimInstance): void {
+    const { record, ending: state = 'failed' } = instance
+    if (record.endedAtMs !== null) return
+    const failure = state === 'failed' && { exitCode: 1, message: 'Exited with code 1' }
+    instance.record = { ...record, state, endedAtMs: this.process.clock.wallMs(), ...failure }
+    applyEnded(service, instance.record)
+    this.#publish({ kind: 'instance', instance: instance.record })
   }
 
   #publish(event: SchedulerEvent): void {

@@ -13,7 +13,7 @@ import { virtualizeGlobals } from './virtual-globals.ts'
 export interface TokenSimulationOptions {
   readonly seed: number
   readonly mutant?: TokenMutant | undefined
-  /** The tokens to simulate. Default: all of `TOKENS`. */
+  /** The tokens to simulate. Default: the token of the planted bug, or else all of `TOKENS`. */
   readonly tokens?: readonly string[] | undefined
   readonly trace?: ((line: string) => void) | undefined
   /** Computes a digest of everything that happens, to compare two runs. */
@@ -36,7 +36,8 @@ const COLLECTION_MS_MAX = 150_000
 
 /** Runs one seed: writes, requests and faults, then the repair, an idle time, and a last bad write to each token. */
 export async function simulateTokens(options: TokenSimulationOptions): Promise<TokenSimulationResult> {
-  const { seed, mutant, trace, tokens = Object.keys(TOKENS), hasDigest = false } = options
+  const { seed, mutant, trace, hasDigest = false } = options
+  const tokens = options.tokens ?? (mutant === undefined ? Object.keys(TOKENS) : [mutant.token])
   const draw = createPrng(seed * 7 + 2)
   const faults = TOKEN_FAULT_KINDS.filter(() => draw.below(3) === 0)
   const world = new TokenWorld({ seed, routers: 2 + draw.below(2), isFleet: draw.below(4) > 0, mutant, trace })
@@ -92,8 +93,9 @@ async function requireRest(world: TokenWorld, tokens: readonly string[]): Promis
 function findUnrest({ checks, instances, machines }: TokenWorld, token: string): Violation | undefined {
   const life = checks.tokens.find(token)
   const running = [...instances.values()].filter(({ program }) => program.token === token)
-  const isAlwaysOn = life?.record?.['always-on'] === true && life.record.maintenance === undefined
-  if (isAlwaysOn) {
+  if (life?.record?.['always-on'] === true) {
+    // Maintenance starts nothing and stops nothing.
+    if (life.record.maintenance !== undefined) return undefined
     const isDown = life.goodSinceMs !== undefined && !running.some(({ isListening }) => isListening)
     return isDown ? new Violation('always on', `${token} has no healthy instance`) : undefined
   }

@@ -27,8 +27,6 @@ export class TokenChecks {
   readonly #world: TokenWorld
   readonly #open = new Map<string, number>()
   readonly #calling = new Map<string, number>()
-  /** When a request or an API call for each token last ended. */
-  readonly #usedAtMs = new Map<string, number>()
   /** When the leader was last unable to reach each host. */
   readonly #awayAtMs = new Map<SimMachine, number>()
   /** The hosts that each service's instances are exempt on (T3). */
@@ -73,7 +71,6 @@ export class TokenChecks {
   calling(token: string, change: 1 | -1): void {
     if (change === 1) this.calls += 1
     this.#calling.set(token, this.openCalls(token) + change)
-    this.#usedAtMs.set(token, this.#world.time.nowMs)
   }
 
   refusedCall(call: string, status: number, text: string): void {
@@ -92,12 +89,19 @@ export class TokenChecks {
     this.#open.set(token, this.openRequests(token) + 1)
     return ({ status, program, text = '' }) => {
       this.#open.set(token, this.openRequests(token) - 1)
-      this.#usedAtMs.set(token, time.nowMs)
       if (program !== undefined) return this.tokens.served(program)
       // A crashed router or instance ends its requests, and maintenance refuses them on purpose.
-      const isExcused = status === 0 || status === 502 || text.includes('Back soon')
-      if (isOwed && !isExcused && this.tokens.find(token) === life)
-        this.fail('good version', `${router.id} answers ${status} for ${token}, asked at ${arrivedAtMs}: ${text}`)
+      const { record, maintenanceAtMs } = life ?? {}
+      const isPaused =
+        record?.maintenance !== undefined ||
+        (maintenanceAtMs !== undefined && !this.#knows(router.process, maintenanceAtMs))
+      const isExcused = status === 0 || status === 502 || isPaused
+      if (!isOwed || isExcused) return
+      // A router that deletes a token refuses its waiting requests before the log of tokens has seen the write.
+      time.after(0, () => {
+        if (this.tokens.find(token) === life)
+          this.fail('good version', `${router.id} answers ${status} for ${token}, asked at ${arrivedAtMs}: ${text}`)
+      })
     }
   }
 
@@ -108,15 +112,15 @@ export class TokenChecks {
 
   // -- T2: deleted tokens ----------------------------------------------------------------------------------------------
 
-  /** A leader tells a host to run more instances of a service. */
-  orderedStart(definition: ServiceDefinition, leader: SimProcess, term: Term): void {
+  /** A leader asks for more instances of a service. Its fleet scheduler may also move a failed one to another host. */
+  orderedStart(definition: ServiceDefinition, leader: SimProcess, term: Term, by: 'leader' | 'fleet'): void {
     const { token } = programOf(definition)
     const life = this.tokens.find(token)
     if (life === undefined || life.record !== undefined || term !== this.#world.newest?.term) return
-    if (!this.#knows(leader, life.sinceMs) || this.openRequests(token) > 0) return
+    if (!this.#knows(leader, life.sinceMs) || (by === 'fleet' && this.openRequests(token) > 0)) return
     this.fail(
       'deleted',
-      `term ${term} starts "${definition.effective.cmd}", whose token was deleted at ${life.sinceMs}`,
+      `the ${by} of term ${term} starts "${definition.effective.cmd}", whose token was deleted at ${life.sinceMs}`,
     )
   }
 

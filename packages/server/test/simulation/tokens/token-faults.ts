@@ -44,8 +44,10 @@ export class TokenFaults extends FaultInjector<TokenFaultKind> {
         world.pick(world.machines)?.endWatches()
         return
       case 'instance-death':
+        instance?.machine.fail(instance, world.happens(500) ? 'crashes' : 'leaves children')
+        return
       case 'instance-hang':
-        instance?.machine.fail(instance, kind === 'instance-death' ? 'crashes' : 'hangs')
+        instance?.machine.fail(instance, 'hangs')
         return
       case 'silent-host':
         if (world.machines.length > 1) this.isolate(instance?.machine.name, SILENCE_MS_MAX)

@@ -10,8 +10,8 @@ export interface TokenLife {
   readonly sinceMs: number
   /** When a good version first answered a request as the token's latest version, outside a split. */
   goodSinceMs: number | undefined
-  /** The store version of the latest write. */
-  version: number
+  /** When a write last followed one that had `maintenance`. */
+  maintenanceAtMs?: number
 }
 
 /** Follows the committed writes of tokens, without delay and independently of any node. */
@@ -44,13 +44,14 @@ export class TokenLog {
     const { store, time } = this.#world
     for await (const change of store.watch(STORE_PREFIXES.tokens, new AbortController().signal)) {
       if (change.kind !== 'put') continue
-      const { key, value, version } = change.entry
+      const { key, value } = change.entry
       const token = key.slice(STORE_PREFIXES.tokens.length)
       const stored = JSON.parse(value) as TokenRecord
       const record = stored.deleted === true ? undefined : stored
       const life = this.find(token)
-      if (life?.record !== undefined && record !== undefined) Object.assign(life, { record, version })
-      else this.#lives.set(token, { record, version, sinceMs: time.nowMs, goodSinceMs: undefined })
+      if (life?.record?.maintenance !== undefined) life.maintenanceAtMs = time.nowMs
+      if (life?.record !== undefined && record !== undefined) life.record = record
+      else this.#lives.set(token, { record, sinceMs: time.nowMs, goodSinceMs: undefined })
       const extras = JSON.stringify([stored['traffic-split'], stored.maintenance, stored['single-instance']])
       this.#world.note(`stored ${record === undefined ? `the deletion of ${token}` : `"${record.cmd}" ${extras}`}`)
     }

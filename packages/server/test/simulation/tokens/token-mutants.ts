@@ -1,4 +1,4 @@
-import type { ServiceDefinition } from '@waiter/services'
+import { LOCK_PREFIX, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 
 /** A bug that is planted at a boundary of the scenario `tokens`, to prove that a check detects it. */
@@ -7,10 +7,86 @@ export interface TokenMutant {
   readonly story: string
   /** The check that must detect it. Other failures do not count. */
   readonly shownBy: string
+  /** The token of `TOKENS` that shows it. The search simulates only this one. */
+  readonly token: string
   /** Changes what leaders read from the store and write to it. */
   readonly leaderStore?: (store: KeyValueStore) => KeyValueStore
-  /** Returns true if hosts report the end of this service's instances as soon as they have signalled them. */
-  readonly confirmsEndAtSignal?: (definition: ServiceDefinition) => boolean
+  /** Hosts report the end of an instance as soon as they have signalled it. */
+  readonly confirmsEndAtSignal?: boolean
 }
 
-export const TOKEN_MUTANTS: readonly TokenMutant[] = []
+export const TOKEN_MUTANTS: readonly TokenMutant[] = [
+  {
+    name: 'no-rollout-record',
+    shownBy: 'good version',
+    token: 'plain',
+    story: 'The leader does not store rollout records, so only the history remembers the last good version.',
+    leaderStore: store => withoutWrites(store, STORE_PREFIXES.rollouts),
+  },
+  {
+    name: 'deletion-unseen',
+    shownBy: 'deleted',
+    token: 'always',
+    story: 'The leader takes a deleted token for a live one.',
+    leaderStore: store => withTokensChanged(store, { deleted: false }),
+  },
+  {
+    name: 'stopping-not-counted',
+    shownBy: 'max-instances',
+    token: 'limited',
+    story: 'Instances that are stopping do not count towards max-instances.',
+    confirmsEndAtSignal: true,
+  },
+  {
+    name: 'end-not-awaited',
+    shownBy: 'single-instance',
+    token: 'single',
+    story: 'The next single instance starts while the previous one is stopping.',
+    confirmsEndAtSignal: true,
+  },
+  {
+    name: 'lock-never-stored',
+    shownBy: 'answered',
+    token: 'single',
+    story: 'The leader waits for ever until a lock is stored.',
+    leaderStore: store => ({
+      ...store,
+      compareAndSet: (key, ...rest) =>
+        key.startsWith(LOCK_PREFIX) ? new Promise(() => undefined) : store.compareAndSet(key, ...rest),
+    }),
+  },
+  {
+    name: 'always-on-paused',
+    shownBy: 'always on',
+    token: 'always',
+    story: 'The leader believes that an always-on token is in maintenance, and so never starts it by itself.',
+    leaderStore: store => withTokensChanged(store, { maintenance: { message: 'Paused' } }),
+  },
+]
+
+/** Acknowledges the writes below a prefix without storing them. */
+function withoutWrites(store: KeyValueStore, prefix: string): KeyValueStore {
+  return {
+    ...store,
+    compareAndSet: async (key, expected, value) =>
+      key.startsWith(prefix)
+        ? { kind: 'written', version: expected + 1 }
+        : await store.compareAndSet(key, expected, value),
+  }
+}
+
+/** Overrides some keys of every token that a watch delivers. */
+function withTokensChanged(store: KeyValueStore, changes: Record<string, unknown>): KeyValueStore {
+  return {
+    ...store,
+    watch: async function* (prefix, signal) {
+      for await (const change of store.watch(prefix, signal)) {
+        if (change.kind !== 'put' || prefix !== STORE_PREFIXES.tokens) yield change
+        else {
+          const value = JSON.stringify({ ...JSON.parse(change.entry.value), ...changes })
+          yield { ...change, entry: { ...change.entry, value } }
+        }
+      }
+    },
+  }
+}

@@ -5,6 +5,7 @@ import { FleetScheduler } from '@waiter/schedulers'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type LeaderParts, SimCluster } from '../sim-cluster.ts'
 import { SETTINGS, type SimControl } from '../sim-control.ts'
+import type { SimProcess } from '../sim-time.ts'
 import { HostLink, serveMachine } from './host-link.ts'
 import { type SimInstance, SimMachine } from './sim-machine.ts'
 import { TokenChecks } from './token-checks.ts'
@@ -71,11 +72,26 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     const links = this.machines.map(machine => new HostLink(this, machine, process, term))
     const fleet = new FleetScheduler({ clock, log })
     fleet.setHosts(links)
+    this.#watchStarts(fleet, process, term)
     if (term > (this.newest?.term ?? 0)) this.newest = { term, control, links, startedAtMs: this.time.nowMs }
     this.note(`${control.name} leads in term ${term}`)
     const store = this.mutant?.leaderStore?.(this.store) ?? this.store
     const { services } = this
     return { scheduler: fleet, store, services, settings: LEADER_SETTINGS, clock, log, stop: () => fleet.stop() }
+  }
+
+  /** Shows the checks the leader's own orders. The hosts also get those that the fleet scheduler makes by itself. */
+  #watchStarts(fleet: FleetScheduler, leader: SimProcess, term: Term): void {
+    const [create, scale] = [fleet.create.bind(fleet), fleet.scale.bind(fleet)]
+    fleet.create = (definition, count, fence) => {
+      if (count > 0) this.checks.orderedStart(definition, leader, term, 'leader')
+      return create(definition, count, fence)
+    }
+    fleet.scale = (id, to, fence) => {
+      const [service] = this.machines.flatMap(({ services }) => services.get(id) ?? [])
+      if (service !== undefined) this.checks.orderedStart(service.definition, leader, term, 'leader')
+      return scale(id, to, fence)
+    }
   }
 
   /** The routers that take requests. */
