@@ -3,7 +3,6 @@ import type { SourceToken } from '@waiter/protocol'
 import { findFallbackId, mayGoBack, RAW_SERVICE_ID_PREFIX, type RolloutRecord } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { StalenessTracker } from './staleness-tracker.ts'
 import type { SuccessionController } from './succession-controller.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
@@ -13,7 +12,6 @@ const POSTPONED_MAX = 1_000
 export interface RolloutReconcilerParts {
   readonly knowledge: TokenKnowledge
   readonly successions: SuccessionController
-  readonly tracker: StalenessTracker
 }
 
 /**

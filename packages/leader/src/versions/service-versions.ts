@@ -72,7 +72,6 @@ export class ServiceVersions {
     this.rollouts = new RolloutReconciler(state, {
       knowledge: this.#knowledge,
       successions: this.successions,
-      tracker: this.#tracker,
     })
   }
 
