@@ -36,7 +36,6 @@ export type {
   Refusal,
   RenderError,
 } from './proxy-server.ts'
-export { isEventStream } from './relay/relay.ts'
 export type { UpstreamTls } from './sockets/upstream-socket.ts'
 export { type Clock, systemClock } from './time/clock.ts'
 export { Certificate, type CertificatePem, loadCertificate, type TlsVersion } from './tls/certificate.ts'

@@ -1,10 +1,10 @@
+import { isEventStream } from '@waiter/base'
 import type { ForwardTarget } from '../contract/exchange.ts'
 import type { AbandonedOutcome, ClientPhase, FailureReason, NotSentReason, Outcome } from '../contract/outcome.ts'
 import type { EngineContext } from '../engine/engine-context.ts'
 import { ErrorCode, type HeaderField } from '../h2/index.ts'
 import { UNREACHABLE } from '../sockets/upstream-socket.ts'
 import { getterOver } from './fields.ts'
-import { isGrpcContentType } from './request-fields.ts'
 import type {
   RelayBodySink,
   RelayClient,
@@ -17,15 +17,6 @@ import type {
 import { Tunnel, type TunnelEnd } from './tunnel.ts'
 
 const IDEMPOTENT_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE', 'TRACE'])
-
-/** The content types of event streams: server-sent events, camera images and message streams. */
-const EVENT_STREAM_TYPE =
-  /^(?:text\/event-stream|multipart\/x-mixed-replace|application\/(?:grpc-web(?:-text)?|connect|(?:x-)?ndjson|jsonl|json-seq|stream\+json))(?:$|[+;\s])/i
-
-/** Whether a response of this type may be idle for a long time without being stuck. */
-export function isEventStream(contentType: string | undefined): boolean {
-  return contentType !== undefined && (EVENT_STREAM_TYPE.test(contentType) || isGrpcContentType(contentType))
-}
 
 /**
  * How long to wait for the backend's `100 Continue`. A server that supports `Expect` responds immediately. With other

@@ -1,6 +1,6 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
-import type { InstanceId } from '@waiter/base'
-import { type BackendProtocol, type ForwardTarget, type HeaderGetter, isEventStream, type Outcome } from '@waiter/proxy'
+import { type InstanceId, isEventStream } from '@waiter/base'
+import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
