@@ -7,7 +7,7 @@ const [kind, name, ...options] = process.argv.slice(2)
 const tools = TOOLS[kind]
 if (!Object.hasOwn(tools, name)) {
   const isAsking = name === undefined || name === '--help'
-  const lines = Object.entries(tools).map(([name, [, purpose]]) => `  ${name.padEnd(14)}${purpose}`)
+  const lines = Object.entries(tools).map(([name, [, purpose]]) => `  ${name.padEnd(16)} ${purpose}`)
   const usage = [`Usage: npm run ${kind} -- NAME [OPTIONS]`, ...lines].join('\n')
   if (isAsking) console.log(usage)
   else console.error(`npm run ${kind}: unknown name "${name}"\n${usage}`)
