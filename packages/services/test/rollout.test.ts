@@ -235,7 +235,7 @@ expectAll("RO8 the token's settings can forbid a withdrawal", [
       .fails(),
     '2<1 !s2',
   ],
-  ['the settings that update like single-instance', good().write('2', RECIPE).fails(), '2<1 !s2'],
+  ['one instance without a fallback period', good().write('2', RECIPE).fails(), '2<1'],
 ])
 
 const afterGap = good().recording(false)

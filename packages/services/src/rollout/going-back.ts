@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import { profileParameters } from '../description/effective-description.ts'
-import { stopsBeforeStart } from '../description/single-instance.ts'
+import { isSingleInstance } from '../description/single-instance.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import { isSettled, type RolloutRecord, splitsTraffic } from './rollout-record.ts'
@@ -17,7 +17,7 @@ export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: 
 export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): boolean {
   const metadata = computeTokenMetadata(write, config)
   if (!metadata['withdraw-bad-versions']) return false
-  return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || stopsBeforeStart(write, config)
+  return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || isSingleInstance(write)
 }
 
 /** Returns true if the earlier write admits somebody whom the later one does not. */
