@@ -18,7 +18,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   impatient: 3,
   'no-fence': 37,
   'any-term': 2,
-  'struck-off-is-believed': 54,
+  'struck-off-is-believed': 392,
   'silence-is-health': 22,
   'endless-wait': 4,
   'no-final-report': 12,
