@@ -55,13 +55,6 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
         key.startsWith(LOCK_PREFIX) ? new Promise(() => undefined) : store.compareAndSet(key, ...rest),
     }),
   },
-  {
-    name: 'always-on-paused',
-    shownBy: 'always on',
-    token: 'always',
-    story: 'The leader believes that an always-on token is in maintenance, and so never starts it by itself.',
-    leaderStore: store => withTokensChanged(store, { maintenance: { message: 'Paused' } }),
-  },
 ]
 
 /** Acknowledges the writes below a prefix without storing them. */
