@@ -195,3 +195,20 @@ t.test('a withdrawn version shows its output while other instances still start',
     'no database',
   ])
 })
+
+t.test('a restart does not delete a service whose only instance is still finishing its requests', async t => {
+  const { write, post, link } = await world(t)
+  const status = { ...(await write('1')), state: 'starting', healthy: 0 }
+  const deleted: string[] = []
+  link.viewServices = async () => ({ services: [exampleView(status.id)] })
+  link.deleteService = async id => ({ isDeleted: deleted.push(id) > 0 })
+  for (const [state, expected] of [
+    ['stopping', []],
+    ['starting', [status.id]],
+  ]) {
+    const details = { ...detailsOfView(exampleView(status.id)), status, instances: [{ 'instance-id': 'a', state }] }
+    link.explainServices = async () => [details]
+    t.equal((await post('/token-restart?token=shop')).status, 200)
+    t.strictSame(deleted, expected, state)
+  }
+})

@@ -116,7 +116,9 @@ export class Deployments {
         throw this.#refusal(403, `Only ${user} and administrators may restart ${token}`)
     this.#requireMatch(record)
     for (const { status, instances } of running) {
-      if (status.healthy === 0) await this.#startAfresh(status)
+      // A stopping instance does not count as healthy, but it may still have requests.
+      const mayHaveRequests = status.healthy > 0 || instances.some(({ state }) => state === 'stopping')
+      if (!mayHaveRequests) await this.#startAfresh(status)
       else
         for (const instance of instances)
           await link.signalInstance({
