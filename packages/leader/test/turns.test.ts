@@ -118,6 +118,36 @@ for (const [limit, configOf] of Object.entries(LIMITS))
       t.ok(traffic.instances <= room)
     })
 
+for (const [limit, configOf] of Object.entries(LIMITS))
+  for (const isSteady of [false, true])
+    t.test(`a draining service answers its own call, then gives way (${limit}, steady: ${isSteady})`, async t => {
+      const traffic = await beginTraffic(t, configOf(1), START_MS)
+      const outer = traffic.send(a, 20_000)
+      await traffic.pass(4_000)
+      const other = traffic.send(b)
+      await traffic.pass(15_000)
+      outer.call = traffic.send(a, 0, outer)
+      await traffic.pass(1_000)
+      t.equal(outer.call.beganMs, undefined, 'the instance is draining')
+      await traffic.pass(25_000, passedMs => {
+        if (isSteady && passedMs % 500 === 0) traffic.send(a, 1_000)
+      })
+      t.ok(other.beganMs! > outer.endedMs!, 'both services have answered')
+      await traffic.finish(30_000)
+      t.strictSame([traffic.open, traffic.instancesMax], [0, 1])
+    })
+
+t.test('long requests that only seem to come from the service itself do not prolong its turn for ever', async t => {
+  const traffic = await beginTraffic(t, roomFor(1), START_MS)
+  const first = traffic.send(a, 25_000)
+  await traffic.pass(4_000)
+  const other = traffic.send(b)
+  await traffic.pass(100_000, passedMs => {
+    if (passedMs % 2_000 === 0) traffic.send(a, 25_000, first)
+  })
+  t.not(other.endedMs, undefined)
+})
+
 t.test('two large services that one gateway calls do not run together', async t => {
   const traffic = await beginTraffic(t, roomFor(4), 500)
   const gateway = model('gateway')

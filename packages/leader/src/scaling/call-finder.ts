@@ -15,6 +15,13 @@ const RECENT_CALL_MS = 60_000
  * waited this long, every draining service with a connection to the router counts as one of its callers.
  */
 const STUCK_CALL_MS = 30_000
+/**
+ * A draining service that has waited this long may be waiting for itself. The time doubles with each cancelled drain,
+ * so that a client which only shares an instance's address cannot prolong a turn for ever.
+ */
+const SELF_CALL_AFTER_MS = 10_000
+/** A service counts as its own caller for this long, which cancels its drain. The drain then begins again. */
+const SELF_CALL_MS = 5_000
 const OPEN_QUERIES_MAX = 8
 const SUSPECTS_MAX = 500
 
@@ -24,6 +31,8 @@ interface Calls {
   /** When a router last confirmed each caller. */
   readonly confirmedAtMs: Map<ManagedService, Millis>
   nextQueryMs: Millis
+  /** How often the service has been confirmed as its own caller in its present turn. */
+  selfCalls: number
 }
 
 /** Asks the routers which services have sent the requests that wait for a service without room. */
@@ -43,30 +52,42 @@ export class CallFinder {
     const due: ShareAccount[] = []
     for (const account of accounts.values()) {
       const calls = this.#calls.get(account)
-      const isWaiting = account.waitingSinceMs !== undefined && account.service.loads.waiting > 0
-      if (isWaiting && nowMs >= (calls?.nextQueryMs ?? nowMs)) due.push(account)
-      if (calls === undefined) continue
-      const isOver = !isWaiting && (account.isIdle || account.running === 0)
-      for (const caller of calls.confirmedAtMs.keys())
-        if (isOver || (accounts.get(caller)?.isIdle ?? true) || caller.requested === 0)
-          calls.confirmedAtMs.delete(caller)
-      account.callers = Array.from(calls.confirmedAtMs.keys(), caller => accounts.get(caller)!)
-      account.isCallRecent = [...calls.confirmedAtMs.values()].some(atMs => nowMs < atMs + RECENT_CALL_MS)
-      if (isOver && !account.activity.hasWork && calls.nextQueryMs !== Number.POSITIVE_INFINITY)
-        this.#calls.delete(account)
+      if (isWaiting(account) && nowMs >= (calls?.nextQueryMs ?? nowMs)) due.push(account)
+      if (calls !== undefined) this.#updateCallers(account, calls, accounts, nowMs)
     }
     if (due.length === 0) return
     const busy = [...accounts.keys()].filter(hasRunningRequests).slice(0, SUSPECTS_MAX)
     const dueMsOf = (account: ShareAccount): Millis => this.#calls.get(account)?.nextQueryMs ?? 0
     for (const account of due.sort((a, b) => dueMsOf(a) - dueMsOf(b))) {
-      const suspects = busy.filter(service => service !== account.service)
+      const selfCalls = this.#calls.get(account)?.selfCalls ?? 0
+      const mayCallItself = nowMs >= account.waitingSinceMs! + SELF_CALL_AFTER_MS * 2 ** selfCalls
+      const suspects = busy.filter(service => service !== account.service || mayCallItself)
       if (suspects.length > 0 && this.#openQueries < OPEN_QUERIES_MAX) void this.#ask(account, suspects)
     }
   }
 
+  #updateCallers(
+    account: ShareAccount,
+    calls: Calls,
+    accounts: ReadonlyMap<ManagedService, ShareAccount>,
+    nowMs: Millis,
+  ): void {
+    const isOver = !isWaiting(account) && (account.isIdle || account.running === 0)
+    if (account.running === 0) calls.selfCalls = 0
+    for (const [caller, atMs] of calls.confirmedAtMs) {
+      const isExpired = caller === account.service && nowMs >= atMs + SELF_CALL_MS
+      if (isOver || isExpired || (accounts.get(caller)?.isIdle ?? true) || caller.requested === 0)
+        calls.confirmedAtMs.delete(caller)
+    }
+    account.callers = Array.from(calls.confirmedAtMs.keys(), caller => accounts.get(caller)!)
+    account.isCallRecent = [...calls.confirmedAtMs.values()].some(atMs => nowMs < atMs + RECENT_CALL_MS)
+    if (isOver && !account.activity.hasWork && calls.nextQueryMs !== Number.POSITIVE_INFINITY)
+      this.#calls.delete(account)
+  }
+
   async #ask(account: ShareAccount, suspects: readonly ManagedService[]): Promise<void> {
     const { service } = account
-    const calls = this.#calls.get(account) ?? { confirmedAtMs: new Map(), nextQueryMs: 0 }
+    const calls = this.#calls.get(account) ?? { confirmedAtMs: new Map(), nextQueryMs: 0, selfCalls: 0 }
     this.#calls.set(account, calls)
     calls.nextQueryMs = Number.POSITIVE_INFINITY
     const waitedMs = this.#state.clock.nowMs() - (account.waitingSinceMs ?? Number.POSITIVE_INFINITY)
@@ -74,7 +95,7 @@ export class CallFinder {
     this.#openQueries += 1
     const callerIds = await this.#query(
       service,
-      suspects.map(suspect => describeSuspect(suspect, isStuck)),
+      suspects.map(suspect => describeSuspect(suspect, isStuck && suspect !== service)),
     )
     this.#openQueries -= 1
     const nowMs = this.#state.clock.nowMs()
@@ -82,6 +103,7 @@ export class CallFinder {
     if (!hasRunningRequests(service)) calls.confirmedAtMs.clear()
     const callers = suspects.filter(({ id }) => callerIds.has(id))
     for (const caller of callers) calls.confirmedAtMs.set(caller, nowMs)
+    if (callers.includes(service)) calls.selfCalls += 1
     calls.nextQueryMs = nowMs + ASK_EVERY_MS
     if (callers.length > 0) this.#onFound()
   }
@@ -100,6 +122,10 @@ export class CallFinder {
       return new Set()
     }
   }
+}
+
+function isWaiting({ waitingSinceMs, service }: ShareAccount): boolean {
+  return waitingSinceMs !== undefined && service.loads.waiting > 0
 }
 
 function hasRunningRequests(service: ManagedService): boolean {
