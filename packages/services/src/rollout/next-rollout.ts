@@ -102,7 +102,7 @@ function catchUp(writes: readonly PreviousToken[], input: RolloutInput): Rollout
   let next = importWithdrawals(record, withdrawals)
   for (let index = unseen - 1; index >= 0; index--) {
     const write = writes[index]!
-    next = importWithdrawals(applyWrite(next, write, config), withdrawals)
+    next = importWithdrawals(applyWrite(next, write, descriptionKey(write), config), withdrawals)
     // Such a leader does not record which versions have served, so presume that this one has.
     const lastedMs = (writes[index - 1]?.['last-update-time'] ?? 0) - (write['last-update-time'] ?? 0)
     if (lastedMs >= UNRECORDED_MS && !usesFallback(next)) next = { ...next, latest: { ...next.latest, isGood: true } }
@@ -122,7 +122,7 @@ function derive(writes: readonly PreviousToken[], { withdrawals, isNew, config, 
       ...record,
       latest: { ...record.latest, isGood: !isNew && (record.latest.key !== key || record.latest.isGood) },
     }
-    const after = before === undefined ? begin(write) : applyWrite(before, write, config)
+    const after = before === undefined ? begin(write, key) : applyWrite(before, write, key, config)
     record = importWithdrawals({ ...after, withdrawn: after.withdrawn.filter(one => one.key !== key) }, withdrawals)
   }
   const derived = record!
@@ -134,15 +134,15 @@ function derive(writes: readonly PreviousToken[], { withdrawals, isNew, config, 
   return isSettled(settled, nowMs) ? settled : presumed
 }
 
-function begin(write: PreviousToken): RolloutRecord {
-  return { latest: versionOf(write, undefined), parentEtag: parentEtagOf(write), withdrawn: [] }
+function begin(write: PreviousToken, key: string): RolloutRecord {
+  return { latest: versionOf(write, key, undefined), parentEtag: parentEtagOf(write), withdrawn: [] }
 }
 
-function applyWrite(record: RolloutRecord, write: PreviousToken, config: ServicesConfig): RolloutRecord {
-  const key = descriptionKey(write)
+/** @param key the write's `descriptionKey` */
+function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, config: ServicesConfig): RolloutRecord {
   const isSame = key === record.latest.key
   const known = [record.latest, record.fallback].find(version => version?.key === key)
-  const latest = versionOf(write, known)
+  const latest = versionOf(write, key, known)
   const parentEtag = parentEtagOf(write)
   const { owner } = record.latest.token
   if (owner !== undefined && write.owner !== undefined && owner !== write.owner) {
@@ -150,10 +150,11 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, config: Service
     return { latest: { ...latest, isGood }, parentEtag, withdrawn: [] }
   }
   const fallback = chooseFallback(record, latest)
-  const hasWayBack = isSame || (fallback?.isGood === true && !narrowsAccess(fallback.token, write, config))
-  const isLifted = isRetry(record, write) || !allowsWithdrawal(write, config) || !hasWayBack
+  const hasWayBack = (): boolean =>
+    isSame || (fallback?.isGood === true && !narrowsAccess(fallback.token, write, config))
+  const isLifted = (): boolean => isRetry(record, write) || !allowsWithdrawal(write, config) || !hasWayBack()
   const withdrawn = record.withdrawn
-    .filter(one => one.key !== key || !isLifted)
+    .filter(one => one.key !== key || !isLifted())
     .map(one => (one.key === key ? { ...one, version: latest.etags[0]! } : one))
   // A version takes over anew when its share of the requests changes, and when it is retried.
   const goesOn = isSame && !usesFallback(record) && !splitsTraffic(write)
@@ -216,11 +217,11 @@ function withdraw(record: RolloutRecord, withdrawal: Withdrawal): RolloutRecord 
 }
 
 /** @param known the recorded version with the same description */
-function versionOf(write: PreviousToken, known: RecordedVersion | undefined): RecordedVersion {
+function versionOf(write: PreviousToken, key: string, known: RecordedVersion | undefined): RecordedVersion {
   return {
     token: truncateHistory(write, 1)!,
     etags: [tokenEtag(write), ...(known?.etags ?? [])].slice(0, IDS_MAX),
-    key: descriptionKey(write),
+    key,
     isGood: known?.isGood ?? false,
   }
 }
