@@ -84,3 +84,15 @@ t.test('a version that is started without a rollout request grows first, too', a
   await w.pass(SECOND)
   t.match(w.view(serviceId)?.summary, { requested: 5, successions: [{ kind: 'pending', wanted: 5 }] })
 })
+
+t.test('a new leader whose clock is behind goes back to the first version of a token', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1')
+  await w.visit()
+  await w.reboot(async () => w.clock.setWallClock(-10 * MINUTE))
+  await w.write('2')
+  const broken = w.resolve()
+  await start(w, broken)
+  for (let count = 0; count < 2; count++) await crash(w, broken)
+  t.equal(stateOf(w, broken), 'withdrawn')
+})

@@ -46,6 +46,8 @@ export class RolloutRecords {
   readonly #writing = new Set<string>()
   /** The tokens whose stored record was restored from a snapshot before the token itself. */
   readonly #restored = new Set<string>()
+  /** The live tokens whose last write this leader has seen arrive. */
+  readonly #witnessed = new Set<string>()
   readonly #startedAtWallMs: number
 
   constructor(state: LeaderState, options: RolloutRecordsOptions) {
@@ -101,9 +103,13 @@ export class RolloutRecords {
     if (this.#restored.delete(name)) this.#entries.delete(name)
     else if (!this.#entries.has(name) && this.#stored.find(name) === undefined) {
       // A new token says everything itself, so it is not even parsed.
-      if (findBefore === undefined) return
+      if (findBefore === undefined) {
+        this.#witnessed.add(name)
+        return
+      }
       this.#step(name, findBefore())
     }
+    this.#witnessed.add(name)
     this.reconcile(name)
   }
 
@@ -131,12 +137,22 @@ export class RolloutRecords {
       withdrawals: this.#withdrawals.find(name),
       observation,
       isLeader: true,
-      isNew: writesOf(token).length === 1 && (token?.['last-update-time'] ?? 0) >= this.#startedAtWallMs,
+      isNew: this.#isNew(name, token),
       config: this.#state.options.services,
       nowMs: this.#state.clock.wallMs(),
     })
     this.#entries.set(name, { record: step.record, token, mustStore: step.actions.includes('store') })
+    if (step.record === undefined) this.#witnessed.delete(name)
     return step
+  }
+
+  /**
+   * Returns true if the token was created in this term. The time of the write excludes restored tokens. It is not enough
+   * by itself, because it comes from a router, whose clock may be ahead of the leader's.
+   */
+  #isNew(name: string, token: TokenRecord | undefined): boolean {
+    const isRecent = (token?.['last-update-time'] ?? 0) >= this.#startedAtWallMs
+    return isRecent && this.#witnessed.has(name) && writesOf(token).length === 1
   }
 
   /** Handles a record that somebody else has stored or removed, which the restore of a snapshot does. */
