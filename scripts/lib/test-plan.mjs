@@ -16,6 +16,8 @@ const BASIC_END_TO_END = [
 /** The tests of these packages take longest, so they start first. */
 const SLOW_PACKAGES = ['drivers', 'raft-ts', 'store', 'server']
 const FILES_PER_PROCESS_MAX = 20
+/** The drivers' tests mostly wait for real processes, so smaller groups finish sooner. */
+const DRIVER_FILES_PER_PROCESS_MAX = 11
 /** Set-up outside of a test, mocked timers and changed variables would affect the other files of a process. */
 const AFFECTS_PROCESS = /^(?:const .* = )?(?:await |t\.(?!test\(|teardown\())|\bmock\.timers\b|\bprocess\.env\.\w+ = /m
 
@@ -54,7 +56,8 @@ export function planProcesses(files) {
   }
   return [...groups].flatMap(([name, group]) => {
     if (group.length === 1) return [{ name: group[0], files: group }]
-    const count = Math.ceil(group.length / FILES_PER_PROCESS_MAX)
+    const filesMax = name === 'packages/drivers/test' ? DRIVER_FILES_PER_PROCESS_MAX : FILES_PER_PROCESS_MAX
+    const count = Math.ceil(group.length / filesMax)
     return Array.from({ length: count }, (_, part) => ({
       name: count === 1 ? name : `${name}, part ${part + 1} of ${count}`,
       files: group.filter((_, index) => index % count === part),

@@ -31,7 +31,11 @@ t.test('a slow start reports the wrong ports that the instance listens on, until
     'const http=require("node:http"),answer=(q,r)=>r.end("ok");console.log("wrong port");http.createServer(answer).listen(process.env.PORT1);' +
     'const other=http.createServer(answer).listen(0,()=>require("node:fs").writeFileSync("port",String(other.address().port)));' +
     'process.on("SIGUSR2",()=>http.createServer(answer).listen(process.env.PORT0))'
-  await scheduler.create(createExampleDefinition('s', nodeCommand(program), { ports: 2 }), 1, FENCE)
+  await scheduler.create(
+    createExampleDefinition('s', nodeCommand(program), { ports: 2, 'grace-period-secs': 0 }),
+    1,
+    FENCE,
+  )
   const jump = setInterval(() => clock.advance(1000), 50)
   t.teardown(() => clearInterval(jump))
   const [slow] = await view.until('found', () => {

@@ -1,9 +1,9 @@
 import { openInWorker } from '@waiter/testkit/worker'
 import t from 'tap'
-import { TOKEN_MUTANTS } from './simulation/tokens/token-mutants.ts'
-import type { simulateByName } from './simulation/tokens/worker.ts'
+import { TOKEN_MUTANTS } from '../packages/server/test/simulation/tokens/token-mutants.ts'
+import type { simulateByName } from '../packages/server/test/simulation/tokens/worker.ts'
 
-const call = openInWorker(new URL('simulation/tokens/worker.ts', import.meta.url))
+const call = openInWorker(new URL('../packages/server/test/simulation/tokens/worker.ts', import.meta.url))
 const simulate: typeof simulateByName = (...args) => call('simulateByName', ...args)
 
 /** `npm run sim -- tokens` runs hundreds. */
@@ -13,7 +13,7 @@ const MUTANT_SEEDS = 40
 /** The first seed that shows each planted bug, if it is not seed 1. `npm run sim -- tokens --mutants` prints them. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = { 'no-rollout-record': 4, 'deletion-unseen': 25 }
 
-t.test('tokens keep their promises under writes and faults (simulation/README.md)', async t => {
+t.test('tokens keep their promises under writes and faults (packages/server/test/simulation)', async t => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { violation, faults, counts } = await simulate({ seed })
     t.strictSame(violation, undefined, `seed ${seed}: ${counts.calls} calls, ${faults.join(' ')}`)
