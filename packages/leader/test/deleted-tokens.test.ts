@@ -1,3 +1,4 @@
+import type { SilentHost } from '@waiter/schedulers'
 import t, { type Test } from 'tap'
 import { beginWithToken } from './support/token-world.ts'
 
@@ -37,3 +38,42 @@ t.test('a failing service of a deleted token is deleted at once, also by a new l
   await w.pass(SECOND, 100)
   t.strictSame([...machine.services.keys()], [])
 })
+
+/** Deletes the token and its service while a host is unreachable. */
+async function deleteWhileHostIsSilent(t: Test) {
+  const { w, definition } = await begin(t)
+  const silent: SilentHost[] = [{ hostId: 'far', contact: 'lost', instances: 'unknown' }]
+  Object.assign(w.scheduler, { findSilentHosts: () => silent })
+  await w.answer(definition)
+  await w.write('1', { deleted: true })
+  await w.pass(60 * SECOND, SECOND)
+  t.strictSame([...w.scheduler.services.keys()], [])
+  const isStored = async () => (await w.store.get(`services/${definition.id}`)) !== undefined
+  return { w, definition, silent, isStored }
+}
+
+t.test('a new leader deletes a service of a deleted token on a host that missed the deletion', async t => {
+  const { w, definition, silent, isStored } = await deleteWhileHostIsSilent(t)
+  await w.stop()
+  silent.length = 0
+  w.scheduler.isHealthyAtOnce = false
+  w.scheduler.add(definition, 1)
+  await w.start()
+  await w.pass(SECOND, 100)
+  t.strictSame([...w.scheduler.services.keys()], [])
+  t.equal(await isStored(), false)
+})
+
+for (const leader of ['the same', 'a new'])
+  t.test(`${leader} leader removes the record of a deleted service when the host returns without it`, async t => {
+    const { w, silent, isStored } = await deleteWhileHostIsSilent(t)
+    if (leader === 'a new') {
+      await w.stop()
+      await w.start()
+    }
+    await w.pass(10 * SECOND, SECOND)
+    t.equal(await isStored(), true)
+    silent.length = 0
+    await w.pass(10 * SECOND, SECOND)
+    t.equal(await isStored(), false)
+  })

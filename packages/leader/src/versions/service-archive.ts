@@ -15,8 +15,10 @@ export interface ArchivedService {
   readonly 'other-references'?: TokenSets | undefined
   /** Set if a user has killed an always-on service: the writes that its tokens had at that moment. */
   readonly 'killed-at'?: readonly SourceToken[] | undefined
-  /** True if the service did not start again after a reboot, because its token has moved on or is deleted. */
+  /** True if the service must not start again from this record, because it is deleted, or its token has moved on. */
   readonly 'is-replaced'?: boolean
+  /** True if the service is deleted, and the record stays only while an unreachable host may still run it. */
+  readonly 'is-deleted'?: boolean
 }
 
 export function archivedOf({ definition, references }: ManagedService): ArchivedService {

@@ -1,4 +1,4 @@
-import type { Millis } from '@waiter/base'
+import type { Millis, ServiceId } from '@waiter/base'
 import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
@@ -13,9 +13,10 @@ import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
+import { DeletedServices } from './deleted-services.ts'
 import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
-import { ServiceArchive } from './service-archive.ts'
+import { type ArchivedService, ServiceArchive } from './service-archive.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
 import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
@@ -39,6 +40,7 @@ export class ServiceVersions {
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #archive: ServiceArchive
+  readonly #deleted: DeletedServices
   readonly #knowledge: TokenKnowledge
   readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
@@ -52,6 +54,7 @@ export class ServiceVersions {
     this.#commands = commands
     const { store, log } = state.options
     this.#archive = new ServiceArchive(store, log)
+    this.#deleted = new DeletedServices(state, this.#archive)
     this.#knowledge = new TokenKnowledge(state, token => this.#tokenChanged(token))
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
@@ -146,7 +149,7 @@ export class ServiceVersions {
     const isRead = await this.#archive.restore(
       this.#state.services,
       service => this.#follow(service),
-      isFirst ? (serviceId, record) => this.#alwaysOn.addAbsent(serviceId, record) : undefined,
+      isFirst ? (serviceId, record) => this.#addAbsent(serviceId, record) : undefined,
     )
     if (!isRead) this.#state.later(RESTORE_RETRY_MS, () => void this.restore(isFirst))
     else if (isFirst) this.#restored.resolve()
@@ -184,7 +187,8 @@ export class ServiceVersions {
 
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
-    if (!this.#alwaysOn.forget(service)) this.#archive.remove(service.id)
+    this.#deleted.cancel(service.id)
+    if (!this.#alwaysOn.forget(service)) this.#deleted.add(service)
     const { references } = service
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
   }
@@ -196,6 +200,12 @@ export class ServiceVersions {
     const raw = [{ token: RAW_SERVICE_ID_PREFIX + id, version: '' }]
     const sources = references.length === 0 ? [raw] : references.map(reference => reference.sources)
     for (const tokens of sources) this.#commands.need(definition, tokens)
+  }
+
+  /** Takes the stored record of a service that the scheduler does not list. */
+  #addAbsent(id: ServiceId, record: ArchivedService): void {
+    if (record['is-deleted']) this.#deleted.removeLater(id)
+    else this.#alwaysOn.addAbsent(id, record)
   }
 
   /** Handles a write of a token, or a change of its rollout record. */
