@@ -5,6 +5,7 @@ import {
   type LockRecord,
   releaseLock,
   resolveDescriptor,
+  type ServiceDefinition,
   type TokenRecord,
 } from '@waiter/services'
 import t, { type Test } from 'tap'
@@ -161,3 +162,26 @@ for (const [isListed, title] of [
     await world.pass(3_000)
     t.strictSame(world.running, ['2'])
   })
+
+t.test('a returning host must first delete an old version that the leader has never seen there', async t => {
+  const world = await LockWorld.open(t)
+  const old = await world.deploy('1', {})
+  await world.stop()
+  world.scheduler.machine.services.delete(old.serviceId)
+  world.silent = [{ hostId: 'far', contact: 'lost', instances: 'unknown' }]
+  await world.start()
+  await world.deploy('2', SINGLE)
+  await world.ask(old)
+  await Promise.all([world.leader.delete(old.serviceId), world.pass(5_000)])
+  t.strictSame([world.scheduler.services.has(old.serviceId), world.running], [false, []])
+  Object.assign(world.scheduler, {
+    findSilentHosts: (matches: (definition: ServiceDefinition) => boolean) =>
+      matches(old.definition) ? [{ hostId: 'far', contact: 'up', instances: 'some' }] : [],
+  })
+  await world.deploy('3', SINGLE)
+  await world.pass(5_000)
+  t.strictSame(world.running, [])
+  Object.assign(world.scheduler, { findSilentHosts: () => [] })
+  await world.pass(3_000)
+  t.strictSame(world.running, ['3'])
+})

@@ -87,7 +87,8 @@ export class InstanceLocks {
   forget(service: ManagedService): void {
     const names = this.#names.get(service) ?? []
     const hosts = this.#state.scheduler.findSilentHosts?.(({ id }) => id === service.id) ?? []
-    if (hosts.some(({ instances }) => instances === 'some')) this.#departed.setNewest(service.id, names)
+    // A host that this leader has never reached may run the service too.
+    if (hosts.some(({ instances }) => instances !== 'none')) this.#departed.setNewest(service.id, names)
     for (const token of names) this.#leave(service, token)
   }
 
