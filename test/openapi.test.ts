@@ -134,7 +134,7 @@ t.test('a service from its start to its end', async t => {
   await check(t, { path: '/apps/absent', status: 404 })
   await check(t, { path: `/apps/${id}/await/healthy?timeout=5000` })
   await check(t, { path: `/apps/${id}/await/healthy`, status: 400 })
-  await check(t, { path: '/apps/instances?watch=true&streaming-timeout=50' })
+  await check(t, { path: '/apps/instances?watch=true&streaming-timeout=2000' })
   await check(t, { path: '/apps/instances', status: 400 })
   await check(t, post(`/apps/${id}/override`, { 'scale-factor': 0.9 }))
   await check(t, { ...post(`/apps/${id}/override`, { cmd: 'other' }), status: 400 })
