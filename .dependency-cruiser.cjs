@@ -9,7 +9,7 @@ const ROWS = [
   'api|cluster',
   'router|leader|drivers|dashboard',
   'auth|protocol',
-  'proxy|schedulers|store',
+  'proxy|schedulers|store|releases',
   'slots|scaling',
   'services|raft-ts|gossip',
   'base',

@@ -1,0 +1,2 @@
+/** The archives that hold the code of services. */
+export {}
