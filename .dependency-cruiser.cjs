@@ -1,8 +1,8 @@
-// The layer table of docs/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
+// The layer table of docs/internals/architecture.md, as rules. `npm run layers` also fails when nothing was cruised.
 const PURE = 'base|services|slots|scaling|raft-ts|gossip'
 const src = names => `^packages/(${names})/src`
 
-/** The picture in docs/architecture.md. A package imports only packages in lower rows, types included. */
+/** The picture in docs/internals/architecture.md. A package imports only packages in lower rows, types included. */
 const ROWS = [
   'cli',
   'server',

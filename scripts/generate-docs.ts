@@ -11,12 +11,12 @@ import { renderParameters } from './docs/parameters.ts'
 import { withPermissions } from './docs/permissions.ts'
 
 const PAGES: Readonly<Record<string, (before: string) => string>> = {
-  'docs/configuration.md': renderConfiguration,
-  'docs/errors.md': renderErrors,
-  'docs/limits.md': renderLimits,
-  'docs/metrics.md': renderMetrics,
-  'docs/parameters.md': renderParameters,
-  'docs/security.md': withPermissions,
+  'docs/reference/configuration.md': renderConfiguration,
+  'docs/reference/errors.md': renderErrors,
+  'docs/reference/limits.md': renderLimits,
+  'docs/reference/metrics.md': renderMetrics,
+  'docs/reference/parameters.md': renderParameters,
+  'docs/operations/security.md': withPermissions,
 }
 
 const isCheck = process.argv.includes('--check')

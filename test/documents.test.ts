@@ -19,7 +19,7 @@ const IS_RUN = /^(?:curl|waiter) /
 /** `waiter` as it is after `npm link`. */
 const BIN = resolve('packages/cli/bin/waiter.mjs')
 
-for (const file of ['README.md', 'docs/services.md', 'docs/api.md', 'docs/cli.md']) {
+for (const file of ['README.md', 'docs/guides/services.md', 'docs/reference/api.md', 'docs/reference/cli.md']) {
   t.test(`the examples of ${file} work as documented`, async t => {
     const examples = readExamples(readFileSync(file, 'utf8')).filter(example => IS_RUN.test(example.command))
     t.ok(examples.length > 0, 'there are examples')

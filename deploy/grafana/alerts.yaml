@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Each Waiter cluster is one job. See docs/prometheus.md.
+# Alert rules for Prometheus. Each Waiter cluster is one job. See docs/operations/prometheus.md.
 groups:
   - name: waiter
     rules:

@@ -1,4 +1,4 @@
-# The configuration of all pods (docs/configuration.md). Applying a change restarts them one after the other.
+# The configuration of all pods (docs/reference/configuration.md). Applying a change restarts them one after the other.
 
 # Names of the API. Any other host name is the name of a token.
 hostname: [localhost, waiter.waiter, waiter.waiter.svc, waiter.waiter.svc.cluster.local]

@@ -12,13 +12,13 @@ authenticator-config:
   kind: api-keys
   api-keys:
     keys:
-      # Replace the digest with that of your key (docs/security.md). No key has this one.
+      # Replace the digest with that of your key (docs/operations/security.md). No key has this one.
       - { user: admin, sha256: "0000000000000000000000000000000000000000000000000000000000000000" }
 entitlement-config:
   simple:
     administrators: [admin]
 
-# To run the services as apps of Marathon instead, see docs/marathon.md.
+# To run the services as apps of Marathon instead, see docs/operations/marathon.md.
 scheduler-config:
   kind: mesos
   mesos:

@@ -1,5 +1,5 @@
 # After a change: systemctl reload waiter
-# All keys: /opt/waiter/current/waiter/docs/configuration.md
+# All keys: /opt/waiter/current/waiter/docs/reference/configuration.md
 host: 0.0.0.0 # '::' for IPv6 as well
 port: 80
 shutdown-grace-ms: 30000

@@ -60,7 +60,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
     title: 'Kubernetes, Mesos and Marathon',
     rows: [
       [
-        'age of the [checkpoint](platforms.md) that a new leader finds',
+        'age of the [checkpoint](../operations/platforms.md) that a new leader finds',
         duration(CHECKPOINT_MS_MAX),
         'instances get no requests until their platform answers',
         FIXED,

@@ -1,4 +1,4 @@
-/** The parts from which the tables of docs/limits.md are built. */
+/** The parts from which the tables of docs/reference/limits.md are built. */
 import { SETTINGS_SHAPE, type SettingShape } from '@waiter/server'
 
 type LimitRow = readonly [limit: string, value: string, beyond: string, setBy: string]
@@ -31,7 +31,7 @@ export function numberOf(path: string): number {
   return value
 }
 
-/** The key with a link to its section of docs/configuration.md. */
+/** The key with a link to its section of docs/reference/configuration.md. */
 export function linkTo(path: string): string {
   shapeOf(path)
   const [section, ...rest] = path.split('.')

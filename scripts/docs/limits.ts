@@ -82,7 +82,7 @@ const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') a
 const constraints = defaultOf('service-description-constraints') as Record<'cmd' | 'cpus' | 'mem', { max: number }>
 const CONSTRAINTS = linkTo('service-description-constraints')
 
-/** Every limit that users and operators may meet, in the order of docs/limits.md. */
+/** Every limit that users and operators may meet, in the order of docs/reference/limits.md. */
 export const LIMITS: readonly LimitSection[] = [
   {
     title: 'Requests and responses',
@@ -181,7 +181,7 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'CPUs and memory of all instances',
         'none',
-        '[fair shares](capacity.md)',
+        '[fair shares](../operations/capacity.md)',
         '`scaling.capacity`, `scaling.quotas`',
       ],
       ['scaling decisions of a service', count(DECISIONS_MAX), 'the oldest is dropped', FIXED],
@@ -224,7 +224,7 @@ export const LIMITS: readonly LimitSection[] = [
         linkTo('scheduler-config.process.log-bytes-max'),
       ],
       [
-        '[logs](logs.md#retention) on a host',
+        '[logs](../operations/logs.md#retention) on a host',
         `${bytes(numberOf('instance-logs.host-bytes-max'))}, ${count(SEGMENTS_MAX)} files`,
         'the oldest are deleted',
         linkTo('instance-logs.host-bytes-max'),

@@ -5,7 +5,7 @@ import { listParameterLimits } from './parameter-limits.ts'
 
 const INTRODUCTION = `# Service parameters
 
-What a description may say, in a token or as \`x-waiter-NAME\` headers of a request. [services.md](services.md) explains how they work
+What a description may say, in a token or as \`x-waiter-NAME\` headers of a request. [services.md](../guides/services.md) explains how they work
 together.
 
 Generated from the code by \`npm run gen:docs\`. The defaults can be changed with \`service-description-defaults\`
@@ -19,7 +19,7 @@ A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of t
 `
 
 const OVERRIDES = `An administrator or the service's manager can change these while the service runs, without a new version
-(\`POST /apps/ID/override\`, [services.md](services.md#changing-a-service-that-runs)):
+(\`POST /apps/ID/override\`, [services.md](../guides/services.md#changing-a-service-that-runs)):
 `
 
 const NO_EFFECT = `These are accepted for descriptions that were written for the original Waiter, and do nothing. The answer to a write names

@@ -1,4 +1,4 @@
-/** Follows docs/one-server.md from the plan to the undo. Only ../one-server.test.ts may start it. */
+/** Follows docs/operations/one-server.md from the plan to the undo. Only ../one-server.test.ts may start it. */
 import assert from 'node:assert'
 import { exec } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
@@ -52,7 +52,7 @@ t.test('setup shows its plan, and carries it out only with --yes', { timeout }, 
 })
 
 t.test('the site is public, and the API is private', { timeout }, async t => {
-  const page = readFileSync('docs/one-server.md', 'utf8')
+  const page = readFileSync('docs/operations/one-server.md', 'utf8')
   const token = /```yaml\n(token:.*?)```/s.exec(page)?.[1] ?? ''
   cpSync('test/support/holding-backend.ts', '/run/site.mts')
   const cmd = 'cmd: exec /opt/waiter/current/bin/node /run/site.mts\nmin-instances: 1\nmax-instances: 1'

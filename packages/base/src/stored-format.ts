@@ -4,7 +4,7 @@ import { WaiterError } from './waiter-error.ts'
 export function describeNewerFormat(what: string, found: number, known: number): string {
   return (
     `${what} has format ${found}, and this release of Waiter reads formats up to ${known}. A newer release wrote it. ` +
-    'Run that release, or restore a backup from before the upgrade (docs/upgrading.md).'
+    'Run that release, or restore a backup from before the upgrade (docs/operations/upgrading.md).'
   )
 }
 

@@ -45,7 +45,7 @@ t.test('defaults are those of the original where the key exists', async t => {
   })
   t.strictSame(settings['metric-group-mappings'], [])
   t.strictSame(settings['profile-config'], {})
-  // Different on purpose, see docs/compatibility.md: reachable from this machine only; one host is evidence enough.
+  // Different on purpose, see docs/reference/compatibility.md: reachable from this machine only; one host is evidence enough.
   t.equal(settings.host, '127.0.0.1')
   t.equal(settings['instance-request-properties']['streaming-timeout-ms'], 60_000)
   t.equal(settings['deployment-error-config']['min-hosts'], 1)

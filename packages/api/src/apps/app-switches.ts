@@ -106,7 +106,8 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
       method: 'post',
       path,
       summary: 'Override parameters of a live service; its id stays',
-      description: 'Merged over the overrides in force. Only parameters that docs/parameters.md lists as changeable.',
+      description:
+        'Merged over the overrides in force. Only parameters that docs/reference/parameters.md lists as changeable.',
       tag: TAG,
       access: 'control',
       body: z.looseObject({}, { error: 'Overrides must be a JSON object from parameter to value.' }),

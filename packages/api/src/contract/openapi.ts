@@ -46,7 +46,7 @@ function operationOf(spec: EndpointSpec): Json {
     tags: [spec.tag],
     summary: spec.summary,
     description: notes.join('\n\n'),
-    // Names the endpoint's row in the permission table of docs/security.md.
+    // Names the endpoint's row in the permission table of docs/operations/security.md.
     'x-permission': spec.access,
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(spec.body === undefined

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 
-/** A service description under its wire names; docs/parameters.md lists them. */
+/** A service description under its wire names; docs/reference/parameters.md lists them. */
 export const descriptionSchema: z.ZodType = z.looseObject({
   cmd: z.string().optional(),
   cpus: z.number().optional(),

@@ -149,6 +149,6 @@ export function findGeneralNotes({ from, to }: Move, moving: readonly Json[]): r
   return [
     ...notes,
     'A service that expects WAITER_PASSWORD in the authorization header needs "forward-authorization": false.',
-    'Service ids change. docs/compatibility.md lists what else differs for all tokens.',
+    'Service ids change. docs/reference/compatibility.md lists what else differs for all tokens.',
   ]
 }

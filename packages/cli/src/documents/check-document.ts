@@ -19,7 +19,7 @@ function explain(document: TokenDocument, problem: TokenKeyProblem): DocumentPro
   if (problem.kind === 'unknown') {
     const hint =
       problem.nearest === undefined
-        ? 'docs/parameters.md and docs/services.md list all keys'
+        ? 'docs/reference/parameters.md and docs/guides/services.md list all keys'
         : `did you mean ${problem.nearest}?`
     return [{ ...place, message: `${key}: there is no such key; ${hint}` }]
   }

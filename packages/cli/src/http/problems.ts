@@ -35,7 +35,7 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
       'authentication',
       `Authentication failed on ${labelOf(cluster)}. ${
         cluster.credentials === undefined
-          ? 'Say who you are with http.auth in .waiter.json (docs/cli.md).'
+          ? 'Say who you are with http.auth in .waiter.json (docs/reference/cli.md).'
           : 'It does not know the user or key of http.auth in .waiter.json.'
       }`,
     )

@@ -12,7 +12,7 @@ export interface SetupOptions {
 }
 
 const AFTER_SETUP = `Try it: sudo waiter --config ${ADMIN_CONFIG} tokens
-Next, publish a site and get a certificate: /opt/waiter/current/waiter/docs/one-server.md`
+Next, publish a site and get a certificate: /opt/waiter/current/waiter/docs/operations/one-server.md`
 const AFTER_UNDO = `The user waiter, the configuration, the data and the backups are kept. To delete them, run on that system:
   rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter`
 
@@ -33,7 +33,7 @@ export async function setUp(io: Io, { yes = false, undo = false, root }: SetupOp
     : 'systemd does not run there, so Waiter starts at the next boot.'
   io.out(`\nDone. ${undo ? AFTER_UNDO : `${state}\n${AFTER_SETUP}`}`)
   if (!undo && !machine.has(ADMIN_CONFIG))
-    io.err(`waiter: backups fail until you write ${ADMIN_CONFIG} with an administrator's key (docs/cli.md)`)
+    io.err(`waiter: backups fail until you write ${ADMIN_CONFIG} with an administrator's key (docs/reference/cli.md)`)
 }
 
 function plan(machine: Machine, isUndo: boolean): readonly Step[] {

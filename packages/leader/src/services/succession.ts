@@ -10,7 +10,7 @@ import {
 } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
-/** The cluster's settings for rollouts of new versions (docs/versions.md). */
+/** The cluster's settings for rollouts of new versions (docs/guides/versions.md). */
 export interface SuccessionSettings {
   readonly takeover: TakeoverConfig
   readonly judge: JudgeConfig

@@ -1,9 +1,12 @@
-/** The type and description of each metric of a router process, for Prometheus and docs/metrics.md. */
+/** The type and description of each metric of a router process, for Prometheus and docs/reference/metrics.md. */
 export const ROUTER_METRICS = {
   waiter_workers_silent: ['gauge', 'Router processes of this node that did not answer: their metrics are missing.'],
   waiter_info: ['gauge', 'Always 1. The labels name the router and its release.'],
   waiter_leader_connected: ['gauge', '1 if the router is connected to the leader.'],
-  waiter_platform_up: ['gauge', '1 if the leader reaches the [platform](platforms.md#outages) that the label names.'],
+  waiter_platform_up: [
+    'gauge',
+    '1 if the leader reaches the [platform](../operations/platforms.md#outages) that the label names.',
+  ],
   waiter_services: ['gauge', 'Services that the router knows.'],
   waiter_tokens: ['gauge', 'Tokens that the router knows.'],
   waiter_process_uptime_seconds: ['gauge', 'Time since the process started.'],

@@ -88,7 +88,7 @@ function readOverride(variable: string, text: string): Override {
   if (exact !== undefined) return { variable, path: exact.path, value: toValue(variable, exact.shape, text) }
   const inFile = variable.endsWith(FILE_SUFFIX) ? findKey(variable.slice(0, -FILE_SUFFIX.length)) : undefined
   if (inFile === undefined)
-    throw problem(variable, 'no such key: misspelt, or not supported (docs/configuration.md lists them all)')
+    throw problem(variable, 'no such key: misspelt, or not supported (docs/reference/configuration.md lists them all)')
   const content = readValueFile(
     variable,
     text,

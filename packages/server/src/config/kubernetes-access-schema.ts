@@ -32,4 +32,6 @@ export const kubernetesAccess = z
   .array(rule)
   .max(ENTRIES_MAX)
   .default([])
-  .describe('[Rules](kubernetes-pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.')
+  .describe(
+    '[Rules](../guides/kubernetes-pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.',
+  )

@@ -70,6 +70,6 @@ export const kvConfig = z
     'set both `kind: redis` and the section `redis`, or neither',
   )
   .prefault({})
-  .describe('Where tokens are stored ([redis.md](redis.md)).')
+  .describe('Where tokens are stored ([redis.md](../operations/redis.md)).')
 
 export type RedisSettings = z.infer<typeof redis>

@@ -50,7 +50,7 @@ const mesosCredentials = z.strictObject({
   secret: z.string().min(1).max(4_096).describe('Its password.').meta({ secret: true }),
 })
 
-const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
+const mesos = section('Instances as tasks of [Mesos](../operations/mesos.md).', {
   masters: z.array(httpUrl('http://mesos.example.com:5050')).max(16).default([]).describe('The URLs of the masters.'),
   roles: z.array(z.string().min(1).max(256)).min(1).max(16).default(['*']).describe('The roles of the framework.'),
   credentials: mesosCredentials.optional().describe('The login of the framework at the masters.'),
@@ -71,7 +71,7 @@ const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
     .array(z.string().regex(/^(?:\w{1,512}\*?|\*)$/, 'the name of a variable, which may end with *'))
     .max(1_024)
     .default([])
-    .describe('The variables that a service with an image [may set](mesos.md#root-on-the-agents).'),
+    .describe('The variables that a service with an image [may set](../operations/mesos.md#root-on-the-agents).'),
   user: z
     .string()
     .min(1)
@@ -80,7 +80,7 @@ const mesos = section('Instances as tasks of [Mesos](mesos.md).', {
     .describe('The account of all tasks. Default: the `run-as-user` of each service.'),
 })
 
-const marathon = section('Services as apps of [Marathon](marathon.md).', {
+const marathon = section('Services as apps of [Marathon](../operations/marathon.md).', {
   urls: z
     .array(httpUrl('http://marathon.example.com:8080'))
     .max(16)
@@ -98,7 +98,7 @@ const platformKeys = {
   kind: z
     .enum(['process', 'kubernetes', 'mesos', 'marathon'])
     .default('process')
-    .describe('The kind of [platform](platforms.md) that runs services. `process`: the hosts of Waiter.'),
+    .describe('The kind of [platform](../operations/platforms.md) that runs services. `process`: the hosts of Waiter.'),
   kubernetes,
   mesos,
   marathon,
@@ -117,7 +117,7 @@ export const scheduler = section('The scheduler, which runs the instances.', {
     .record(platformName, platform)
     .default({})
     .describe(
-      '[Several platforms](platforms.md) by name, instead of `kind`. Each has a `kind` and the section of that kind.',
+      '[Several platforms](../operations/platforms.md) by name, instead of `kind`. Each has a `kind` and the section of that kind.',
     ),
   'default-platform': platformName.optional().describe('The platform of services that name none. Default: the first.'),
   'image-platform': platformName
@@ -147,9 +147,9 @@ export const scheduler = section('The scheduler, which runs the instances.', {
     cgroups: z
       .boolean()
       .default(true)
-      .describe('Whether instances get [cgroups](operations.md#cgroups) if Waiter may create any.'),
+      .describe('Whether instances get [cgroups](../operations/running.md#cgroups) if Waiter may create any.'),
   }),
-  hosts: section('For clusters of several hosts ([clusters.md](clusters.md#where-instances-run)).', {
+  hosts: section('For clusters of several hosts ([clusters.md](../operations/clusters.md#where-instances-run)).', {
     'lost-after-ms': positive(
       2_000,
       'A host that is silent for this long is lost. Its instances stay in use and are not stopped.',

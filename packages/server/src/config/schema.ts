@@ -83,7 +83,7 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
     .describe('Mutual TLS between nodes, in addition to their proofs. Default: no encryption.'),
 })
 
-const authenticator = section('How Waiter recognises users ([security.md](security.md#who-is-asking)).', {
+const authenticator = section('How Waiter recognises users ([security.md](../operations/security.md#who-is-asking)).', {
   kind: z
     .enum(['one-user', 'api-keys', 'trusted-header', 'jwt'])
     .default('one-user')
@@ -162,19 +162,22 @@ const cors = section('Requests from web pages of other origins.', {
   'max-age': z.int().min(0).max(86_400).default(3_600).describe('Seconds for which browsers remember a preflight.'),
 })
 
-const passwords = section('The secrets of the cluster ([cluster-security.md](cluster-security.md#secrets)).', {
-  kind: z.literal('configured').default('configured').describe('The secrets are in the configuration.'),
-  configured: section('For the kind `configured`.', {
-    passwords: z
-      .array(z.string().min(16).max(1_024))
-      .max(16)
-      .default([])
-      .describe(
-        'The first one makes cookies and proofs, and all are accepted. Without any, Waiter uses `cluster-secret` in the data directory.',
-      )
-      .meta({ secret: true }),
-  }),
-})
+const passwords = section(
+  'The secrets of the cluster ([cluster-security.md](../operations/cluster-security.md#secrets)).',
+  {
+    kind: z.literal('configured').default('configured').describe('The secrets are in the configuration.'),
+    configured: section('For the kind `configured`.', {
+      passwords: z
+        .array(z.string().min(16).max(1_024))
+        .max(16)
+        .default([])
+        .describe(
+          'The first one makes cookies and proofs, and all are accepted. Without any, Waiter uses `cluster-secret` in the data directory.',
+        )
+        .meta({ secret: true }),
+    }),
+  },
+)
 
 const requests = section(
   'Defaults for requests. Tokens and headers can set other time-outs ([time-outs.md](time-outs.md)).',
@@ -195,7 +198,7 @@ const requests = section(
 )
 
 const gossip = section(
-  'Messages between routers, without the leader ([monitoring.md](monitoring.md#what-routers-know-of-each-other)).',
+  'Messages between routers, without the leader ([monitoring.md](../operations/monitoring.md#what-routers-know-of-each-other)).',
   {
     enabled: z
       .boolean()
@@ -237,7 +240,7 @@ const scaling = section('When services are scaled, and by how much.', {
     mem: positive(524_288, 'MiB of memory.'),
   }),
   capacity: section(
-    'The most that all instances together may have. Beyond it, services get [fair shares](capacity.md).',
+    'The most that all instances together may have. Beyond it, services get [fair shares](../operations/capacity.md).',
     resources,
   ),
   quotas: z
@@ -261,7 +264,7 @@ const supportEntry = z.strictObject({
 })
 
 const requestLog = section(
-  'A log with one line of JSON for every request ([monitoring.md](monitoring.md#the-request-log)).',
+  'A log with one line of JSON for every request ([monitoring.md](../operations/monitoring.md#the-request-log)).',
   {
     enabled: z.boolean().default(true).describe('Whether Waiter writes it.'),
     directory: z.string().min(1).optional().describe('Directory of the files. Default: `logs` in the data directory.'),
@@ -292,7 +295,7 @@ const requestLog = section(
 
 /**
  * The schema of the configuration. Keys have the original Waiter's names where the meaning is the same. Unknown keys
- * are rejected, so that a typo is not silently ignored. `npm run gen:docs` builds docs/configuration.md from the
+ * are rejected, so that a typo is not silently ignored. `npm run gen:docs` builds docs/reference/configuration.md from the
  * descriptions. `.meta({ secret: true })` hides a value in `/settings`.
  */
 export const settingsSchema = z.strictObject({
@@ -301,13 +304,13 @@ export const settingsSchema = z.strictObject({
     .min(1)
     .default('127.0.0.1')
     .describe(
-      'Address to listen on. `0.0.0.0` makes the router reachable from other machines: [choose first](security.md#who-is-asking) who may use it.',
+      'Address to listen on. `0.0.0.0` makes the router reachable from other machines: [choose first](../operations/security.md#who-is-asking) who may use it.',
     ),
   hostname: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
     .default('localhost')
     .describe(
-      'Host names of the API, in addition to the name and the addresses of the machine. Any other `Host` names a token. Do not list a name that serves pages of a service: they could [use the API as their visitors](security.md#what-a-request-may-name-under-which-host).',
+      'Host names of the API, in addition to the name and the addresses of the machine. Any other `Host` names a token. Do not list a name that serves pages of a service: they could [use the API as their visitors](../operations/security.md#what-a-request-may-name-under-which-host).',
     ),
   port: z
     .int()
@@ -397,7 +400,7 @@ export const settingsSchema = z.strictObject({
     'token-defaults': z
       .partialRecord(z.enum(TOKEN_DEFAULT_KEYS), z.unknown())
       .default({})
-      .describe('Defaults for [keys](services.md#tokens) that a token does not set.'),
+      .describe('Defaults for [keys](../guides/services.md#tokens) that a token does not set.'),
     'exclusive-promotion-start-time': z.iso
       .datetime()
       .default('2050-01-01T00:00:00Z')

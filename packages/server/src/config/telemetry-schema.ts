@@ -17,7 +17,7 @@ const collector = (what: string) => ({
     .meta({ secret: true }),
 })
 
-export const tracing = section('[Traces](tracing.md) of requests.', {
+export const tracing = section('[Traces](../operations/tracing.md) of requests.', {
   ...collector('the spans'),
   'sample-ratio': z
     .number()
@@ -27,7 +27,7 @@ export const tracing = section('[Traces](tracing.md) of requests.', {
     .describe('The share of requests without a `traceparent` that are traced.'),
 })
 
-export const instanceLogs = section('The [output of instances](logs.md) that run as processes.', {
+export const instanceLogs = section('The [output of instances](../operations/logs.md) that run as processes.', {
   'retention-days': z.number().min(0.01).max(3_650).default(7).describe('How long output is kept.'),
   'service-bytes-max': z
     .int()

@@ -20,7 +20,7 @@ export function findOpenAccess(settings: Settings): OpenAccess | undefined {
       `anyone who can reach this Waiter (host: ${host}) can run commands on this machine as ${ownUserName()}. ` +
       'It asks nobody to log in, because authenticator-config.kind is one-user.',
     mends: [
-      'have users log in: set authenticator-config.kind to api-keys, trusted-header or jwt (docs/security.md)',
+      'have users log in: set authenticator-config.kind to api-keys, trusted-header or jwt (docs/operations/security.md)',
       'listen on this machine only: --host 127.0.0.1',
       'let only trusted machines through with a firewall, and set authenticator-config.one-user.allow-remote-access to ' +
         'true (WAITER_AUTHENTICATOR_CONFIG__ONE_USER__ALLOW_REMOTE_ACCESS=true)',

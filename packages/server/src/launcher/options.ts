@@ -40,7 +40,7 @@ const DEFAULT_COMMAND = 'npm start --'
 export function renderUsage(command: string = DEFAULT_COMMAND): string {
   return `Usage: ${command} [options]
 
-  --nodes N        nodes to start on this machine (default 3, 1 with --join; see docs/clusters.md)
+  --nodes N        nodes to start on this machine (default 3, 1 with --join; see docs/operations/clusters.md)
   --workers N      router processes of each node, sharing its port; auto: one per core, at most 8 (default auto)
   --port P         port of the first router; the next routers take the following ports (default 9091)
   --host ADDR      address on which routers listen (default 127.0.0.1; 0.0.0.0 lets others in)

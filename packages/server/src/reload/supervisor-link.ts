@@ -47,7 +47,7 @@ function findObstacle(settings: Settings, port: number): string | undefined {
   if (port === 0 || settings['server-options']['ssl-port'] === 0)
     return 'with port 0 the new routers would listen elsewhere: configure a fixed port'
   if (planNodePorts(settings).isFixed)
-    return 'a host with cluster ports cannot reload: restart one host after the other (docs/clusters.md)'
+    return 'a host with cluster ports cannot reload: restart one host after the other (docs/operations/clusters.md)'
   return undefined
 }
 

@@ -111,7 +111,7 @@ export type ParameterName = keyof Parameters
 /** Everything that the code and the documentation know about one parameter. */
 interface Declaration {
   readonly check: ValueCheck
-  /** One or two sentences for docs/parameters.md. */
+  /** One or two sentences for docs/reference/parameters.md. */
   readonly about: string
   /** If true, an override may change the parameter without creating a new service. */
   readonly isOverridable?: true
@@ -170,7 +170,7 @@ const DECLARATIONS: Declarations = {
   },
   'config-maps': {
     check: checkPodParameter('config-maps'),
-    about: '[ConfigMaps](kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+    about: '[ConfigMaps](../guides/kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   cpus: { check: checkPositive, about: 'Processors that an instance needs. They limit how many may start at once.' },
   'distribution-scheme': {
@@ -191,7 +191,7 @@ const DECLARATIONS: Declarations = {
   gpus: {
     check: checkPodParameter('gpus'),
     about:
-      '[GPUs](kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
+      '[GPUs](../guides/kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
   'grace-period-secs': {
     ...OVERRIDABLE,
@@ -291,7 +291,7 @@ const DECLARATIONS: Declarations = {
     ...OVERRIDABLE,
     check: checkInstanceCount,
     default: 500,
-    about: 'There are never more instances, [except on unreachable hosts](scaling.md#the-instance-limit).',
+    about: 'There are never more instances, [except on unreachable hosts](../guides/scaling.md#the-instance-limit).',
   },
   'max-queue-length': {
     ...OVERRIDABLE,
@@ -336,7 +336,7 @@ const DECLARATIONS: Declarations = {
   },
   'pod-template': {
     check: checkPodParameter('pod-template'),
-    about: '[Further fields](kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
+    about: '[Further fields](../guides/kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },
   ports: { check: integerBetween(1, 10), default: 1, about: 'How many ports an instance gets: `$PORT0`, `$PORT1` …' },
   price: {
@@ -384,21 +384,22 @@ const DECLARATIONS: Declarations = {
     ...TEXT,
     ...OVERRIDABLE,
     check: oneOf(SCALING_POLICIES),
-    about: '`adaptive`, `kpa` or `waiter`. The [default](scale-to-zero.md#the-default-policy) depends on the token.',
+    about:
+      '`adaptive`, `kpa` or `waiter`. The [default](../guides/scale-to-zero.md#the-default-policy) depends on the token.',
   },
   'scaling-priority': {
     ...OVERRIDABLE,
     check: integerBetween(1, 100),
-    about: 'Its weight among the services of its user in a [full cluster](capacity.md). Default: 1.',
+    about: 'Its weight among the services of its user in a [full cluster](../operations/capacity.md). Default: 1.',
   },
   scheduler: {
     ...TEXT,
     check: checkName,
-    about: 'The [platform](platforms.md) that runs the service. An unknown name is ignored.',
+    about: 'The [platform](../operations/platforms.md) that runs the service. An unknown name is ignored.',
   },
   secrets: {
     check: checkPodParameter('secrets'),
-    about: '[Secrets](kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+    about: '[Secrets](../guides/kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   'service-account': {
     ...TEXT,
@@ -407,7 +408,8 @@ const DECLARATIONS: Declarations = {
   },
   'single-instance': {
     check: booleanValue,
-    about: '[At most one instance](versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
+    about:
+      '[At most one instance](../guides/versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
   },
   'termination-grace-period-secs': {
     ...OVERRIDABLE,

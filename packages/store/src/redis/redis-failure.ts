@@ -4,7 +4,7 @@ import { REDIS_FORMAT } from './scripts.ts'
 /** The error replies that persist until an operator acts, each with advice. */
 const ADVICE: readonly (readonly [reply: RegExp, advice: string])[] = [
   [/\b(?:WRONGPASS|NOAUTH)\b/, 'Check the user name and the password'],
-  [/\bNOPERM\b|user executing the script|ACL failure/, 'Give the user the permissions in docs/redis.md'],
+  [/\bNOPERM\b|user executing the script|ACL failure/, 'Give the user the permissions in docs/operations/redis.md'],
   [/^OOM /, 'Free memory in Redis, or raise its maxmemory'],
   [/^WRONGTYPE /, 'Another program uses these keys: choose another key prefix'],
   [/^(?:MOVED|CLUSTERDOWN) /, 'Redis Cluster is not supported: use one primary, or Sentinel'],

@@ -287,7 +287,7 @@ class Store implements RedisStore {
 function tokensLost(): Error {
   return storeUnavailable(
     'Redis has lost tokens, so none can be changed; requests are served as before. An administrator can write them back ' +
-      'with `waiter cluster recover` (docs/redis.md).',
+      'with `waiter cluster recover` (docs/operations/redis.md).',
   )
 }
 

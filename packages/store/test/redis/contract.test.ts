@@ -8,8 +8,8 @@ import { TEST_TIMEOUT_MS } from '../support/redis.ts'
 
 const watchQueueChangesMax = 16
 
-t.test('the store in Redis, with the permissions of docs/redis.md', { skip: missingRedis() }, async t => {
-  const manual = readFileSync(new URL('../../../../docs/redis.md', import.meta.url), 'utf8')
+t.test('the store in Redis, with the permissions of docs/operations/redis.md', { skip: missingRedis() }, async t => {
+  const manual = readFileSync(new URL('../../../../docs/operations/redis.md', import.meta.url), 'utf8')
   const redis = await RedisServer.start({ config: manual.match(/^user waiter .*/gm) ?? [] })
   t.teardown(() => redis.stop())
   let stores = 0
