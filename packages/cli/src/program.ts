@@ -4,6 +4,7 @@ import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
 import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
 import { EXIT, isNotFound } from './errors.ts'
+import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
@@ -48,7 +49,9 @@ export async function runProgram(args: readonly string[], io: Io): Promise<numbe
   }
 }
 
-function createProgram(io: Io, finish: (exitCode: number) => void): Command {
+/** Builds the tree of all commands. A command passes its exit code to `finish`. */
+export function createProgram(io: Io, finish: (exitCode: number) => void): Command {
+  const helpWidth = (): number => Math.min(io.columns || HELP_COLUMNS_MAX, HELP_COLUMNS_MAX)
   const program = new Command('waiter')
     .description('Runs HTTP services when, and only when, there is traffic.')
     .helpOption('-h, --help', 'print help')
@@ -56,7 +59,10 @@ function createProgram(io: Io, finish: (exitCode: number) => void): Command {
     .enablePositionalOptions()
     .showHelpAfterError('(waiter --help, or waiter COMMAND --help, says more)')
     .exitOverride()
+    .configureHelp(HELP_LAYOUT)
     .configureOutput({
+      getOutHelpWidth: helpWidth,
+      getErrHelpWidth: helpWidth,
       writeOut: text => io.out(text.trimEnd()),
       writeErr: text => io.err(text.trimEnd()),
       outputError: (text, write) => write(text.replace(/^error: /, 'waiter: ')),
