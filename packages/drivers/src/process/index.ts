@@ -1,6 +1,7 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
-export { findAccount } from './accounts.ts'
+export { findAccount, type UserIdentity } from './accounts.ts'
 export { readMachineSize } from './machine-size.ts'
 export type { InstanceNetwork } from './process-options.ts'
 export { createProcessScheduler } from './process-scheduler.ts'
 export { createRunAsUser } from './run-as-user.ts'
+export type { PendingStart, StartAdditions, StartStep } from './start-steps.ts'

@@ -26,7 +26,9 @@ export interface InstanceShellOptions {
 /** The parameters for starting one command. */
 export interface ShellStart {
   readonly command: string
+  /** The directory for the files `stdout` and `stderr`. */
   readonly directory: string
+  readonly workingDirectory: string
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   readonly cgroup: Cgroup | null
@@ -50,12 +52,13 @@ export class InstanceShell {
   }
 
   /** Starts a command. If this throws, the command may still be running. */
-  start({ command, directory, environment, identity, cgroup }: ShellStart): Promise<Child> {
+  start({ command, directory, workingDirectory, environment, identity, cgroup }: ShellStart): Promise<Child> {
     if (identity !== null) this.#warnOfBarrier()
     return this.#options.spawner.spawn({
       shell: this.#options.shell,
       command,
       directory,
+      workingDirectory,
       environment: { ...environment, ...describePrelude(environment['BASH_ENV'], cgroup) },
       identity,
       prelude: this.#prelude,

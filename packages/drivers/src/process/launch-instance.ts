@@ -7,6 +7,7 @@ import { endLaunch } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
 import type { Child } from './spawn/spawn-shell.ts'
+import type { StartAdditions } from './start-steps.ts'
 
 /**
  * The number of loopback addresses over which instances are spread. Each address looks like a separate host, so that
@@ -22,6 +23,7 @@ export interface Launch {
   readonly options: ResolvedProcessOptions
   readonly definition: ServiceDefinition
   readonly streak: number
+  readonly additions: StartAdditions
   /**
    * Whether the instance is still needed. It is checked before and after the spawn, because the service may be scaled
    * down, or another scheduler may take over, at any time.
@@ -140,9 +142,10 @@ async function startShell(
   const { context, options, definition } = launch
   const { directory } = allocation
   const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
-  const environment = computeEnvironment(options, definition, allocation)
+  const { environment: added, workingDirectory = directory } = launch.additions
+  const environment = computeEnvironment(options, definition, allocation, added)
   const child = await context.shell
-    .start({ command: definition.effective.cmd, directory, environment, identity, cgroup })
+    .start({ command: definition.effective.cmd, directory, workingDirectory, environment, identity, cgroup })
     .catch(async cause => {
       await endLaunch(context, tree)
       throw cause

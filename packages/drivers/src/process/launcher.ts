@@ -4,6 +4,7 @@ import type { Instance, InstanceContext } from './instance.ts'
 import { launchInstance } from './launch-instance.ts'
 import type { ResolvedProcessOptions } from './process-options.ts'
 import { countActive, countMissing, type ServiceState, staysDown } from './service-state.ts'
+import { runStartSteps, type StartAdditions, type StartStep } from './start-steps.ts'
 
 /** The delay before retrying a launch that failed on this machine, for example for lack of ports or disk space. */
 const LAUNCH_RETRY_MS = 1000
@@ -25,6 +26,8 @@ export class Launcher {
   readonly #hooks: LauncherHooks
   readonly #launches = new Set<Promise<void>>()
   readonly #waitingForLaunch = new Set<ServiceState>()
+  /** The services whose start steps are running. */
+  readonly #preparing = new Set<ServiceState>()
 
   constructor(context: InstanceContext, options: ResolvedProcessOptions, hooks: LauncherHooks) {
     this.#context = context
@@ -39,6 +42,11 @@ export class Launcher {
 
   /** Starts the missing instances, now or after the back-off. */
   reconcile(service: ServiceState): void {
+    if (!this.#preparing.has(service)) this.#startMissing(service)
+  }
+
+  /** @param prepared the result of the service's start steps, if they have just run */
+  #startMissing(service: ServiceState, prepared?: StartAdditions): void {
     if (this.#hooks.isClosed() || service.deletion !== undefined) return
     const missing = countMissing(service, this.#options.network === undefined)
     if (missing === 0) return
@@ -51,12 +59,30 @@ export class Launcher {
     if (staysDown(service, this.#options.clock.nowMs())) return
     const free = this.#options.startsMax - this.#launches.size
     if (free < missing) this.#waitingForLaunch.add(service)
-    for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service)
+    if (free <= 0) return
+    const steps = prepared ? [] : this.#options.startSteps.filter(step => step.appliesTo(service.definition))
+    if (steps.length > 0) void this.#prepare(service, steps)
+    else for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service, prepared ?? {})
   }
 
-  #launch(service: ServiceState): void {
+  async #prepare(service: ServiceState, steps: readonly StartStep[]): Promise<void> {
+    const { definition } = service
+    this.#preparing.add(service)
+    try {
+      const identity = await this.#options.findIdentity(definition.effective['run-as-user'])
+      const prepared = await runStartSteps(steps, { definition, identity })
+      this.#preparing.delete(service)
+      this.#startMissing(service, prepared)
+    } catch (cause) {
+      this.#preparing.delete(service)
+      // An event about a deleted service would make watchers list it again.
+      if (service.deletion === undefined) this.#onLaunchFailed(service, cause)
+    }
+  }
+
+  #launch(service: ServiceState, additions: StartAdditions): void {
     service.pending += 1
-    const launch = this.#tryLaunch(service).finally(() => {
+    const launch = this.#tryLaunch(service, additions).finally(() => {
       this.#launches.delete(launch)
       this.#launchWaiting()
     })
@@ -71,7 +97,7 @@ export class Launcher {
     }
   }
 
-  async #tryLaunch(service: ServiceState): Promise<void> {
+  async #tryLaunch(service: ServiceState, additions: StartAdditions): Promise<void> {
     let isPending = true
     const settle = (): void => {
       if (isPending) service.pending -= 1
@@ -83,6 +109,7 @@ export class Launcher {
         options: this.#options,
         definition: service.definition,
         streak: service.streak,
+        additions,
         isStillWanted: () => {
           // If this launch is no longer needed, remove it from the pending count immediately. Otherwise the next launch
           // would still count it, consider itself surplus, and be cancelled too.

@@ -15,6 +15,7 @@ import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-pla
 import { findShell } from './machine-needs.ts'
 import type { PortRange } from './port-pool.ts'
 import type { FindIdentity } from './run-as-user.ts'
+import type { StartStep } from './start-steps.ts'
 import { selectStarterEnvironment } from './starter-environment.ts'
 import { findOpenFilesLimit } from './starter-limits.ts'
 
@@ -78,6 +79,8 @@ export interface ProcessSchedulerOptions {
    * Maps a service's user to an identity. Null means the identity of this process, which is the default for all users.
    */
   readonly findIdentity?: FindIdentity
+  /** Work to do before instances are spawned. Default: none. */
+  readonly startSteps?: readonly StartStep[]
   /** The ports that instances may get. Default 10000–10999. */
   readonly portRange?: PortRange
   /** How long a released port stays unused. Default 120 s. */
@@ -115,6 +118,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     cgroupPlace: findCgroupPlace(readCgroupFacts()),
     passwordFor: () => '',
     findIdentity: async () => null,
+    startSteps: [],
     portRange: { first: 10_000, last: 10_999 },
     portQuarantineMs: 120_000,
     memoryCheckIntervalMs: 1000,
@@ -138,19 +142,21 @@ function computePlainEnvironment(
 }
 
 /**
- * Computes an instance's environment. The service's variables override inherited ones, and assigned values override
- * both.
+ * Computes an instance's environment. The service's variables override inherited ones. Then come those that start
+ * steps have `added`, and assigned values override all others.
  */
 export function computeEnvironment(
   options: ResolvedProcessOptions,
   definition: ServiceDefinition,
   allocation: InstanceAllocation,
+  added: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
   const ports = Object.fromEntries(allocation.ports.map((port, index) => [`PORT${index}`, String(port)]))
   return {
     ...options.starterEnvironment,
     HOST: options.network?.listen ?? allocation.host,
     ...options.environmentFor(definition, allocation),
+    ...added,
     ...ports,
     WAITER_SANDBOX: allocation.directory,
     MESOS_SANDBOX: allocation.directory,

@@ -36,11 +36,11 @@ import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from './group-node.ts'
-import { openHostScheduler } from './open-host-scheduler.ts'
+import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
 import { openNodeAuth } from '../node-security.ts'
-import { openOutputForwarder, type OutputForwarder } from '../telemetry/output-forwarder.ts'
+import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
 import type { Bind, ControlStart } from '../process/messages.ts'
 import { runChild } from '../process/run-child.ts'
@@ -82,16 +82,17 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const drains = (): boolean => departure.drains
   const capacity = readMachineSize()
+  const hostParts: HostParts = { forwarder, startSteps: [] }
   const keeper = new HostKeeper({
     hostId,
     capacity,
     drains,
     log,
-    open: fence => openHostScheduler(message, log, forwarder, fence),
+    open: fence => openHostScheduler(message, log, hostParts, fence),
   })
   const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
-      beginSession({ message, member, store, keeper, capacity, auth, drains, forwarder, log }, term, signal),
+      beginSession({ message, member, store, keeper, capacity, auth, drains, hostParts, log }, term, signal),
     onChange: session => parent.tell({ kind: 'leadership', leads: session !== undefined }),
     log,
   })
@@ -195,7 +196,7 @@ interface SessionParts {
   readonly member: RaftMember
   readonly store: KeyValueStore
   readonly keeper: HostKeeper
-  readonly forwarder: OutputForwarder | undefined
+  readonly hostParts: HostParts
   /** The capacity of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
@@ -215,7 +216,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   // one must not open the scheduler.
   await member.store.node.read({ signal })
   await keeper.release()
-  const hostScheduler = await openHostScheduler(message, log, parts.forwarder, { term })
+  const hostScheduler = await openHostScheduler(message, log, parts.hostParts, { term })
   const { hostId } = message.host
   const fleet = new ClusterFleet({
     local: { hostId, scheduler: hostScheduler, capacity: () => capacity },

@@ -1,5 +1,5 @@
 import type { Logger } from '@waiter/base'
-import { createProcessScheduler, createRunAsUser, findAccount } from '@waiter/drivers/process'
+import { createProcessScheduler, createRunAsUser, findAccount, type StartStep } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
 import { instanceNetworkOf } from '../host.ts'
@@ -9,11 +9,17 @@ import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 
 const DAY_MS = 86_400_000
 
+/** The parts of a control process that its host scheduler uses. They outlive each scheduler. */
+export interface HostParts {
+  readonly forwarder: OutputForwarder | undefined
+  readonly startSteps: readonly StartStep[]
+}
+
 /** Opens this host's scheduler as configured, and adopts the instances that are already running. */
 export function openHostScheduler(
   message: ControlStart,
   log: Logger,
-  forwarder: OutputForwarder | undefined,
+  { forwarder, startSteps }: HostParts,
   fence?: Fence,
 ): Promise<HostScheduler> {
   const { settings } = message
@@ -40,6 +46,7 @@ export function openHostScheduler(
         home: allocation.directory,
         ports: allocation.ports,
       }),
+    startSteps,
     portRange: { first, last },
     portQuarantineMs: processSettings['port-grace-period-ms'],
     memoryCheckIntervalMs: processSettings['memory-check-interval-ms'],

@@ -17,7 +17,10 @@ export const OUTPUT_NAMES = ['stdout', 'stderr'] as const
 export interface ShellSpawn {
   readonly shell: string
   readonly command: string
+  /** The directory for the output files. */
   readonly directory: string
+  /** The directory in which the shell starts. Default: `directory`. */
+  readonly workingDirectory?: string
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   /** The path of the Bash prelude, which is passed to the shell as file descriptor 3. */
@@ -76,7 +79,7 @@ function spawnWithFiles(wanted: ShellSpawn): ChildProcess {
     const bash = { program: wanted.shell, args: ['-c', wanted.command], environment: wanted.environment }
     const { program, args, environment, ...ids } = becomeUser(bash, identity)
     return spawn(program, args, {
-      cwd: directory,
+      cwd: wanted.workingDirectory ?? directory,
       detached: true, // its own session and group: signals reach all of it, and it outlives Waiter
       env: environment,
       stdio: ['ignore', ...files, ...(wanted.gatedCgroup === null ? [] : ['pipe' as const])],

@@ -1,0 +1,40 @@
+import type { ServiceDefinition } from '@waiter/services'
+import type { UserIdentity } from './accounts.ts'
+
+/** The service whose instances are about to start. */
+export interface PendingStart {
+  readonly definition: ServiceDefinition
+  /** The account that the instances will run as. Null means Waiter's own. */
+  readonly identity: UserIdentity | null
+}
+
+/** The result of a start step. It is used for one batch of starts, and is never stored or reported. */
+export interface StartAdditions {
+  /** Variables that override the service's `env`. */
+  readonly environment?: Readonly<Record<string, string>>
+  /** The directory in which `cmd` starts. Default: the instance's own directory, which remains its HOME. */
+  readonly workingDirectory?: string
+}
+
+/**
+ * Asynchronous work that must be done before instances of a service are spawned, such as unpacking their code.
+ *
+ * The steps run in order, once for each batch of starts and never twice at once for one service. They delay no other
+ * service, and their time does not count against the grace period. The scheduler does not wait for them when it stops
+ * or deletes the service, so each step must limit its own duration.
+ */
+export interface StartStep {
+  appliesTo(definition: ServiceDefinition): boolean
+  /** @throws WaiterError its message is shown as the reason why no instance starts, and the steps are retried */
+  prepare(start: PendingStart): Promise<StartAdditions>
+}
+
+/** Runs the steps in order and merges their results. A later step overrides an earlier one. */
+export async function runStartSteps(steps: readonly StartStep[], start: PendingStart): Promise<StartAdditions> {
+  let merged: StartAdditions = {}
+  for (const step of steps) {
+    const added = await step.prepare(start)
+    merged = { ...merged, ...added, environment: { ...merged.environment, ...added.environment } }
+  }
+  return merged
+}
