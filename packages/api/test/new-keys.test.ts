@@ -6,7 +6,7 @@ const partsOf = (release: string, stored?: object) => ({
   options: { cluster: { members: async () => ({ members: [{ nodeId: 'node-2', release }] }) } },
 })
 
-for (const key of ['always-on', 'single-instance'])
+for (const key of ['always-on', 'data-directory', 'single-instance'])
   t.test(`${key} is refused while a member runs a release that would ignore it`, async t => {
     const body = { [key]: true }
     await t.rejects(requireKnownKeys(partsOf('0.1.0'), 'shop', body), {

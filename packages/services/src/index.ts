@@ -152,7 +152,6 @@ export {
   renderGrpcTimeout,
 } from './request/request-timeouts.ts'
 export {
-  CONFIG_TOKEN_VARIABLE,
   isExclusive,
   type ResolveInput,
   resolveDescriptor,
@@ -169,10 +168,16 @@ export {
 } from './request/waiter-headers.ts'
 export {
   isSingleInstance,
-  REMOTE_PLATFORM_REASON,
   STREAM_CLOSE_SECS,
   stopsBeforeStart,
 } from './description/single-instance.ts'
+export { explainOwnHostsOnly } from './description/own-hosts.ts'
+export {
+  CONFIG_TOKEN_VARIABLE,
+  findPrivateProblems,
+  type PrivateIdentity,
+  privateIdentityOf,
+} from './description/private-service.ts'
 export {
   isKillInForce,
   keepsRunning,

@@ -1,5 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from './config.ts'
+import { PRIVATE_PARAMETERS } from './description/private-service.ts'
 import { validateDescription } from './description/validate-description.ts'
 import { findMetadataProblems } from './tokens/token-metadata.ts'
 import { editableKeys } from './tokens/token-record.ts'
@@ -33,11 +34,12 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
 /** The history is limited because it is stored inside the token's value, and the store limits the size of values. */
 export const HISTORY_LENGTH_MAX = 10
 
-/** The keys that a profile cannot give. `single-instance` must be part of the service id, which defaults are not. */
-const TOKEN_ONLY_KEYS = ['always-on', 'profile', 'single-instance']
+/** The keys that a profile cannot give. Private parameters must be part of the service id, which defaults are not. */
+const TOKEN_ONLY_KEYS = ['always-on', 'profile', ...PRIVATE_PARAMETERS]
 
 function findDefaultsProblems(config: ServicesConfig): string[] {
-  if (Object.hasOwn(config.defaults, 'single-instance')) return ['defaults: only a token can set single-instance.']
+  const tokenOnly = PRIVATE_PARAMETERS.find(name => Object.hasOwn(config.defaults, name))
+  if (tokenOnly !== undefined) return [`defaults: only a token can set ${tokenOnly}.`]
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
     missingRequiredAllowed: true,

@@ -16,6 +16,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   'cmd-type': ['shell', 'docker'],
   'concurrency-level': [1, 10_000],
   cpus: [0.001, 32],
+  'data-directory': [true, false],
   'distribution-scheme': ['balanced', 'simple'],
   env: [{}, { A: 'x' }, { WAITER_CONFIG_TOKEN: 'x', PORTAL: 'y', a1: 'x'.repeat(512) }],
   'expired-instance-restart-rate': [0.0001, 1],
@@ -94,6 +95,7 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   'cmd-type': ['', 'perl'],
   'concurrency-level': [0, 10_001, 1.5, '1'],
   cpus: [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '1'],
+  'data-directory': ['true', 1],
   'distribution-scheme': ['fair'],
   env: [
     [],
@@ -211,6 +213,7 @@ const CHOICES: Readonly<Record<string, string>> = {
   'scaling-policy': 'adaptive, kpa, waiter.',
 }
 const PHRASES: Readonly<Record<string, string>> = {
+  'data-directory': 'true or false.',
   'single-instance': 'true or false.',
   cpus: 'a positive number.',
   mem: 'a positive number.',
@@ -286,7 +289,7 @@ t.test('P1 every parameter refuses everything else, in a sentence that names it'
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
-      if (name === 'single-instance' && value === true) continue
+      if (['single-instance', 'data-directory'].includes(name) && value === true) continue
       if (['env', 'metadata', 'node-selector', 'pod-template'].includes(name) && show(value) === '{}') continue
       const lines = problemsOf({ ...complete, [name]: value })
       t.ok(lines.length >= 1, `${name}: ${show(value)}`)

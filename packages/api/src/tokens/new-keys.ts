@@ -3,19 +3,27 @@ import type { JsonObject } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
-const NEW_KEYS = ['always-on', 'single-instance']
+const NEW_KEYS = ['always-on', 'data-directory', 'single-instance']
 const EARLIER_RELEASES = ['0.1.0', '0.2.0']
 
 /** @throws WaiterError 409 if the body turns on a key that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {
   const stored = parts.tokens.find(token)?.record as JsonObject | undefined
-  const key = NEW_KEYS.find(name => body[name] === true && stored?.[name] !== true)
-  if (key === undefined) return
+  const key = NEW_KEYS.find(name => isSet(body[name]) && !isSet(stored?.[name]))
+  if (key !== undefined) await requireUpgradedMembers(parts, token, key)
+}
+
+/** @throws WaiterError 409 if a member of the cluster runs a release that would ignore the feature */
+export async function requireUpgradedMembers(parts: ApiParts, token: string, feature: string): Promise<void> {
   const members = (await parts.options.cluster?.members())?.members ?? []
   const earlier = members.find(({ release }) => EARLIER_RELEASES.includes(release))
   if (earlier === undefined) return
   throw new WaiterError(
-    `${earlier.nodeId} runs Waiter ${earlier.release}, which would ignore ${key}. Upgrade all hosts first.`,
+    `${earlier.nodeId} runs Waiter ${earlier.release}, which would ignore ${feature}. Upgrade all hosts first.`,
     { code: 'WTR_TOKEN_REFUSED', status: 409, details: { token } },
   )
+}
+
+function isSet(value: unknown): boolean {
+  return Array.isArray(value) ? value.length > 0 : Boolean(value)
 }

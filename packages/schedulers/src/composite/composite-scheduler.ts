@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { isSingleInstance, REMOTE_PLATFORM_REASON, type ServiceDefinition } from '@waiter/services'
+import { explainOwnHostsOnly, type ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { readPlatformOutput } from './platform-output.ts'
@@ -72,11 +72,8 @@ export class CompositeScheduler implements Scheduler {
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const link = this.#admit(definition.id, fence) ?? this.#place(definition)
     // The token was accepted when it was written, but the default platform may have changed since.
-    if (link.platform.isRemote && isSingleInstance(definition.core))
-      throw schedulerError(
-        'WTR_UNSUPPORTED_SERVICE',
-        `single-instance is not available on the platform ${link.platform.name}. ${REMOTE_PLATFORM_REASON}`,
-      )
+    const problem = explainOwnHostsOnly(definition.core, `on the platform ${link.platform.name}`)
+    if (link.platform.isRemote && problem !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', problem)
     this.#view.expect(link, { definition, requested: count })
     try {
       await (await link.reach()).create(definition, count, fence)

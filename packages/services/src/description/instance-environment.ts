@@ -1,7 +1,7 @@
 import { assert } from '@waiter/base'
 import type { ServiceDefinition } from './description.ts'
 import { ENV_OWNER_VARIABLE } from '../access/env-access.ts'
-import { CONFIG_TOKEN_VARIABLE } from '../request/resolve-descriptor.ts'
+import { CONFIG_TOKEN_VARIABLE, PRIVATE_OWNER_VARIABLE } from './private-service.ts'
 
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition
@@ -24,7 +24,12 @@ export function computeInstanceEnvironment(input: InstanceEnvironmentInput): Rec
   const { definition, ports } = input
   const { effective, id } = definition
   assert(ports.length >= effective.ports, `an instance of ${id} has as many ports as its description asks for`)
-  const { [CONFIG_TOKEN_VARIABLE]: token, [ENV_OWNER_VARIABLE]: _, ...userVariables } = effective.env
+  const {
+    [CONFIG_TOKEN_VARIABLE]: token,
+    [ENV_OWNER_VARIABLE]: _,
+    [PRIVATE_OWNER_VARIABLE]: __,
+    ...userVariables
+  } = effective.env
   const environment: Record<string, string> = {
     // Most application templates listen on PORT, because other platforms set it.
     PORT: String(ports[0]),

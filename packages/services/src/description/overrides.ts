@@ -38,7 +38,11 @@ export function validateOverrides(input: OverridesInput): Result<ServiceOverride
   const merged: JsonObject = { ...existing, ...body }
   // Validate the merged description, because an override may contradict it (such as a minimum above the maximum).
   const defaultPolicy = input.hasToken === true ? undefined : 'waiter'
-  const whole = validateDescription({ ...core, ...merged }, { config, missingRequiredAllowed: true, defaultPolicy })
+  // No override changes `env`, which may contain reserved variables that Waiter has added.
+  const whole = validateDescription(
+    { ...core, env: {}, ...merged },
+    { config, missingRequiredAllowed: true, defaultPolicy },
+  )
   if (!whole.ok) return err(whole.error.friendlyMessage)
   const overrides: Record<string, unknown> = {}
   for (const name of Object.keys(merged).sort()) overrides[name] = merged[name]

@@ -84,6 +84,7 @@ export interface DefaultedParameters {
 /** Parameters that a service may leave out. */
 export interface OptionalParameters extends PodParameters, KpaParameters {
   readonly 'cmd-type': string
+  readonly 'data-directory': boolean
   readonly 'health-check-host': string
   readonly image: string
   readonly 'liveness-check-authentication': CheckAuthentication
@@ -173,6 +174,10 @@ const DECLARATIONS: Declarations = {
     about: '[ConfigMaps](../guides/kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   cpus: { check: checkPositive, about: 'Processors that an instance needs. They limit how many may start at once.' },
+  'data-directory': {
+    check: booleanValue,
+    about: 'Instances get a directory that outlives them, in `$WAITER_DATA`, and stay on its host.',
+  },
   'distribution-scheme': {
     ...TEXT,
     ...OVERRIDABLE,

@@ -26,30 +26,7 @@ export function stopsBeforeStart(token: PreviousToken, config: ServicesConfig): 
 
 /** Returns a sentence for each reason why Waiter could not keep a `single-instance` token to one instance. */
 export function findSingleInstanceProblems(token: PreviousToken, config: ServicesConfig): readonly string[] {
-  if (!isSingleInstance(token)) return []
-  const lines: string[] = []
-  const user = token['run-as-user']
-  if ((user === undefined || user === '*') && config.oneUser === undefined)
-    lines.push('single-instance needs a concrete run-as-user, because each requester would otherwise get an instance.')
-  if ((token['allowed-params'] ?? []).length > 0)
-    lines.push('single-instance cannot be combined with allowed-params, because each value would get an instance.')
-  if ((computeTokenMetadata(token, config)['traffic-split']?.percent ?? 100) < 100)
-    lines.push('single-instance cannot be combined with traffic-split, which runs two versions at once.')
-  const platform = findPlatformProblem(mergeDefaults(token, config), config)
-  return platform === undefined ? lines : [...lines, platform]
+  const isSplit =
+    isSingleInstance(token) && (computeTokenMetadata(token, config)['traffic-split']?.percent ?? 100) < 100
+  return isSplit ? ['single-instance cannot be combined with traffic-split, which runs two versions at once.'] : []
 }
-
-function findPlatformProblem({ scheduler, image }: ServiceDescription, config: ServicesConfig): string | undefined {
-  const { platforms = [], remotePlatforms = [], defaultPlatform } = config
-  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : undefined)
-  const isRemote = name === undefined ? image !== undefined : remotePlatforms.includes(name)
-  if (!isRemote) return undefined
-  const own = platforms.find(one => !remotePlatforms.includes(one))
-  const where = name === undefined ? 'with an image' : `on the platform ${name}`
-  const advice = own === undefined || image !== undefined ? '' : ` Set scheduler to ${own}.`
-  return `single-instance is not available ${where}. ${REMOTE_PLATFORM_REASON}${advice}`
-}
-
-/** The reason why only Waiter's own hosts run `single-instance` services. */
-export const REMOTE_PLATFORM_REASON =
-  'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.'

@@ -6,19 +6,19 @@ import { hidePodTemplate } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
 import { computeEffectiveDescription, type ServiceOverrides } from '../description/effective-description.ts'
+import {
+  CONFIG_TOKEN_VARIABLE,
+  findPrivateFeature,
+  markPrivate,
+  PRIVATE_PARAMETERS,
+  privateIdentityOf,
+} from '../description/private-service.ts'
 import { computeServiceId } from '../description/service-id.ts'
-import { isSingleInstance } from '../description/single-instance.ts'
 import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
 import type { SourceToken } from '../tokens/token.ts'
 import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
-
-/**
- * The `env` variable that holds the token's name in a service that is not shared with other tokens. Instances get it as
- * `WAITER_TOKEN`.
- */
-export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
 
 const EVERYBODY_HIS_OWN = createSimpleEntitlements()
 
@@ -66,26 +66,33 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const users = assignUsers(merged, discovery, headers, input)
   if (!users.ok) return users
   const { description, source: runAsUserSource } = users.value
+  // `refuseDerivation` has made sure that a private token is the only one.
+  const [first] = discovery.records
+  const feature = first && findPrivateFeature(first.record)
   // The token may have been written while this Waiter had only one user.
-  if (isSingleInstance(discovery.template) && runAsUserSource === 'requester' && input.config.oneUser === undefined)
-    return err(headerError('A single-instance token needs a concrete run-as-user', {}))
+  if (feature !== undefined && runAsUserSource === 'requester' && input.config.oneUser === undefined)
+    return err(headerError(`A token with ${feature} needs a concrete run-as-user`, {}))
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
   const given = withholdSecrets(description, { sources: discovery.sources, headers }, recipient)
   const mapped = applyServiceMapping(withParams(given, headers), discovery, input.config)
-  const core = validate(mapped, { discovery, headers, config: input.config })
-  if (!core.ok) return core
-  return ok(assemble({ core: core.value, discovery, headers, input, runAsUserSource }))
+  const valid = validate(mapped, { discovery, headers, config: input.config })
+  if (!valid.ok) return valid
+  const core =
+    first === undefined || feature === undefined
+      ? valid.value
+      : markPrivate(valid.value, { token: first.token, owner: first.record.owner })
+  return ok(assemble({ core, discovery, headers, input, runAsUserSource }))
 }
 
 /**
  * Returns true if the request's tokens get a service of their own, even if other tokens have the same description. That
- * holds for `single-instance`, for `service-mapping: exclusive`, and for `default` in tokens updated after
+ * holds for private tokens, for `service-mapping: exclusive`, and for `default` in tokens updated after
  * `exclusivePromotionStartTimeMs`.
  */
 export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
-  if (isSingleInstance(discovery.template)) return true
+  if (discovery.records.some(({ record }) => findPrivateFeature(record) !== undefined)) return true
   const mapping = discovery.metadata['service-mapping']
   if (mapping !== 'default') return mapping === 'exclusive'
   const updatedMs = Math.max(...discovery.records.map(one => one.record['last-update-time']))
@@ -113,14 +120,18 @@ function refuseHeaders(
   return undefined
 }
 
-/** Refuses a request that would derive a further service from a `single-instance` token or service. */
+/** Refuses a request that would derive a further service from a private token or service. */
 function refuseDerivation({ sources }: Discovery, headers: HeaderParameters): DescriptorError | undefined {
-  if (Object.hasOwn(headers.parameters, 'single-instance'))
-    return headerError('Only a token can set single-instance, not a header', {})
-  if (!sources.some(({ description }) => isSingleInstance(description))) return undefined
-  if (sources.length > 1) return headerError('A single-instance token cannot be combined with other tokens', {})
-  if (!headers.isPresent) return undefined
-  return headerError('A single-instance token cannot be combined with headers that describe a service', {})
+  const forged = PRIVATE_PARAMETERS.find(name => Object.hasOwn(headers.parameters, name))
+  if (forged !== undefined) return headerError(`Only a token can set ${forged}, not a header`, {})
+  for (const { description } of sources) {
+    const feature = findPrivateFeature(description)
+    if (feature === undefined && privateIdentityOf(description) === undefined) continue
+    const subject = feature === undefined ? 'A private service' : `A token with ${feature}`
+    if (sources.length > 1) return headerError(`${subject} cannot be combined with other tokens`, {})
+    if (headers.isPresent) return headerError(`${subject} cannot be combined with headers that describe a service`, {})
+  }
+  return undefined
 }
 
 function findForbiddenParams(

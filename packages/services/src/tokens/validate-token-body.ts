@@ -3,10 +3,12 @@ import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { findPlatformProblems } from '../description/own-hosts.ts'
+import { CONFIG_TOKEN_VARIABLE, findPrivateFeature, findPrivateProblems } from '../description/private-service.ts'
 import { findSingleInstanceProblems } from '../description/single-instance.ts'
 import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
-import { CONFIG_TOKEN_VARIABLE, redactEnv } from '../request/resolve-descriptor.ts'
+import { redactEnv } from '../request/resolve-descriptor.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
 import type { TokenError } from './token.ts'
@@ -46,7 +48,13 @@ export function validateTokenBody(body: JsonObject, config: ServicesConfig): Res
 }
 
 function findCombinationProblems(description: ServiceDescription, body: JsonObject, config: ServicesConfig): string[] {
-  const lines = [...findSingleInstanceProblems({ ...body, ...description }, config)]
+  const token = { ...body, ...description }
+  const feature = findPrivateFeature(token)
+  const lines = [
+    ...(feature === undefined ? [] : findPrivateProblems(feature, token, config)),
+    ...findSingleInstanceProblems(token, config),
+    ...findPlatformProblems(description, config),
+  ]
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)
   if (merged.authentication === 'disabled') {

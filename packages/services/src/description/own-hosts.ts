@@ -1,0 +1,32 @@
+import type { ServicesConfig } from '../config.ts'
+import type { ServiceDescription } from './description.ts'
+import { mergeDefaults } from './effective-description.ts'
+
+/** The parameters that work only on Waiter's own hosts, each with the reason. */
+const OWN_HOSTS_ONLY = [
+  ['single-instance', 'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.'],
+  ['data-directory', "It is a directory on one of Waiter's own hosts, which pods and tasks cannot reach."],
+] as const
+
+/**
+ * Explains why a service cannot run on Kubernetes, Mesos or Marathon. Returns undefined if it can.
+ *
+ * @param where names the platform, such as "on the platform pods"
+ */
+export function explainOwnHostsOnly(description: ServiceDescription, where: string): string | undefined {
+  const found = OWN_HOSTS_ONLY.find(([name]) => description[name] === true)
+  return found && `${found[0]} is not available ${where}. ${found[1]}`
+}
+
+/** Returns a sentence if the token needs Waiter's own hosts but would run on another platform. */
+export function findPlatformProblems(token: ServiceDescription, config: ServicesConfig): readonly string[] {
+  const { scheduler, image } = mergeDefaults(token, config)
+  const { platforms = [], remotePlatforms = [], defaultPlatform } = config
+  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : undefined)
+  const isRemote = name === undefined ? image !== undefined : remotePlatforms.includes(name)
+  const where = name === undefined ? 'with an image' : `on the platform ${name}`
+  const problem = isRemote ? explainOwnHostsOnly(token, where) : undefined
+  if (problem === undefined) return []
+  const own = platforms.find(one => !remotePlatforms.includes(one))
+  return [own === undefined || image !== undefined ? problem : `${problem} Set scheduler to ${own}.`]
+}

@@ -1,0 +1,59 @@
+// A private service belongs to one token and one owner. It holds something that nobody else may reach or duplicate,
+// such as a data directory. It is never shared with another token, and no request can derive another service from it.
+import type { ServicesConfig } from '../config.ts'
+import type { PreviousToken } from '../tokens/token.ts'
+import type { ServiceDescription } from './description.ts'
+
+/**
+ * The `env` variable that holds the token's name in a service that is not shared with other tokens. Instances get it as
+ * `WAITER_TOKEN`. Users may set it too, so it proves nothing by itself.
+ */
+export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
+
+/**
+ * The `env` variable that marks a private service, and names the owner of its token. The name is reserved, so no token,
+ * header or profile can set it. Waiter adds it after validation, and does not pass it to instances.
+ */
+export const PRIVATE_OWNER_VARIABLE = 'WAITER_PRIVATE_OWNER'
+
+/** The parameters that make a token private if they are true. Headers, profiles and defaults cannot set them. */
+export const PRIVATE_PARAMETERS = ['single-instance', 'data-directory'] as const
+
+/** The token that a private service belongs to, and the owner that the token had in this version. */
+export interface PrivateIdentity {
+  readonly token: string
+  readonly owner: string
+}
+
+/** Returns the name of the feature that makes a token private, for messages. Returns undefined for other tokens. */
+export function findPrivateFeature(token: PreviousToken): string | undefined {
+  return PRIVATE_PARAMETERS.find(name => token[name] === true)
+}
+
+/** Returns the token and owner of a private service, or undefined for other services. Users cannot forge the result. */
+export function privateIdentityOf({ env }: ServiceDescription): PrivateIdentity | undefined {
+  const token = env?.[CONFIG_TOKEN_VARIABLE]
+  const owner = env?.[PRIVATE_OWNER_VARIABLE]
+  return token === undefined || owner === undefined ? undefined : { token, owner }
+}
+
+/** Marks a validated description as the private service of a token. */
+export function markPrivate(core: ServiceDescription, { token, owner }: PrivateIdentity): ServiceDescription {
+  return { ...core, env: { ...core.env, [CONFIG_TOKEN_VARIABLE]: token, [PRIVATE_OWNER_VARIABLE]: owner } }
+}
+
+/**
+ * Returns a sentence for each setting of a private token that would let requests choose among several services.
+ *
+ * @param feature the name of the feature that makes the token private
+ */
+export function findPrivateProblems(feature: string, token: PreviousToken, config: ServicesConfig): readonly string[] {
+  const lines: string[] = []
+  if ((token['run-as-user'] ?? '*') === '*' && config.oneUser === undefined)
+    lines.push(
+      `A token with ${feature} needs a concrete run-as-user, because each requester would otherwise get a service.`,
+    )
+  if ((token['allowed-params'] ?? []).length > 0)
+    lines.push(`A token with ${feature} cannot have allowed-params, because each value would get a service.`)
+  return lines
+}
