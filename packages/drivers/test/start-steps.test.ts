@@ -21,7 +21,7 @@ t.test('start steps add variables and choose the working directory; HOME stays t
   const { scheduler } = await openScheduler(t, { startSteps })
   const cmd = '[ "$HOME" = "$WAITER_SANDBOX" -a $PORT0 != 1 ] && echo $A $B > new && mv new seen; exec sleep 60'
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
-  await eventually(() => existsSync(join(directory, 'seen')))
+  await eventually(() => existsSync(join(directory, 'seen')) || undefined, 'the command')
   t.equal(readFileSync(join(directory, 'seen'), 'utf8'), 'first second\n')
 })
 
@@ -31,7 +31,7 @@ t.test('a start step that hangs delays neither other services nor a deletion', a
   const seen = join(t.testdir(), 'seen')
   await scheduler.create(createExampleDefinition('slow', 'exec sleep 60'), 2, FENCE)
   await scheduler.create(createExampleDefinition('other', `touch '${seen}'; exec sleep 60`), 1, FENCE)
-  await eventually(() => existsSync(seen))
+  await eventually(() => existsSync(seen) || undefined, 'the other service')
   await t.resolves(scheduler.delete('slow', FENCE))
 })
 
@@ -39,6 +39,6 @@ t.test('the error of a start step says why the service does not start', async t 
   const startSteps = [forService('s', () => Promise.reject(schedulerError('WTR_START_FAILED', 'No code.')))]
   const { scheduler } = await openScheduler(t, { startSteps })
   await scheduler.create(createExampleDefinition('s', 'true'), 1, FENCE)
-  await eventually(() => scheduler.startProblem('s') !== null)
+  await eventually(() => scheduler.startProblem('s') ?? undefined, 'the problem')
   t.equal(scheduler.startProblem('s'), 'No code.')
 })
