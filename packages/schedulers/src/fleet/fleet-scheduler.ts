@@ -29,6 +29,7 @@ import { ServiceMover } from './service-mover.ts'
 const FIRST_WORD_MS_MAX = 1_000
 /** The limit on the deletions that are kept for an unreachable host which is not known to run those services. */
 const FORGOTTEN_MAX = 10_000
+const DELETE_RETRY_MS = 1_000
 
 export interface FleetSchedulerOptions {
   /** The scheduler's name. Default `fleet`. */
@@ -344,10 +345,7 @@ export class FleetScheduler implements Scheduler {
       if (toForget.has(id)) {
         unconfirmedDeletions.set(id, mirror.find(id)!.definition)
         mirror.forget(id)
-        this.#settle(follower, 'delete', async fence => {
-          await host.scheduler.delete(id, fence)
-          unconfirmedDeletions.delete(id)
-        })
+        this.#deleteUntilDone(follower, id)
         continue
       }
       const service = mirror.find(id)
@@ -362,6 +360,25 @@ export class FleetScheduler implements Scheduler {
     if (this.#isReady) this.#view.publishListing()
     else this.#beginIfComplete()
     this.#judgeDraining()
+  }
+
+  /** Repeats a failed deletion until the host has applied it. The host's next listing ends the attempts, too. */
+  #deleteUntilDone(follower: HostFollower, id: ServiceId): void {
+    const { host, mirror, unconfirmedDeletions } = follower
+    this.#settle(follower, 'delete', async fence => {
+      try {
+        await host.scheduler.delete(id, fence)
+        unconfirmedDeletions.delete(id)
+      } catch (error) {
+        this.#clock.schedule(DELETE_RETRY_MS, () => {
+          // The leader has started the service on this host again.
+          if (mirror.has(id)) unconfirmedDeletions.delete(id)
+          const isDue = !this.#isStopped && follower.isReachable && this.#followers.get(host.hostId) === follower
+          if (isDue && unconfirmedDeletions.has(id)) this.#deleteUntilDone(follower, id)
+        })
+        throw error
+      }
+    })
   }
 
   #judgeDraining(): void {

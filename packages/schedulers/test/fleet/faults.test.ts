@@ -300,3 +300,28 @@ t.test('a deletion also reaches a host that the leader has never seen', async te
   await view.until('the host has listed', () => view.listings > 1)
   test.notOk(hosts[1].has('s'))
 })
+
+t.test('a missed deletion is repeated if it fails when the host returns', async test => {
+  const { fleet, view, clock, hosts } = rig(test)
+  const [a] = hosts
+  await fleet.create(SERVICE, 3, FENCE)
+  await view.untilHealthy('s', 3)
+  await a.cutOff()
+  clock.advance(LIMITS.lostAfterMs + LIMITS.givenUpAfterMs)
+  await view.until('it is given up', () => view.inState('s', 'healthy').some(it => it.hostContact === 'given-up'))
+  await fleet.delete('s', FENCE)
+  const [refused, repeated] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const remove = a.delete.bind(a)
+  a.delete = () => {
+    a.delete = (...args) => remove(...args).then(repeated.resolve)
+    setImmediate(refused.resolve)
+    return Promise.reject(new Error('The disk is full.'))
+  }
+  a.restore()
+  clock.advance(1_000)
+  await refused.promise
+  test.ok(a.has('s'))
+  clock.advance(1_000)
+  await repeated.promise
+  test.notOk(a.has('s'))
+})
