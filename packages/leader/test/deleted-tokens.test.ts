@@ -77,3 +77,13 @@ for (const leader of ['the same', 'a new'])
     await w.pass(10 * SECOND, SECOND)
     t.equal(await isStored(), false)
   })
+
+t.test('a service stops with its last request if its token was deleted together with the history', async t => {
+  const { w, definition } = await begin(t)
+  await w.store.compareAndSet('tokens/shop', (await w.store.get('tokens/shop'))!.version, undefined)
+  await w.pass(5 * SECOND, SECOND)
+  t.equal(w.count(definition), 1)
+  await w.answer(definition)
+  await w.pass(5 * SECOND, SECOND)
+  t.strictSame([...w.scheduler.services.keys()], [])
+})

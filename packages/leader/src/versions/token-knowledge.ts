@@ -24,6 +24,8 @@ const RECENT_MS = 600_000
 const TOKENS_PER_TURN = 20
 /** The limit on the names of hard-deleted tokens that the leader remembers. */
 const ERASED_MAX = 10_000
+/** Stands for a token that was deleted together with its history. */
+const ERASED_TOKEN = { deleted: true } as TokenRecord
 
 /** A stored token, which is parsed on first use. */
 interface LazyToken {
@@ -121,7 +123,7 @@ export class TokenKnowledge {
     return computeStaleness({
       serviceId: service.id,
       references: service.references.all(),
-      findToken: name => this.#find(name),
+      findToken: name => (this.#erased.has(name) ? ERASED_TOKEN : this.#find(name)),
       findRollout: name => this.findRollout(name),
       config: this.#state.options.services,
     })
