@@ -185,3 +185,22 @@ t.test('a returning host must first delete an old version that the leader has ne
   await world.pass(3_000)
   t.strictSame(world.running, ['3'])
 })
+
+t.test('an old version on a returning host ends first, even if its stored record is read slowly', async t => {
+  const world = await LockWorld.open(t)
+  const old = await world.deploy('1', {})
+  await world.stop()
+  world.scheduler.machine.services.delete(old.serviceId)
+  world.silent = [{ hostId: 'far', contact: 'lost', instances: 'unknown' }]
+  await world.start()
+  await world.deploy('2', SINGLE)
+  world.store.list = async function* () {
+    yield await new Promise<never>(() => undefined)
+  }
+  world.scheduler.add(old.definition, 1)
+  world.scheduler.endWatches()
+  await world.pass(1_500)
+  world.silent = []
+  await world.pass(10_000)
+  t.strictSame(world.running, ['2'])
+})

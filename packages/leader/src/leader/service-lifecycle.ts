@@ -62,6 +62,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#versions = new ServiceVersions(state, this, this.#overrides)
     this.#locks = new InstanceLocks(state, this.#versions)
     this.#versions.onTokenChange = token => this.#locks.tokenChanged(token)
+    this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     this.autoscaler = new Autoscaler(state, this.#locks)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,

@@ -12,6 +12,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { StartWait } from '../services/service-ending.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
@@ -20,8 +21,8 @@ import { LockStore } from './lock-store.ts'
 
 /** A lock that waits for a host is checked at this interval, because a host without services causes no event. */
 const SILENT_CHECK_MS = 1_000
-/** The limit on deleted services that are remembered because an unreachable host may still run them. */
-const DEPARTED_MAX = 10_000
+/** The limit on absent services that are remembered because an unreachable host may still run them. */
+const ABSENT_MAX = 10_000
 const NOT_LOADED: StartWait = { message: 'The leader is loading its records.', isTrouble: false }
 
 /** The leader's knowledge of tokens. */
@@ -51,8 +52,8 @@ export class InstanceLocks {
   readonly #located = new Set<string>()
   /** The locks for which a check of the silent hosts is scheduled. */
   readonly #rechecked = new Set<string>()
-  /** The tokens of each deleted service that an unreachable host may still run. */
-  readonly #departed = new BoundedMap<ServiceId, readonly string[]>(DEPARTED_MAX)
+  /** The tokens of each service that the scheduler does not list, but that an unreachable host may still run. */
+  readonly #absent = new BoundedMap<ServiceId, readonly string[]>(ABSENT_MAX)
   readonly #modes = new WeakMap<TokenRecord, LockInput['mode']>()
   #isReady = false
 
@@ -78,7 +79,9 @@ export class InstanceLocks {
 
   /** Registers a service under its tokens. Call it when the service or a reference to it is added. */
   track(service: ManagedService): void {
-    const [before = [], names] = [this.#names.get(service), lockNamesOf(service)]
+    const [before = [], known] = [this.#names.get(service), lockNamesOf(service)]
+    // A service on a host that has just returned has no references until its stored record has been read.
+    const names = known.length > 0 ? known : (this.#absent.get(service.id) ?? known)
     for (const token of before) if (!names.includes(token)) this.#leave(service, token)
     this.#names.set(service, names)
     for (const token of names) this.#members.set(token, (this.#members.get(token) ?? new Set()).add(service))
@@ -86,10 +89,13 @@ export class InstanceLocks {
 
   forget(service: ManagedService): void {
     const names = this.#names.get(service) ?? []
-    const hosts = this.#state.scheduler.findSilentHosts?.(({ id }) => id === service.id) ?? []
-    // A host that this leader has never reached may run the service too.
-    if (hosts.some(({ instances }) => instances !== 'none')) this.#departed.setNewest(service.id, names)
+    this.noteAbsent(service.id, names)
     for (const token of names) this.#leave(service, token)
+  }
+
+  /** Remembers the tokens of a service that the scheduler does not list, if an unreachable host may run it. */
+  noteAbsent(serviceId: ServiceId, tokens: readonly string[]): void {
+    if (mayRunUnseen(this.#state.scheduler, serviceId)) this.#absent.setNewest(serviceId, tokens)
   }
 
   /**
@@ -232,7 +238,7 @@ export class InstanceLocks {
     const ids = new Set<ServiceId | null | undefined>([stored?.holder, ...services.map(({ id }) => id)])
     const isOfToken = (definition: ServiceDefinition): boolean =>
       ids.has(definition.id) ||
-      this.#departed.get(definition.id)?.includes(token) ||
+      this.#absent.get(definition.id)?.includes(token) ||
       (isSingleInstance(definition.core) && ownTokenOf(definition) === token)
     const all = this.#state.scheduler.findSilentHosts?.(isOfToken) ?? []
     // The stored holder has at most one instance. So if a reachable host has it, no other host does.

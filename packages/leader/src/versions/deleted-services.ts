@@ -1,5 +1,6 @@
 import type { ServiceId } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
+import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { archivedOf, type ServiceArchive } from './service-archive.ts'
 
@@ -23,7 +24,7 @@ export class DeletedServices {
 
   /** Handles a service that the scheduler has deleted on all reachable hosts. */
   add(service: ManagedService): void {
-    if (this.#mayStillRun(service.id)) {
+    if (mayRunUnseen(this.#state.scheduler, service.id)) {
       this.#archive.put(service.id, { ...archivedOf(service), 'is-replaced': true, 'is-deleted': true })
       this.removeLater(service.id)
     } else this.#archive.remove(service.id)
@@ -47,12 +48,7 @@ export class DeletedServices {
     const ids = [...this.#kept].filter(id => !this.#state.services.has(id))
     this.#kept.clear()
     for (const id of ids)
-      if (this.#mayStillRun(id)) this.removeLater(id)
+      if (mayRunUnseen(this.#state.scheduler, id)) this.removeLater(id)
       else this.#archive.remove(id)
-  }
-
-  #mayStillRun(serviceId: ServiceId): boolean {
-    const hosts = this.#state.scheduler.findSilentHosts?.(({ id }) => id === serviceId) ?? []
-    return hosts.some(({ instances }) => instances !== 'none')
   }
 }

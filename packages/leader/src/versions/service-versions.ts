@@ -37,6 +37,8 @@ export class ServiceVersions {
   readonly history: ReferenceHistory = new ReferenceHistory()
   /** Called after a token has changed. */
   onTokenChange: (token: string) => void = () => undefined
+  /** Called for each stored service that the scheduler did not list when this node became leader. */
+  onAbsent: (serviceId: ServiceId, tokens: readonly string[]) => void = () => undefined
   readonly #state: LeaderState
   readonly #commands: ServiceCommands
   readonly #archive: ServiceArchive
@@ -204,6 +206,8 @@ export class ServiceVersions {
 
   /** Takes the stored record of a service that the scheduler does not list. */
   #addAbsent(id: ServiceId, record: ArchivedService): void {
+    const tokens = record['source-tokens'].flat().map(({ token }) => token)
+    this.onAbsent(id, [...new Set(tokens)])
     if (record['is-deleted']) this.#deleted.removeLater(id)
     else this.#alwaysOn.addAbsent(id, record)
   }
