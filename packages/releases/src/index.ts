@@ -1,2 +1,10 @@
-/** The archives that hold the code of services. */
-export {}
+/** Releases: the archives that hold the code of services, their records, and their files on a host. */
+export type { ArchiveContent } from './entry-rules.ts'
+export { archiveTooLarge, invalidArchive, releaseNotFound } from './errors.ts'
+export type { HostReleases, LocalRelease } from './host-releases.ts'
+export { type ArchiveLimits, BUILD_LIMITS, formatBytes, UPLOAD_LIMITS } from './limits.ts'
+export { type ArchiveFacts, listFiles, type PackOptions, packFiles } from './pack-files.ts'
+export { type Bytes, checkArchive } from './read-archive.ts'
+export { hashOf, isReleaseId, type ReleaseId, shortReleaseId } from './release-id.ts'
+export { type BuildFacts, limitsOf, RELEASE_PREFIX, type ReleaseRecord } from './release-record.ts'
+export { unpackArchive } from './unpack-archive.ts'

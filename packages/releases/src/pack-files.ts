@@ -1,0 +1,141 @@
+import { createHash } from 'node:crypto'
+import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createGzip } from 'node:zlib'
+import { Header } from 'tar/header'
+import { Pax } from 'tar/pax'
+import { type ArchiveContent, type Entry, EntryRules, refuseEntry } from './entry-rules.ts'
+import type { ArchiveLimits } from './limits.ts'
+import { type Bytes, limitBytes } from './read-archive.ts'
+import { type ReleaseId, toReleaseId } from './release-id.ts'
+
+export interface PackOptions {
+  readonly directory: string
+  /** The files, links and directories to pack, relative to `directory` and in any order. No directory is searched. */
+  readonly paths: readonly string[]
+  /** Further files by path, with their content. Each replaces the file of `paths` that has the same path. */
+  readonly extraFiles?: Readonly<Record<string, string | Uint8Array>>
+  readonly limits: ArchiveLimits
+}
+
+/** The id and the sizes of an archive. */
+export interface ArchiveFacts extends ArchiveContent {
+  readonly id: ReleaseId
+  readonly bytes: number
+}
+
+const BLOCK_BYTES = 512
+const PIECE_BYTES = 256 * 1024
+/** Higher levels take several times as long, and save about a tenth. */
+const GZIP_LEVEL = 3
+const FIXED_TIME = new Date('2000-01-01T00:00:00Z')
+const TYPES = { file: 'File', directory: 'Directory', symlink: 'SymbolicLink', hardlink: 'Link' } as const
+
+/**
+ * Writes a tar.gz archive to `output`, and ends it. The same names, contents and executable bits give the same bytes,
+ * whatever the times and owners of the files are. Files are read synchronously, so a server must not call it.
+ *
+ * @throws WaiterError WTR_RELEASE_INVALID or WTR_RELEASE_TOO_LARGE, or the error of the file system
+ */
+export async function packFiles(options: PackOptions, output: Writable): Promise<ArchiveFacts> {
+  const rules = new EntryRules(options.limits)
+  const hash = createHash('sha256')
+  let bytes = 0
+  async function* measure(archive: Bytes): Bytes {
+    for await (const piece of limitBytes(archive, options.limits.bytesMax)) {
+      hash.update(piece)
+      bytes += piece.length
+      yield piece
+    }
+  }
+  const gzip = createGzip({ level: GZIP_LEVEL, chunkSize: PIECE_BYTES })
+  await pipeline(joinPieces(writeTar(options, rules)), gzip, measure, output)
+  return { id: toReleaseId(hash), bytes, ...rules.content }
+}
+
+/** Lists all files, links and directories below a directory for `packFiles`. Sockets, pipes and devices are left out. */
+export function listFiles(directory: string, limits: ArchiveLimits): string[] {
+  const paths: string[] = []
+  const pending = ['']
+  // One path beyond the limit is enough for `packFiles` to refuse the list.
+  while (pending.length > 0 && paths.length <= limits.entriesMax) {
+    const parent = pending.pop()!
+    for (const entry of readdirSync(join(directory, parent), { withFileTypes: true })) {
+      const path = join(parent, entry.name)
+      if (entry.isDirectory()) pending.push(path)
+      if (entry.isDirectory() || entry.isFile() || entry.isSymbolicLink()) paths.push(path)
+    }
+  }
+  return paths
+}
+
+function* writeTar({ directory, paths, extraFiles = {} }: PackOptions, rules: EntryRules): Generator<Uint8Array> {
+  const extras = new Map(Object.entries(extraFiles).map(([path, content]) => [path, Buffer.from(content)]))
+  // Check all entries first, so that a folder beyond the limits is refused before any of it is compressed.
+  const entries = [...new Set([...paths, ...extras.keys()])].sort().map(path => {
+    const extra = extras.get(path)
+    const entry: Entry =
+      extra === undefined
+        ? describeFile(directory, path)
+        : { path, kind: 'file', bytes: extra.length, isExecutable: false, target: '' }
+    return { entry: rules.admit(entry), extra }
+  })
+  for (const { entry, extra } of entries) {
+    yield* writeHeader(entry)
+    if (extra !== undefined) yield extra
+    else if (entry.kind === 'file') yield* readContent(directory, entry)
+    yield Buffer.alloc((BLOCK_BYTES - (entry.bytes % BLOCK_BYTES)) % BLOCK_BYTES)
+  }
+  yield Buffer.alloc(2 * BLOCK_BYTES)
+}
+
+function describeFile(directory: string, path: string): Entry {
+  const stats = lstatSync(join(directory, path))
+  const empty = { path, bytes: 0, isExecutable: true, target: '' }
+  if (stats.isDirectory()) return { ...empty, kind: 'directory' }
+  if (stats.isSymbolicLink()) return { ...empty, kind: 'symlink', target: readlinkSync(join(directory, path)) }
+  if (!stats.isFile()) throw refuseEntry(path, 'is not a file, a directory or a link')
+  return { ...empty, kind: 'file', bytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 }
+}
+
+function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry): Generator<Uint8Array> {
+  const names = { path: kind === 'directory' ? `${path}/` : path, ...(target === '' ? {} : { linkpath: target }) }
+  const mode = isExecutable ? 0o755 : 0o644
+  const header = new Header({ ...names, type: TYPES[kind], size: bytes, mode, uid: 0, gid: 0, mtime: FIXED_TIME })
+  const block = Buffer.alloc(BLOCK_BYTES)
+  // Long names, and names beyond ASCII, need an extended header before the plain one.
+  if (header.encode(block)) yield new Pax({ ...names, size: bytes }).encode()
+  yield block
+}
+
+function* readContent(directory: string, { path, bytes }: Entry): Generator<Uint8Array> {
+  const file = openSync(join(directory, path), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  try {
+    for (let at = 0; at < bytes; ) {
+      const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, bytes - at))
+      const count = readSync(file, piece, 0, piece.length, at)
+      if (count === 0) throw refuseEntry(path, 'became shorter while it was packed. Try again')
+      at += count
+      yield piece.subarray(0, count)
+    }
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** Joins small pieces, because each write to the compressor is a round trip to another thread. */
+function* joinPieces(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let batch: Uint8Array[] = []
+  let bytes = 0
+  for (const piece of pieces) {
+    batch.push(piece)
+    bytes += piece.length
+    if (bytes < PIECE_BYTES) continue
+    yield Buffer.concat(batch)
+    batch = []
+    bytes = 0
+  }
+  yield Buffer.concat(batch)
+}

@@ -1,0 +1,108 @@
+import { pipeline } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { Parser } from 'tar/parse'
+import type { ReadEntry } from 'tar/read-entry'
+import { type ArchiveContent, type Entry, type EntryKind, EntryRules, refuseEntry } from './entry-rules.ts'
+import { archiveTooLarge, invalidArchive } from './errors.ts'
+import { type ArchiveLimits, formatBytes } from './limits.ts'
+
+/** Bytes that arrive in pieces, such as a file stream or the body of a request. */
+export type Bytes = AsyncIterable<Uint8Array>
+
+const KINDS: Readonly<Record<string, EntryKind>> = {
+  File: 'file',
+  OldFile: 'file',
+  ContiguousFile: 'file',
+  Directory: 'directory',
+  SymbolicLink: 'symlink',
+  Link: 'hardlink',
+}
+const PIECE_BYTES = 64 * 1024
+/** The room for the headers and the padding of one entry, with a path and a link target of the greatest length. */
+const ENTRY_OVERHEAD_BYTES = 8 * 1024
+/** The room for the padding at the end of an archive, and for one extended header. */
+const SLACK_BYTES = 1024 * 1024
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
+
+/**
+ * Reads a whole archive without writing anything, and returns the totals of its entries.
+ *
+ * @throws WaiterError WTR_RELEASE_INVALID or WTR_RELEASE_TOO_LARGE
+ */
+export function checkArchive(archive: Bytes, limits: ArchiveLimits): Promise<ArchiveContent> {
+  return readArchive(archive, limits, () => undefined)
+}
+
+/** Calls `visit` with each entry that keeps the rules, and then with the pieces of its content. */
+export async function readArchive(
+  archive: Bytes,
+  limits: ArchiveLimits,
+  visit: (part: Entry | Buffer) => void,
+): Promise<ArchiveContent> {
+  const rules = new EntryRules(limits)
+  // The parser calls its listeners during `write`. They only queue, so that no error is thrown through the parser.
+  const parts: (ReadEntry | Buffer | Error)[] = []
+  let isComplete = false
+  const parser = new Parser({ strict: true, brotli: false, zstd: false, maxMetaEntrySize: SLACK_BYTES })
+  parser.on('entry', (entry: ReadEntry) => {
+    parts.push(entry)
+    entry.on('data', piece => parts.push(piece))
+  })
+  parser.on('ignoredEntry', (entry: ReadEntry) => parts.push(entry))
+  parser.on('error', (error: Error) => parts.push(error))
+  parser.on('eof', () => {
+    isComplete = true
+  })
+  let tarBytes = 0
+  let start = Buffer.alloc(0)
+  for await (const piece of gunzip(limitBytes(archive, limits.bytesMax))) {
+    // The parser would decompress a second layer of gzip by itself, without any limit.
+    if (start.length < GZIP_MAGIC.length) start = Buffer.concat([start, piece]).subarray(0, GZIP_MAGIC.length)
+    if (start.equals(GZIP_MAGIC)) throw notAnArchive('it is compressed twice')
+    if (!isComplete) parser.write(piece)
+    for (const part of parts.splice(0)) {
+      if (part instanceof Error) throw notAnArchive(part.message, part)
+      visit(Buffer.isBuffer(part) ? part : rules.admit(toEntry(part)))
+    }
+    tarBytes += piece.length
+    const { entries, unpackedBytes } = rules.content
+    if (tarBytes > unpackedBytes + entries * ENTRY_OVERHEAD_BYTES + 2 * SLACK_BYTES) {
+      throw notAnArchive('it contains data that belongs to no file')
+    }
+  }
+  if (!isComplete) throw notAnArchive('its end is missing')
+  return rules.content
+}
+
+/** Passes the pieces on, and throws WTR_RELEASE_TOO_LARGE as soon as they exceed `bytesMax`. */
+export async function* limitBytes(archive: Bytes, bytesMax: number): AsyncGenerator<Uint8Array> {
+  let bytes = 0
+  for await (const piece of archive) {
+    bytes += piece.length
+    if (bytes > bytesMax) throw archiveTooLarge(`more than ${formatBytes(bytesMax)} when it is compressed`)
+    yield piece
+  }
+}
+
+async function* gunzip(archive: Bytes): AsyncGenerator<Buffer> {
+  try {
+    // An error of the source also destroys the last stream, so it is thrown here and the callback has nothing to do.
+    yield* pipeline(archive, createGunzip({ chunkSize: PIECE_BYTES }), () => undefined)
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    throw typeof code === 'string' && code.startsWith('Z_') ? notAnArchive(message, error) : error
+  }
+}
+
+function toEntry(entry: ReadEntry): Entry {
+  const kind = entry.ignore ? undefined : KINDS[entry.type]
+  const path = String(entry.path)
+  if (kind === undefined) throw refuseEntry(path, `is not a file, a directory or a link, but of type ${entry.type}`)
+  if (!Number.isSafeInteger(entry.size) || entry.size < 0) throw refuseEntry(path, 'has no valid size')
+  const isExecutable = ((entry.mode ?? 0) & 0o100) !== 0
+  return { path, kind, bytes: entry.size, isExecutable, target: String(entry.linkpath ?? '') }
+}
+
+function notAnArchive(why: string, cause?: unknown): Error {
+  return invalidArchive(`The release is not a valid tar.gz archive: ${why}.`, cause)
+}

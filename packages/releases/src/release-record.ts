@@ -1,0 +1,32 @@
+import type { ArchiveContent } from './entry-rules.ts'
+import { type ArchiveLimits, BUILD_LIMITS, UPLOAD_LIMITS } from './limits.ts'
+import type { ReleaseId } from './release-id.ts'
+
+/** The key prefix of the records in the store. The rest of a key is the release's id. */
+export const RELEASE_PREFIX = 'releases/'
+
+/** How a built release was made. */
+export interface BuildFacts {
+  /** The uploaded release from which it was built. */
+  readonly source: ReleaseId
+  /** A hash of all inputs of the build. It names the directory in which the release was built and runs. */
+  readonly directoryName: string
+  readonly architecture: string
+  /** The absolute path of that directory, if the result works only there. */
+  readonly path?: string
+}
+
+/** The store's record of an archive. It is written when most voters have the archive on disk. */
+export interface ReleaseRecord extends ArchiveContent {
+  readonly bytes: number
+  /** The users who have uploaded or built it. Only they may name it in a token, and it counts in each one's quota. */
+  readonly owners: readonly string[]
+  /** The wall-clock time at which it was last uploaded, asked for, or written into a token. */
+  readonly renewedMs: number
+  readonly build?: BuildFacts
+}
+
+/** Returns the limits with which a release is checked and unpacked. */
+export function limitsOf(record: Pick<ReleaseRecord, 'build'>): ArchiveLimits {
+  return record.build === undefined ? UPLOAD_LIMITS : BUILD_LIMITS
+}
