@@ -21,6 +21,11 @@ export const checkCommandType: ValueCheck = (value, name) => {
   return value === 'shell' || value === 'docker' ? undefined : `Command type ${value} is not supported`
 }
 
+export const checkRelease: ValueCheck = (value, name) => {
+  if (typeof value === 'string' && /^sha256:[0-9a-f]{64}$/.test(value)) return undefined
+  return `${name} must be sha256: and 64 hexadecimal digits in lower case. waiter deploy uploads a folder and sets it.`
+}
+
 const METRIC_GROUP = /^[a-z][a-z0-9]*(?:[_-][a-z0-9]+)*$/
 
 export const checkMetricGroup: ValueCheck = (value, name) => {

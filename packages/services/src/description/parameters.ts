@@ -23,6 +23,7 @@ import {
   checkPositive,
   checkProto,
   checkProtoOrNull,
+  checkRelease,
   checkUrlPath,
 } from './parameter-checks.ts'
 
@@ -98,6 +99,7 @@ export interface OptionalParameters extends PodParameters, KpaParameters {
   readonly namespace: string
   readonly price: number
   readonly profile: string
+  readonly release: string
   readonly 'scaling-policy': ScalingPolicyName
   readonly 'scaling-priority': number
   readonly scheduler: string
@@ -350,6 +352,11 @@ const DECLARATIONS: Declarations = {
     about: 'With `adaptive`: how many instance-seconds you pay to save one second of waiting. Default: 15.',
   },
   profile: { ...TEXT, check: checkName, about: 'A named set of defaults, from `profile-config`.' },
+  release: {
+    ...TEXT,
+    check: checkRelease,
+    about: 'The uploaded code in whose directory `cmd` starts: `sha256:` and a hash. `waiter deploy` sets it.',
+  },
   'restart-backoff-factor': {
     ...OVERRIDABLE,
     check: numberWhere(value => value >= 1, 'a number that is at least 1'),
