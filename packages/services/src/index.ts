@@ -192,6 +192,7 @@ export { RolloutReader } from './rollout/rollout-reader.ts'
 export {
   descriptionKey,
   type FindRollout,
+  isPresumedSettled,
   mayStandIn,
   PROBATION_MS,
   type RolloutRecord,

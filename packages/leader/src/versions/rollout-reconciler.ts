@@ -41,6 +41,7 @@ export class RolloutReconciler {
     this.#phases.set(service, phase)
     this.#parts.successions.showWithdrawals(service)
     for (const sources of service.references.sourceTokens) {
+      if (sources.every(({ token }) => this.#parts.knowledge.isAtRest(token))) continue
       this.#watch(service, sources)
       if (phase === 'healthy') this.#reportServing(service, sources)
     }

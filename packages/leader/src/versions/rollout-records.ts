@@ -1,4 +1,5 @@
 import {
+  isPresumedSettled,
   nextRollout,
   projectWithdrawals,
   type RolloutObservation,
@@ -93,6 +94,17 @@ export class RolloutRecords {
     if (token === undefined || token.deleted === true) return undefined
     const entry = this.#entries.get(name)
     return entry?.token === token ? entry.record : this.#step(name, token).record
+  }
+
+  /**
+   * Returns true if the token's latest version has long served alone, so that no event of a service can change its
+   * record. This is much cheaper than `find`, which hashes the token's whole history.
+   */
+  isAtRest(name: string): boolean {
+    if (this.#entries.has(name) || this.#witnessed.has(name)) return false
+    if (this.#stored.find(name) !== undefined || this.#withdrawals.find(name) !== undefined) return false
+    const token = this.#options.findToken(name)
+    return token !== undefined && token.deleted !== true && isPresumedSettled(token, this.#state.clock.wallMs())
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   STORE_PREFIXES,
   type Staleness,
   type TokenRecord,
+  tokenVersion,
   type Withdrawal,
 } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
@@ -109,6 +110,11 @@ export class TokenKnowledge {
     return this.#isLoaded ? this.#rollouts.find(name) : undefined
   }
 
+  /** Returns true if no rollout of the token is in progress, and none of its versions is withdrawn. */
+  isAtRest(name: string): boolean {
+    return this.#isLoaded && this.#rollouts.isAtRest(name)
+  }
+
   /** Applies an observation to a token's rollout record. @returns true if the observed service is withdrawn by it */
   observe(name: string, observation: RolloutObservation): boolean {
     return this.#isLoaded && this.#rollouts.observe(name, observation)
@@ -120,9 +126,13 @@ export class TokenKnowledge {
    */
   staleness(service: ManagedService): Staleness | undefined {
     if (!this.#isLoaded) return undefined
+    const references = service.references.all()
+    const isLatest = ({ token, version }: SourceToken): boolean =>
+      this.isAtRest(token) && tokenVersion(this.#find(token)) === version
+    if (references.some(({ sources }) => sources.every(isLatest))) return undefined
     return computeStaleness({
       serviceId: service.id,
-      references: service.references.all(),
+      references,
       findToken: name => (this.#erased.has(name) ? ERASED_TOKEN : this.#find(name)),
       findRollout: name => this.findRollout(name),
       config: this.#state.options.services,
@@ -131,9 +141,9 @@ export class TokenKnowledge {
 
   /** Returns the service's withdrawals, one for each token that has withdrawn it. */
   withdrawalsOf({ id, references }: ManagedService): readonly Withdrawal[] {
-    return references.tokenNames.flatMap(
-      name => this.findRollout(name)?.withdrawn.find(({ serviceId }) => serviceId === id) ?? [],
-    )
+    return references.tokenNames
+      .filter(name => !this.isAtRest(name))
+      .flatMap(name => this.findRollout(name)?.withdrawn.find(({ serviceId }) => serviceId === id) ?? [])
   }
 
   isWithdrawn(service: ManagedService): boolean {

@@ -70,6 +70,11 @@ export function isSettled(record: RolloutRecord, nowMs: Millis): boolean {
   return record.takeover !== undefined && nowMs >= record.takeover.atMs + PROBATION_MS && !usesFallback(record)
 }
 
+/** Returns true if a write that has no stored record and no withdrawals serves alone, and its probation has ended. */
+export function isPresumedSettled(write: PreviousToken, nowMs: Millis): boolean {
+  return nowMs >= (write['last-update-time'] ?? 0) + PROBATION_MS && !splitsTraffic(write)
+}
+
 /**
  * Returns true if an earlier write may get requests in place of the latest (rule RO12). The fallback may be started for
  * them. Any other version must be healthy already, and must have had all the requests.
