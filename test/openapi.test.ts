@@ -201,7 +201,7 @@ t.test('status and deployments', async t => {
   for (const path of ['/overview', '/explain?name=shown', '/token-versions?token=shown']) await check(t, { path })
   for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
-  await check(t, { ...post('/token-release?token=shown', {}), status: 409 })
+  await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })
 })
 
 t.test('cluster maintenance and draining', async t => {

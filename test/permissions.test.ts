@@ -85,7 +85,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-rollback': 'token=hers',
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',
-  '/token-release': 'token=hers',
+  '/token-unlock': 'token=hers',
 }
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },

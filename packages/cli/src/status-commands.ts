@@ -30,7 +30,7 @@ export function addStatusCommands(add: AddCommand): void {
       .alias('describe')
       .option('-n, --entries <count>', 'entries of each list', wholeNumber(1, ENTRIES_MAX), ENTRIES),
   )
-  const addAction = (name: 'history' | 'rollback' | 'retry' | 'restart' | 'release', meaning: string): Command =>
+  const addAction = (name: 'history' | 'rollback' | 'retry' | 'restart' | 'unlock', meaning: string): Command =>
     add(`${name} <token>`, meaning, async (context, token, options) =>
       (await import('./status/versions.ts'))[name](context, token, options),
     )
@@ -43,7 +43,7 @@ export function addStatusCommands(add: AddCommand): void {
   )
   withWait(addAction('retry', 'try a withdrawn version again'))
   withWait(addAction('restart', 'replace the instances of a token'), 'wait until new instances have replaced all')
-  addAction('release', 'confirm that the single instance of a token on an unreachable host has ended')
+  addAction('unlock', 'confirm that the single instance of a token on an unreachable host has ended')
 }
 
 export function withWait(command: Command, meaning = 'start the version, and report whether it serves'): Command {

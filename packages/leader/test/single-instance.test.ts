@@ -131,7 +131,7 @@ t.test('an instance on an unreachable host is replaced only after a release, and
   running.delete(instance.instanceId)
   await world.pass(60_000)
   t.equal(running.size, 0)
-  t.match(world.view(serviceId)?.summary.startTrouble, /unreachable host \(far\).*waiter release db/)
+  t.match(world.view(serviceId)?.summary.startTrouble, /unreachable host \(far\).*waiter unlock db/)
   await world.release()
   const replacements = [...running.keys()]
   t.equal(replacements.length, 1)

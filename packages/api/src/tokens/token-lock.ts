@@ -5,12 +5,12 @@ import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 
-/** Registers `/token-release`. */
+/** Registers `/token-unlock`. */
 export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
       method: 'post',
-      path: '/token-release',
+      path: '/token-unlock',
       summary: 'Confirm that the instance of a `single-instance` token on an unreachable host has ended',
       description: 'The token may then start on another host. If the instance still runs, there are two.',
       tag: 'tokens',
@@ -31,11 +31,11 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
       const record = entry && (JSON.parse(entry.value) as LockRecord)
       const hosts = record?.['awaited-hosts'] ?? []
       if (entry === undefined || record === undefined || hosts.length === 0)
-        throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to release`)
+        throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to unlock`)
       const outcome = await store.compareAndSet(LOCK_PREFIX + token, entry.version, JSON.stringify(releaseLock(record)))
       if (outcome.kind !== 'written')
         throw refusal(token, `The hosts that ${token} waits for have just changed. See: waiter status ${token}`)
-      log.warn({ token, hosts, user: call.env.requester }, 'an administrator released the lock of a token')
+      log.warn({ token, hosts, user: call.env.requester }, 'an administrator unlocked a token')
       return call.json({ token, hosts: [...hosts] })
     },
   )

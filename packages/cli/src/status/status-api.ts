@@ -28,7 +28,7 @@ interface Answers {
   'POST /token-rollback': VersionWritten
   'POST /token-retry': VersionWritten
   'POST /token-restart': Restart
-  'POST /token-release': { readonly hosts: readonly string[] }
+  'POST /token-unlock': { readonly hosts: readonly string[] }
 }
 
 /** The API calls that need a longer timeout, because they may first stop instances, which can take up to 300 s. */

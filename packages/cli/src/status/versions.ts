@@ -65,11 +65,11 @@ export async function retry(context: CommandContext, token: string, options: Wai
   return await waitIfWanted(context.io, { api, token, etag }, options)
 }
 
-/** `waiter release`: lets a `single-instance` token start although the host of its last instance is unreachable. */
-export async function release(context: CommandContext, token: string): Promise<number> {
+/** `waiter unlock`: lets a `single-instance` token start although the host of its last instance is unreachable. */
+export async function unlock(context: CommandContext, token: string): Promise<number> {
   const { api } = await findToken(context, token)
-  const { hosts } = await ask(api, 'POST /token-release', { token })
-  context.io.out(printable(`Successfully released ${token} from ${hosts.join(', ')}. It may start on another host.`))
+  const { hosts } = await ask(api, 'POST /token-unlock', { token })
+  context.io.out(printable(`Successfully unlocked ${token}, which waited for ${hosts.join(', ')}. It may start on another host.`))
   return EXIT.ok
 }
 

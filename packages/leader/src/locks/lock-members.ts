@@ -49,6 +49,6 @@ export function describeWait(wait: LockWait, token: string, hostIds: readonly st
   if (hostIds.length === 0) return { message: 'A host has yet to report its instances.', isTrouble: false }
   const message =
     `The single instance may still run on an unreachable host (${hostIds.join(', ')}), so no other one starts. ` +
-    `If you are sure that it has ended, run: waiter release ${token}`
+    `If you are sure that it has ended, run: waiter unlock ${token}`
   return { message, isTrouble: true }
 }
