@@ -1,3 +1,4 @@
+import { excerptOutput, isErrorHeadline } from '@waiter/base'
 import type { InstanceFacts } from './instance-facts.ts'
 
 /** The limit on output lines that are shown to users. It fits a typical stack trace and the message above it. */
@@ -19,14 +20,21 @@ export function stdoutLinesOf({ findings }: InstanceFacts): readonly string[] {
   return lastLines(findings?.stdoutTail ?? '')
 }
 
-/** Returns the most relevant output line: the last one that names an error, or else the last one. */
+/** Returns the most relevant output line: the last uncaught error, else the last complaint, else the last line. */
 export function tellingLineOf(instance: InstanceFacts): string | undefined {
   const stderr = stderrLinesOf(instance)
   const lines = stderr.length > 0 ? stderr : stdoutLinesOf(instance)
-  return lines.findLast(line => ERROR_LINE.test(line) && !TRACE_LINE.test(line)) ?? lines.at(-1)
+  return (
+    lines.findLast(isErrorHeadline) ??
+    lines.findLast(line => ERROR_LINE.test(line) && !TRACE_LINE.test(line)) ??
+    lines.at(-1)
+  )
 }
 
 function lastLines(text: string): readonly string[] {
   const lines = text.split(/\r?\n/).filter(line => line.trim() !== '')
-  return lines.slice(-LINES_MAX).map(line => line.slice(0, LINE_CHARS_MAX))
+  if (lines.length === 0) return []
+  return excerptOutput(lines.join('\n'), { linesMax: LINES_MAX })
+    .split('\n')
+    .map(line => line.slice(0, LINE_CHARS_MAX))
 }

@@ -1,11 +1,14 @@
 import { constants } from 'node:fs'
 import { posix } from 'node:path'
+import { excerptOutput } from '@waiter/base'
 import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
 import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
 import { describeAnswer, type HttpClient } from './api/http-client.ts'
 
 export const ENTRIES_MAX = 1_000
-const TAIL_BYTES_MAX = 4_096
+const TAIL_LIMITS = { linesMax: 100, bytesMax: 4_096 }
+/** How much output is searched for the error. */
+const SEARCHED_BYTES_MAX = 32 * 1024
 /** The report of a failed instance waits at most this long for its output. */
 const TAIL_MS_MAX = 5_000
 /** Matches the log lines that the Mesos executor writes to a task's stderr, so that they can be removed. */
@@ -59,11 +62,11 @@ export class SandboxFiles {
   /** The last lines that the task wrote to stderr. Empty if the agent does not provide them. */
   async readStderrTail(sandbox: Sandbox): Promise<string> {
     const signal = AbortSignal.timeout(TAIL_MS_MAX)
-    const readFrom = (offset: number) => this.read(sandbox, 'stderr', { offset, length: TAIL_BYTES_MAX }, signal)
+    const readFrom = (offset: number) => this.read(sandbox, 'stderr', { offset, length: SEARCHED_BYTES_MAX }, signal)
     try {
       const start = await readFrom(0)
-      const { content } = start.size > TAIL_BYTES_MAX ? await readFrom(start.size - TAIL_BYTES_MAX) : start
-      return Buffer.from(content).toString().replace(EXECUTOR_LOG_LINE, '').trimEnd()
+      const { content } = start.size > SEARCHED_BYTES_MAX ? await readFrom(start.size - SEARCHED_BYTES_MAX) : start
+      return excerptOutput(Buffer.from(content).toString().replace(EXECUTOR_LOG_LINE, ''), TAIL_LIMITS)
     } catch {
       return ''
     }

@@ -11,13 +11,15 @@ import {
 } from 'node:fs'
 import { type FileHandle, open, readdir, realpath, stat } from 'node:fs/promises'
 import { join, relative, resolve, sep } from 'node:path'
+import { excerptOutput } from '@waiter/base'
 import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
 import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
 import type { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
 /** The limit on the output shown for a failed instance. */
-const TAIL_BYTES_MAX = 2048
-const TAIL_LINES_MAX = 20
+const TAIL_LIMITS = { linesMax: 20, bytesMax: 2048 }
+/** How much output is searched for the error. The 1,024 frames that Java prints at most fit into it. */
+const SEARCHED_BYTES_MAX = 128 * 1024
 /** The limit on entries in one directory listing. */
 const LOG_ENTRIES_MAX = 1000
 const COPY_CHUNK_BYTES = 1024 * 1024
@@ -26,7 +28,7 @@ export const LOG_COPIES_KEPT = 2
 
 /** The last output of an instance. */
 export interface LastWords {
-  /** Last lines of stderr: at most 20 lines and 2 KiB; empty when it cannot be read. */
+  /** The last error and the last lines of stderr: at most 20 lines and 2 KiB; empty when it cannot be read. */
   readonly stderrTail: string
   /** The last lines of stdout. Present only if stderr is empty and stdout is not. */
   readonly stdoutTail?: string
@@ -44,28 +46,15 @@ function readTail(sandbox: string, name: (typeof OUTPUT_NAMES)[number]): string 
   try {
     file = openOwnFile(join(sandbox, name), constants.O_RDONLY)
     const { size } = fstatSync(file)
-    const from = Math.max(0, size - TAIL_BYTES_MAX)
-    const buffer = Buffer.alloc(Math.min(size, TAIL_BYTES_MAX))
+    const from = Math.max(0, size - SEARCHED_BYTES_MAX)
+    const buffer = Buffer.alloc(Math.min(size, SEARCHED_BYTES_MAX))
     const bytes = readSync(file, buffer, 0, buffer.length, from)
-    return lastLines(buffer.subarray(firstWholeCharacter(buffer, from), bytes).toString('utf8'))
+    return excerptOutput(buffer.subarray(firstWholeCharacter(buffer, from), bytes).toString('utf8'), TAIL_LIMITS)
   } catch {
     return ''
   } finally {
     if (file >= 0) closeSync(file)
   }
-}
-
-function lastLines(text: string): string {
-  const lines = text.trimEnd().split('\n').slice(-TAIL_LINES_MAX)
-  const joined = lines.join('\n')
-  // Truncate again, because U+FFFD takes more bytes than the invalid bytes that it replaces.
-  const cut = Buffer.byteLength(joined) - TAIL_BYTES_MAX
-  return cut > 0
-    ? Buffer.from(joined)
-        .subarray(cut)
-        .toString('utf8')
-        .replace(/^\ufffd+/, '')
-    : joined
 }
 
 /** Skips the remaining bytes of a truncated UTF-8 character. */

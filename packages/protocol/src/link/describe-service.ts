@@ -1,4 +1,4 @@
-import type { InstanceId, Millis } from '@waiter/base'
+import { excerptOutput, type InstanceId, type Millis } from '@waiter/base'
 import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -115,7 +115,7 @@ export function describeInstances({
 
 function outputOf(record: InstanceRecord | undefined): readonly string[] {
   const text = (record?.stderrTail || record?.findings?.stdoutTail || '').trimEnd()
-  return text === '' ? [] : text.split(/\r?\n/).slice(-OUTPUT_LINES_MAX)
+  return text === '' ? [] : excerptOutput(text, { linesMax: OUTPUT_LINES_MAX }).split(/\r?\n/)
 }
 
 /**
