@@ -55,7 +55,7 @@ import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadat
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
 import {
   ENTRIES_MAX,
-  ENV_VALUE_CHARS_MAX,
+  ENV_VALUE_BYTES_MAX,
   KEY_CHARS_MAX,
   METADATA_VALUE_CHARS_MAX,
 } from '../../packages/services/src/values/map-checks.ts'
@@ -164,7 +164,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['`cpus`, `mem`', `${count(constraints.cpus.max)}, ${count(constraints.mem.max)} MiB`, '400', CONSTRAINTS],
       ['entries of `env`, `metadata`, `allowed-params`', `${ENTRIES_MAX} each`, '400', FIXED],
       ['key in them', `${KEY_CHARS_MAX} characters`, '400', FIXED],
-      ['value in `env`', `1 to ${ENV_VALUE_CHARS_MAX} characters`, '400', FIXED],
+      ['value in `env`', `${ENV_VALUE_BYTES_MAX / 1024} KiB`, '400', FIXED],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],

@@ -17,3 +17,14 @@ for (const key of ['always-on', 'data-directory', 'single-instance'])
     await t.resolves(requireKnownKeys(partsOf('0.1.0'), 'shop', { [key]: false }), 'the key is off')
     await t.resolves(requireKnownKeys(partsOf('0.1.0', body), 'shop', body), 'the token already has the key')
   })
+
+t.test('a variable is refused while a member runs a release that would reject it', async t => {
+  for (const env of [{ A: '' }, { A: 'x'.repeat(513) }, { _A: 'x' }, { 'a.b': 'x' }]) {
+    await t.rejects(requireKnownKeys(partsOf('0.2.0'), 'shop', { env }), {
+      status: 409,
+      message: /would reject .* env\./,
+    })
+    await t.resolves(requireKnownKeys(partsOf('0.3.0'), 'shop', { env }), 'all members are upgraded')
+  }
+  await t.resolves(requireKnownKeys(partsOf('0.2.0'), 'shop', { env: { A_1: 'x'.repeat(512) } }))
+})

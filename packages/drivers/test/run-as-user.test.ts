@@ -116,10 +116,12 @@ else {
       const { scheduler, view, dataDir } = await openScheduler(t, { findIdentity: async () => identity })
       chmodSync(dataDir, 0o711)
       // The loader writes a line to stderr for each program that gets this variable.
-      const env = { LD_PRELOAD: '/no/such/library', A: 'b c\n$d' }
+      const unusual = { 'spring.profiles.active': 'a b', _EMPTY: '', LARGE: 'line\n'.repeat(6_553) }
+      const env = { LD_PRELOAD: '/no/such/library', A: 'b c\n$d', ...unusual }
       const cmd = [
         'wc -l < stderr > before',
         'touch $HOME/file; id -u > uid; id -G > groups; stat -c %u . stderr >> uid; echo -n "$A" > a',
+        'env -0 > variables',
         'env | grep -c ^WAITER_ENV_ > veiled; echo done > done; exec sleep 1000',
       ].join(';')
       await scheduler.create(createExampleDefinition('s', cmd, { 'run-as-user': 'nobody', env }), 1, FENCE)
@@ -130,6 +132,9 @@ else {
       t.strictSame(read('groups').split(' ').map(Number), identity?.groups?.ids ?? [identity?.gid])
       t.equal(read('file'), '', 'it can use its $HOME')
       t.equal(read('a'), env.A)
+      const variables = read('variables').split('\0')
+      for (const [name, value] of Object.entries({ ...unusual, npm_config_script_shell: '/bin/bash' }))
+        t.ok(variables.includes(`${name}=${value}`), name)
       t.equal(read('veiled'), '0')
       t.equal(
         read('before'),

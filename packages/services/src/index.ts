@@ -303,3 +303,4 @@ export {
   type WithdrawalCode,
   type WithdrawalRecord,
 } from './versions/withdrawal.ts'
+export { ENV_VALUE_BYTES_MAX, findNewEnvForms, isEnvName } from './values/map-checks.ts'

@@ -1,25 +1,34 @@
 import { WaiterError } from '@waiter/base'
-import type { JsonObject } from '@waiter/services'
+import { findNewEnvForms, type JsonObject } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
 const NEW_KEYS = ['always-on', 'data-directory', 'single-instance']
 const EARLIER_RELEASES = ['0.1.0', '0.2.0']
 
-/** @throws WaiterError 409 if the body turns on a key that a member of the cluster does not know */
+/** @throws WaiterError 409 if the body has a new key, or a new form of `env`, that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {
   const stored = parts.tokens.find(token)?.record as JsonObject | undefined
   const key = NEW_KEYS.find(name => isSet(body[name]) && !isSet(stored?.[name]))
   if (key !== undefined) await requireUpgradedMembers(parts, token, key)
+  const storedForms = findNewEnvForms(stored?.['env'])
+  const variable = findNewEnvForms(body['env']).find(name => !storedForms.includes(name))
+  if (variable !== undefined)
+    await requireUpgradedMembers(parts, token, `the name or value of env.${variable}`, 'reject')
 }
 
-/** @throws WaiterError 409 if a member of the cluster runs a release that would ignore the feature */
-export async function requireUpgradedMembers(parts: ApiParts, token: string, feature: string): Promise<void> {
+/** @throws WaiterError 409 if a member of the cluster runs a release that would ignore or reject the feature */
+export async function requireUpgradedMembers(
+  parts: ApiParts,
+  token: string,
+  feature: string,
+  effect: 'ignore' | 'reject' = 'ignore',
+): Promise<void> {
   const members = (await parts.options.cluster?.members())?.members ?? []
   const earlier = members.find(({ release }) => EARLIER_RELEASES.includes(release))
   if (earlier === undefined) return
   throw new WaiterError(
-    `${earlier.nodeId} runs Waiter ${earlier.release}, which would ignore ${feature}. Upgrade all hosts first.`,
+    `${earlier.nodeId} runs Waiter ${earlier.release}, which would ${effect} ${feature}. Upgrade all hosts first.`,
     { code: 'WTR_TOKEN_REFUSED', status: 409, details: { token } },
   )
 }

@@ -57,7 +57,8 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
   return {
     id: appIdOf(definition.id),
     instances,
-    args: ['/bin/sh', '-c', script, 'sh', effective.cmd],
+    // `/bin/sh` may drop variables with a dot in their name. With `--posix`, only the second Bash reads `BASH_ENV`.
+    args: ['/bin/bash', '--posix', '-c', script, 'sh', effective.cmd],
     user: settings.user ?? effective['run-as-user'],
     cpus: effective.cpus,
     mem: effective.mem,

@@ -15,10 +15,10 @@ export interface Start {
  */
 const VEIL = 'WAITER_ENV_'
 /**
- * Matches the environment variables that keep their names while setpriv switches users. They cannot affect setpriv, and
- * Waiter needs them to find an instance's processes.
+ * Matches the environment variables that keep their names while setpriv switches users. They cannot affect setpriv.
+ * Waiter needs its own to find an instance's processes. Bash passes a name with a dot on, but could not restore it.
  */
-const PLAIN = /^(?:WAITER_|BASH_ENV$)/
+const PLAIN = /^(?:WAITER_|BASH_ENV$)|\./
 
 /** A Bash snippet that restores the original variable names. */
 export const UNVEIL: string =

@@ -59,7 +59,11 @@ export class InstanceShell {
       command,
       directory,
       workingDirectory,
-      environment: { ...environment, ...describePrelude(environment['BASH_ENV'], cgroup) },
+      environment: {
+        ...chooseNpmShell(environment, this.#options.shell),
+        ...environment,
+        ...describePrelude(environment['BASH_ENV'], cgroup),
+      },
       identity,
       prelude: this.#prelude,
       gatedCgroup: cgroup?.version === 2 ? cgroup.path : null,
@@ -81,6 +85,13 @@ export class InstanceShell {
       `services of other users cannot use $HOME: run chmod o+x on this directory or choose another --data-dir`,
     )
   }
+}
+
+/** Makes npm run its scripts with Bash if a variable has a dot in its name, because `/bin/sh` may drop that variable. */
+function chooseNpmShell(environment: ShellStart['environment'], shell: string): Record<string, string> {
+  const names = Object.keys(environment)
+  const isChosen = names.some(name => name.toLowerCase() === 'npm_config_script_shell')
+  return !isChosen && names.some(name => name.includes('.')) ? { npm_config_script_shell: shell } : {}
 }
 
 /** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */

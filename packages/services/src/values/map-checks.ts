@@ -1,11 +1,17 @@
+import { utf8Length } from '@waiter/base'
 import { isJsonObject } from './json.ts'
 import type { ValueCheck } from './value-checks.ts'
 
-const ENV_NAME = /^[A-Za-z][A-Za-z0-9_]*$/
+/** A POSIX name, in which dots may follow the first character, as in `spring.profiles.active`. */
+const ENV_NAME = /^[A-Za-z_][\w.]*$/
+/** The names that `allowed-params` takes. Releases 0.1.0 and 0.2.0 accept only these in `env`, too. */
+const PLAIN_ENV_NAME = /^[A-Za-z]\w*$/
 const METADATA_NAME = /^[a-z][a-z0-9-]*$/
 /** The limit on key length in `env`, `metadata` and `allowed-params`. */
 export const KEY_CHARS_MAX = 512
-export const ENV_VALUE_CHARS_MAX = 512
+export const ENV_VALUE_BYTES_MAX: number = 32 * 1024
+/** The longest value of `env` that releases 0.1.0 and 0.2.0 accept. */
+const EARLIER_ENV_VALUE_CHARS_MAX = 512
 export const METADATA_VALUE_CHARS_MAX = 999
 export const ENTRIES_MAX = 99
 const RESERVED_ENV_NAME = /^(?:LOGNAME|USER|MARATHON_.*|MESOS_.*|PORT\d+|WAITER_(?!CONFIG_).*)$/
@@ -15,14 +21,30 @@ export function isReservedEnvName(name: string): boolean {
   return RESERVED_ENV_NAME.test(name)
 }
 
+/** Returns true if a variable may have this name. `__proto__` may not, because JavaScript objects lose that key. */
+export function isEnvName(name: string): boolean {
+  return ENV_NAME.test(name) && name.length <= KEY_CHARS_MAX && name !== '__proto__'
+}
+
+/** Returns the variables of an `env` whose name or value releases 0.1.0 and 0.2.0 reject. */
+export function findNewEnvForms(env: unknown): readonly string[] {
+  const isNew = ([name, value]: [string, unknown]): boolean =>
+    isEnvName(name) &&
+    typeof value === 'string' &&
+    (!PLAIN_ENV_NAME.test(name) || value === '' || value.length > EARLIER_ENV_VALUE_CHARS_MAX)
+  return Object.entries(isJsonObject(env) ? env : {})
+    .filter(isNew)
+    .map(([name]) => name)
+}
+
 /**
  * Validates the names, values and number of entries of `env`, rejects reserved names, and reports all problems at once.
  */
 export const checkEnv: ValueCheck = checkMap({
-  isKey: key => ENV_NAME.test(key) && key.length <= KEY_CHARS_MAX,
-  keyRule: `A key starts with a letter, has only letters, digits and underscores, and at most ${KEY_CHARS_MAX} characters.`,
-  isValue: text => text.length >= 1 && text.length <= ENV_VALUE_CHARS_MAX,
-  valueRule: `must be strings of 1 to ${ENV_VALUE_CHARS_MAX} characters`,
+  isKey: isEnvName,
+  keyRule: `A key starts with a letter or underscore, has only letters, digits, underscores and dots, and at most ${KEY_CHARS_MAX} characters. It cannot be __proto__.`,
+  isValue: text => utf8Length(text) <= ENV_VALUE_BYTES_MAX,
+  valueRule: `must be strings of at most ${ENV_VALUE_BYTES_MAX} bytes, without NUL`,
   isReserved: isReservedEnvName,
 })
 
@@ -39,7 +61,9 @@ export const checkMetadata: ValueCheck = checkMap({
 export const checkAllowedParams: ValueCheck = (value, name) => {
   if (!Array.isArray(value)) return `${name} is invalid. It must be a list of environment variable names.`
   if (value.length > ENTRIES_MAX) return `${name} is invalid. It must have at most ${ENTRIES_MAX} entries.`
-  const bad = value.filter(item => typeof item !== 'string' || !ENV_NAME.test(item) || item.length > KEY_CHARS_MAX)
+  const bad = value.filter(
+    item => typeof item !== 'string' || !PLAIN_ENV_NAME.test(item) || item.length > KEY_CHARS_MAX,
+  )
   if (bad.length > 0) {
     const shown = listed(bad.map(item => (typeof item === 'string' ? item : typeof item)))
     return `${name} is invalid. These are not names of environment variables: ${shown}.`

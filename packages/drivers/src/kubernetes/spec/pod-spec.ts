@@ -1,5 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
-import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import {
   APP_CONTAINER,
   type EffectiveDescription,
@@ -78,14 +78,15 @@ function createAppContainer(
   const { effective } = definition
   const ports = portsOf(definition)
   const memory = memoryOf(effective)
-  const variables = Object.entries(options.environmentFor(definition, ports)).map(([name, value]) => ({
+  const shell = carryDottedNames({ command: effective.cmd, variables: options.environmentFor(definition, ports) })
+  const variables = Object.entries(shell.variables).map(([name, value]) => ({
     name,
     value: escapeDollars(value),
   }))
   return {
     ...restrict(template, options),
     image: chooseImage(effective, options),
-    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(effective.cmd)] }),
+    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(shell.command)] }),
     // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
     envFrom: [...(template.envFrom ?? []), ...data.envFrom],

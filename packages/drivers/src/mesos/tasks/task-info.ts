@@ -1,5 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
-import { computeStopGraceMs } from '@waiter/schedulers/driver'
+import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import { type EffectiveDescription, listPodParameters, type ServiceDefinition } from '@waiter/services'
 import type { Resource } from '../api/messages.ts'
 import type { Task } from '../state/service-table.ts'
@@ -66,7 +66,9 @@ export function createTaskInfo(
   settings: TaskSettings,
 ): object {
   const { effective, id } = definition
-  const variables = Object.entries(settings.environmentFor(definition, stored.ports)).map(([name, value]) => ({
+  const given = { command: effective.cmd, variables: settings.environmentFor(definition, stored.ports) }
+  const shell = effective.image === undefined ? given : carryDottedNames(given)
+  const variables = Object.entries(shell.variables).map(([name, value]) => ({
     name,
     value,
   }))
@@ -74,7 +76,11 @@ export function createTaskInfo(
     ...nameOf(stored),
     name: id,
     resources,
-    command: { ...commandOf(effective), user: settings.user ?? effective['run-as-user'], environment: { variables } },
+    command: {
+      ...commandOf({ ...effective, cmd: shell.command }),
+      user: settings.user ?? effective['run-as-user'],
+      environment: { variables },
+    },
     container: containerOf(effective, settings),
     // Set the grace period at launch, because the Mesos command executor ignores one that is sent with the KILL call.
     kill_policy: { grace_period: { nanoseconds: Math.round(computeStopGraceMs(effective) * 1e6) } },
@@ -85,9 +91,10 @@ export function createTaskInfo(
 function commandOf({ cmd, image, env }: EffectiveDescription): object {
   // If the service has an image but no command, `shell: false` makes Mesos run the image's entry point.
   if (image !== undefined) return cmd ? { shell: true, value: `${SET_SANDBOX} ${cmd}` } : { shell: false }
-  // Bash runs the command, as it does for a local process.
+  // Bash runs the command, as it does for a local process. `/bin/sh` may drop variables with a dot in their name, so the
+  // outer shell is Bash too. Under the name `sh`, it does not read `BASH_ENV`.
   const script = `${SET_SANDBOX}${'HOME' in env ? '' : SET_HOME} exec /bin/bash -c "$1"`
-  return { shell: false, value: '/bin/sh', arguments: ['sh', '-c', script, 'sh', cmd] }
+  return { shell: false, value: '/bin/bash', arguments: ['sh', '-c', script, 'sh', cmd] }
 }
 
 /** Containers use the network of their agent, and listen on the offered ports. */
