@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Each Waiter cluster is one job. See docs/operations/prometheus.md.
+# Alert rules for Prometheus. Each Waiter cluster is one job. See docs/operations/monitoring.md.
 groups:
   - name: waiter
     rules:

@@ -83,7 +83,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_USAGE: 'The command line is wrong. The message names the option.',
     WTR_RELOAD: 'A reload failed. The message says why, and whether the old Waiter goes on.',
     WTR_CONFIG: 'The configuration is wrong. The message names the file, the line and the key.',
-    WTR_MACHINE: 'The machine lacks something that Waiter needs ([requirements.md](../operations/requirements.md)).',
+    WTR_MACHINE:
+      'The machine lacks something that Waiter needs ([installing.md](../operations/installing.md#requirements)).',
     WTR_DATA_DIR: 'The data directory is in use, damaged or not writable.',
     WTR_NEWER_FORMAT: 'A newer release wrote the data. Run that release ([upgrading.md](../operations/upgrading.md)).',
     WTR_LISTEN_FAILED:

@@ -157,7 +157,7 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'bytes of all tokens of one owner, with former versions',
         bytes(numberOf('token-config.limit-bytes-per-owner')),
-        '403 `WTR_OWNER_FULL` for a write that makes them more; reading, shrinking and deleting go on',
+        '403 `WTR_OWNER_FULL` for a write that adds bytes',
         linkTo('token-config.limit-bytes-per-owner'),
       ],
       ['`cmd`', `${count(constraints.cmd.max)} characters`, '400', CONSTRAINTS],

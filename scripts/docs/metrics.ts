@@ -10,7 +10,7 @@ import { renderTable } from './markdown-table.ts'
 const INTRODUCTION = `# Metrics
 
 \`GET /metrics?format=prometheus\` on any router shows these for all router processes of its node. The label \`worker\` tells them
-apart. [prometheus.md](../operations/prometheus.md) has the scrape configuration, dashboards and alerts.
+apart. [monitoring.md](../operations/monitoring.md#prometheus) has the scrape configuration, dashboards and alerts.
 
 Generated from the code by \`npm run gen:docs\`.
 `

@@ -5,7 +5,7 @@ import { listParameterLimits } from './parameter-limits.ts'
 
 const INTRODUCTION = `# Service parameters
 
-What a description may say, in a token or as \`x-waiter-NAME\` headers of a request. [services.md](../guides/services.md) explains how they work
+Set these parameters in a token, or as \`x-waiter-NAME\` headers of a request. [services.md](../guides/services.md) explains how they work
 together.
 
 Generated from the code by \`npm run gen:docs\`. The defaults can be changed with \`service-description-defaults\`

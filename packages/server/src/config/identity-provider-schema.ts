@@ -46,7 +46,7 @@ export const identityProvider = z
       .array(z.enum(Object.keys(ALGORITHMS) as (keyof typeof ALGORITHMS)[]))
       .min(1)
       .default([...DEFAULT_ALGORITHMS])
-      .describe('Accepted signatures. With the default, logins also accept those that the discovery document lists.'),
+      .describe('If unchanged, logins also accept those of the provider.'),
     'token-type': z
       .string()
       .min(1)

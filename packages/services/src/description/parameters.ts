@@ -162,7 +162,7 @@ const DECLARATIONS: Declarations = {
   cmd: {
     ...TEXT,
     check: nonBlankText(),
-    about: 'The shell command that starts the server. It listens on `$PORT0`. With `image` it may be absent.',
+    about: 'The shell command that starts the server. It listens on `$PORT`. With `image` it may be absent.',
   },
   'cmd-type': { ...TEXT, check: checkCommandType, about: '`shell`, or `docker` for a container image.' },
   'concurrency-level': {
@@ -227,7 +227,7 @@ const DECLARATIONS: Declarations = {
   'health-check-port-index': {
     check: checkPortIndex,
     default: 0,
-    about: 'Which port health checks ask: 0 is `$PORT0`, 1 is `$PORT1`.',
+    about: 'Which port health checks ask: 0 is `$PORT`, 1 is `$PORT1`.',
   },
   'health-check-proto': {
     ...TEXT,
@@ -345,7 +345,7 @@ const DECLARATIONS: Declarations = {
     check: checkPodParameter('pod-template'),
     about: '[Further fields](../guides/kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },
-  ports: { check: integerBetween(1, 10), default: 1, about: 'How many ports an instance gets: `$PORT0`, `$PORT1` …' },
+  ports: { check: integerBetween(1, 10), default: 1, about: 'How many ports an instance gets: `$PORT`, `$PORT1` …' },
   price: {
     ...OVERRIDABLE,
     check: numberBetween(1, 10_000),
@@ -397,7 +397,7 @@ const DECLARATIONS: Declarations = {
     ...OVERRIDABLE,
     check: oneOf(SCALING_POLICIES),
     about:
-      '`adaptive`, `kpa` or `waiter`. The [default](../guides/scale-to-zero.md#the-default-policy) depends on the token.',
+      '`adaptive`, `kpa` or `waiter`. The [default](../guides/scaling.md#the-default-policy) depends on the token.',
   },
   'scaling-priority': {
     ...OVERRIDABLE,
