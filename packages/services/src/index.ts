@@ -207,6 +207,11 @@ export {
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'
+export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
+export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
+export { isOwnHostName } from './tokens/host-ownership.ts'
+export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
+export { tokenUrls } from './tokens/token-urls.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export type {

@@ -15,7 +15,7 @@ export const STORE_PREFIXES = {
 } as const
 
 /**
- * The key prefix of the records that list the most recently created tokens for each host name. Such a record is written
+ * The key prefix of the records that list the tokens that have most recently taken a host name. Such a record is written
  * together with a token, and is not included in snapshots.
  */
 export const TOKEN_GATE_PREFIX = 'token-gates/'

@@ -477,7 +477,7 @@ t.test('W11 the limit per owner', async t => {
 })
 
 t.test('W15 a host name belongs to one owner', async t => {
-  const taken = (token: string, other: string) => ({ token, findSameHost: () => [{ token: other, owner: 'bob' }] })
+  const taken = (token: string, other: string) => ({ token, findNamed: () => [{ token: other, owner: 'bob' }] })
   const rows: [token: string, other: string, rule: string][] = [
     ['SHOP', 'shop', 'host names ignore capitals'],
     ['shop.', 'Shop', 'host names ignore a dot at their end'],
@@ -492,7 +492,7 @@ t.test('W15 a host name belongs to one owner', async t => {
     t.strictSame(refusal, { status: 403, message, details: { token, 'taken-by': other } })
   }
   const clash = taken('SHOP', 'shop')
-  t.equal(posted({ ...clash, findSameHost: () => [{ token: 'shop', owner: 'alice' }] }).kind, 'created', 'her own')
+  t.equal(posted({ ...clash, findNamed: () => [{ token: 'shop', owner: 'alice' }] }).kind, 'created', 'her own')
   t.equal(posted({ ...clash, existing: owned, body: { ...complete, cpus: 3 } }).kind, 'updated', 'it was there before')
   t.equal(postRefused({ ...clash, existing: { ...owned, deleted: true } }).status, 403, 'it comes back')
   const copy = { updateMode: 'admin', requester: root, body: { ...complete, owner: 'alice' } }

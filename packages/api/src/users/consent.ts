@@ -5,6 +5,7 @@ import { type ConsentGrant, type Descriptor, findConsentProblem, withBypass, wri
 import { z } from 'zod'
 import { answerText, type ApiCall, type ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
+import { text } from '../contract/query.ts'
 import { renderConsent, renderInterstitial } from './pages.ts'
 
 /** The size limit of the consent form, which has only two short fields. */
@@ -67,6 +68,7 @@ export function addConsentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'What that page sends: a form with `mode` and `service-id`',
       tag: 'pages',
       access: 'user',
+      query: { path: text('The path of the application, if tokens share the host by path prefixes.') },
       answers: { 200: { description: 'The answer brings the cookie.', media: ['text/plain'] } },
     },
     call => takeConsent(call, parts),

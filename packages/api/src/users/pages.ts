@@ -64,7 +64,8 @@ consent.addEventListener('click', async event => {
   const body = new FormData()
   body.set('mode', mode)
   body.set('service-id', consent.dataset.serviceId)
-  const answer = await fetch('/waiter-consent', {
+  const path = encodeURIComponent(consent.dataset.target.split('?')[0])
+  const answer = await fetch('/waiter-consent?path=' + path, {
     method: 'POST', body, credentials: 'same-origin', headers: { 'x-requested-with': 'XMLHttpRequest' },
   })
   if (answer.ok) location.assign(consent.dataset.target)

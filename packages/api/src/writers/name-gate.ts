@@ -1,38 +1,94 @@
-import { hostKey, TOKEN_GATE_PREFIX } from '@waiter/services'
+import {
+  domainKey,
+  formatHostEntry,
+  type HostEntry,
+  hostEntriesOf,
+  hostKey,
+  TOKEN_GATE_PREFIX,
+  type TokenRecord,
+} from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
 
 /**
- * How many recently created token names are stored per host name. Older names can be dropped, because every router
- * learns of a new token within milliseconds through its store watch.
+ * How many token names are stored per gate. Older names can be dropped, because every router learns of a write within
+ * milliseconds through its store watch.
  */
 const NAMES_MAX = 8
 
 /**
- * A store record that serializes the creation of tokens whose names match the same host name. Each creation must update
- * the record together with the token. So only one succeeds at a time, and the next creation sees the new name even if
- * its router's store watch lags.
+ * The gates that one write of a token uses. A gate is a store record that serializes the writes that take one host
+ * name (`hostKey`), or a name or wildcard of one domain (`domainKey`). Each such write must update the record together
+ * with the token. So only one succeeds at a time, and the next one finds the token even if its router's watch lags.
  */
-export interface NameGate {
-  /** The tokens that were recently created for this host, by any owner. */
-  readonly names: readonly string[]
-  /**
-   * Returns the update of this host name's record that must be written atomically with the token, or undefined if none
-   * is needed.
-   */
-  passedBy(token: string, isCreated: boolean): Write | undefined
+export interface GatePlan {
+  /** The gates to which the write adds the token. */
+  readonly joined: readonly string[]
+  /** The gates from which the write removes the token, so that unused records do not pile up. */
+  readonly left: readonly string[]
+  /** The gates that are only read. */
+  readonly consulted: readonly string[]
+  /** The host names and wildcards that the write takes, for its owner or for a new one. */
+  readonly taken: readonly string[]
 }
 
-export async function readNameGate(store: KeyValueStore, token: string): Promise<NameGate> {
-  const key = TOKEN_GATE_PREFIX + hostKey(token)
-  const entry = await store.get(key)
-  const names = entry === undefined ? [] : entry.value.split(',')
+/** The parts of a request body that decide which names a write takes. They have not been validated. */
+interface WantedToken {
+  readonly deleted?: unknown
+  readonly hosts?: unknown
+  readonly owner?: unknown
+}
+
+/** Plans a write of a token. A write that keeps the owner and `hosts` uses no gate. */
+export function planWriteGates(token: string, stored: TokenRecord | undefined, wanted: WantedToken): GatePlan {
+  const live = stored?.deleted === true ? undefined : stored
+  const [before, after] = [hostEntriesOf(live), wanted.deleted === true ? [] : hostEntriesOf(wanted)]
+  const isSameOwner = live !== undefined && (wanted.owner ?? live.owner) === live.owner
+  const held = new Set(isSameOwner ? before.map(formatHostEntry) : [])
+  const added = after.filter(entry => !held.has(formatHostEntry(entry)))
+  const kept = new Set([hostKey(token), ...gatesOf(after)])
   return {
-    names,
-    passedBy: (passing, isCreated) => {
-      const others = names.filter(name => name !== passing)
-      const next = isCreated ? [passing, ...others].slice(0, NAMES_MAX) : others
-      if (next.length === 0 && entry === undefined) return undefined
-      return { key, expected: entry?.version ?? 0, value: next.length === 0 ? undefined : next.join(',') }
-    },
+    joined: [...(isSameOwner ? [] : [hostKey(token)]), ...gatesOf(added)],
+    left: gatesOf(before).filter(gate => !kept.has(gate)),
+    // A new token need not be serialized with a wildcard over its name, because a token that is older keeps its name.
+    consulted: live === undefined ? [domainKey(token)] : [],
+    taken: [...(isSameOwner ? [] : [token]), ...added.map(({ name }) => name)],
   }
+}
+
+/** Plans the deletion of a token. */
+export function planDeleteGates(token: string, stored: TokenRecord | undefined, isHardDelete: boolean): GatePlan {
+  const listed = stored?.deleted === true ? [] : gatesOf(hostEntriesOf(stored))
+  return { joined: [], left: isHardDelete ? [hostKey(token), ...listed] : listed, consulted: [], taken: [] }
+}
+
+function gatesOf(entries: readonly HostEntry[]): readonly string[] {
+  return entries.flatMap(({ name }) => [hostKey(name), domainKey(name)])
+}
+
+export interface NameGates {
+  /** The other tokens that have recently passed these gates, of any owner. */
+  readonly others: readonly string[]
+  /** The updates of the gates, which must be written atomically with the token. */
+  readonly writes: readonly Write[]
+}
+
+export async function readNameGates(store: KeyValueStore, token: string, plan: GatePlan): Promise<NameGates> {
+  const others = new Set<string>()
+  const read = async (gate: string): Promise<readonly Write[]> => {
+    const key = TOKEN_GATE_PREFIX + gate
+    const entry = await store.get(key)
+    const names = entry?.value.split(',') ?? []
+    const rest = names.filter(name => name !== token)
+    const writeOf = (next: readonly string[]): Write => ({
+      key,
+      expected: entry?.version ?? 0,
+      value: next.length === 0 ? undefined : next.slice(0, NAMES_MAX).join(','),
+    })
+    const isJoined = plan.joined.includes(gate)
+    if (!isJoined && plan.left.includes(gate)) return rest.length < names.length ? [writeOf(rest)] : []
+    for (const name of rest) others.add(name)
+    return isJoined ? [writeOf([token, ...rest])] : []
+  }
+  const writes = await Promise.all([...new Set([...plan.joined, ...plan.left, ...plan.consulted])].map(read))
+  return { others: [...others], writes: writes.flat() }
 }

@@ -1,4 +1,5 @@
-import { WaiterError } from '@waiter/base'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
 import {
   fitDeletedToken,
   fitLiveToken,
@@ -19,7 +20,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
-import { readNameGate } from './name-gate.ts'
+import { type GatePlan, planDeleteGates, planWriteGates, readNameGates } from './name-gate.ts'
 
 /** Writes of one token rarely conflict. After this many conflicts, the client must retry. */
 const CONFLICTS_MAX = 10
@@ -28,6 +29,10 @@ const CONFLICTS_MAX = 10
  * the next two leaders.
  */
 const FAILURES_MAX = 3
+/** The pauses after a conflict at a gate. All tokens that list names of one domain share a gate, so bursts conflict. */
+const GATE_RETRY: BackoffLimits = { firstMs: 10, maxMs: 1_000 }
+/** The most tokens with overlapping `hosts` that a write reads again before it is refused because of them. */
+const OVERLAPS_READ_MAX = 16
 
 export interface TokenServiceOptions {
   readonly store: KeyValueStore
@@ -42,7 +47,8 @@ export interface StoredToken {
   readonly version: Version
 }
 
-type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findSameHost'
+type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findNamed' | 'findOverlaps'
+type PlanGates = (existing: TokenRecord | undefined) => GatePlan
 type PostInput = Omit<Parameters<typeof decideTokenPost>[0], Known>
 type DeleteInput = Omit<Parameters<typeof decideTokenDelete>[0], 'existing' | 'entitlements' | 'config'>
 
@@ -72,10 +78,11 @@ export class TokenService {
       entitlements,
       config: services,
       countLiveTokens: (owner: string): number => replica.usageOf(owner).liveTokens,
-      findSameHost: (token: string) => replica.findSameHost(token),
+      findNamed: (name: string) => replica.findNamed(name),
+      findOverlaps: (name: string) => replica.findOverlaps(name),
     }
-    const isGated = (existing: TokenRecord | undefined): boolean => existing === undefined || existing.deleted === true
-    return await this.#write({ name: input.token, isGated }, existing => {
+    const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
+    return await this.#write({ name: input.token, planGates }, existing => {
       const decision = decideTokenPost({ ...input, ...known, existing })
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
@@ -90,7 +97,8 @@ export class TokenService {
 
   async delete(input: DeleteInput): Promise<TokenDeleteDecision> {
     const { services, entitlements } = this.#options
-    return await this.#write({ name: input.token, isGated: () => input.isHardDelete }, existing => {
+    const planGates: PlanGates = existing => planDeleteGates(input.token, existing, input.isHardDelete)
+    return await this.#write({ name: input.token, planGates }, existing => {
       const decision = decideTokenDelete({ ...input, existing, entitlements, config: services })
       if (!decision.ok) throw tokenFailure(decision.error)
       const { value: decided } = decision
@@ -118,30 +126,31 @@ export class TokenService {
     }
   }
 
-  /**
-   * @param about `isGated` is set if other tokens for the same host affect the decision (`NameGate`), or on a hard
-   * delete
-   */
   async #write<T>(
-    { name, isGated }: { readonly name: string; readonly isGated: (existing: TokenRecord | undefined) => boolean },
+    { name, planGates }: { readonly name: string; readonly planGates: PlanGates },
     decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
   ): Promise<T> {
     const { store, replica } = this.#options
     for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
       const stored = await this.read(name)
-      const gate = isGated(stored.record) ? await readNameGate(store, name) : undefined
-      const others = gate?.names.filter(other => other !== name) ?? []
-      await Promise.all(others.map(other => this.read(other)))
+      const plan = planGates(stored.record)
+      const gates = await readNameGates(store, name, plan)
+      // Another router may just have given a name to a token, or removed it from one.
+      const holders = new Set(plan.taken.flatMap(host => replica.findOverlaps(host)).map(({ token }) => token))
+      holders.delete(name)
+      const others = new Set([...gates.others, ...[...holders].slice(0, OVERLAPS_READ_MAX)])
+      await Promise.all([...others].map(other => this.read(other)))
       const { result, change } = decide(stored.record)
       if (change === 'none') return result
       const write = { key: TOKEN_PREFIX + name, expected: stored.version, value: change.value }
-      const passage = gate?.passedBy(name, change.value !== undefined)
-      const outcome = await this.#put(write, passage, attempt < FAILURES_MAX)
+      const outcome = await this.#put(write, gates.writes, attempt < FAILURES_MAX)
       if (outcome.kind === 'written') {
         // Update the replica before responding, so that this router's next request sees the write.
         replica.learn(name, change.value, outcome.version)
         return result
       }
+      if (gates.writes.length > 1 && attempt < CONFLICTS_MAX)
+        await pause(computeRetryMs(GATE_RETRY, attempt - 1, Math.random))
     }
     throw new WaiterError(`Token ${name} is being changed by others right now: try again`, {
       code: 'WTR_TOKEN_BUSY',
@@ -150,12 +159,12 @@ export class TokenService {
     })
   }
 
-  async #put(write: Write, passage: Write | undefined, mayTryAgain: boolean): Promise<Outcome> {
+  async #put(write: Write, gates: readonly Write[], mayTryAgain: boolean): Promise<Outcome> {
     const { store } = this.#options
-    if (passage === undefined || store.compareAndSetAll === undefined)
+    if (gates.length === 0 || store.compareAndSetAll === undefined)
       return await store.compareAndSet(write.key, write.expected, write.value)
     try {
-      return await store.compareAndSetAll([passage, write])
+      return await store.compareAndSetAll([...gates, write])
     } catch (error) {
       if (!mayTryAgain || !(error instanceof WaiterError && error.retryable)) throw error
       // The control node that received the write failed before it responded. Read the key from the next leader to find

@@ -6,11 +6,13 @@ import {
   isFromBrowser,
   isUntrustedPage,
   judgeNaming,
+  matchRoute,
   type Naming,
   type Sender,
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
+import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 
 /** The error for a browser request from a page that does not belong to Waiter. */
@@ -50,7 +52,7 @@ export interface ForeignPagesOptions {
   readonly isWaiterHost: (host: string) => boolean
   /** The machine's host name in lower case. Undefined if that name is configured as one of Waiter's own host names. */
   readonly machineHostname?: string | undefined
-  readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'mayHavePages'>
+  readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'findRoutes' | 'mayHavePages'>
   readonly credentialOf: (exchange: Exchange) => Sender['credential']
   /** Returns true if pages of this origin may use the API. */
   readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
@@ -87,7 +89,7 @@ export class ForeignPages {
    * the page a unique origin.
    */
   sandboxHeaders(exchange: Exchange, token: string | undefined): readonly HeaderPair[] {
-    return this.#isHostOf(exchange, token) ? [] : [['content-security-policy', 'sandbox allow-downloads']]
+    return this.#isServedOnHost(exchange, token) ? [] : [['content-security-policy', 'sandbox allow-downloads']]
   }
 
   /** Checks whether the browser marks the request as coming from a foreign page, even without `origin`. */
@@ -131,7 +133,7 @@ export class ForeignPages {
    * service. Other clients are allowed, because only a client that was given the URL knows it.
    */
   refuseTicket(exchange: Exchange, token: string): RequestError | undefined {
-    return this.isPageOfToken(exchange) && !this.#isHostOf(exchange, token) ? PAGE_OF_A_TOKEN : undefined
+    return this.isPageOfToken(exchange) && !this.#isServedOnHost(exchange, token) ? PAGE_OF_A_TOKEN : undefined
   }
 
   /**
@@ -165,15 +167,21 @@ export class ForeignPages {
     return host === '' || this.#options.isWaiterHost(host) || ADDRESS.test(host)
   }
 
-  /** Returns true if the request's host resolves to this token, and the token is not deleted. */
+  /** Returns true if this token serves any path of the request's host. The tokens of one host share an origin. */
+  #isServedOnHost(exchange: Exchange, token: string | undefined): boolean {
+    if (this.#isOwnHost(exchange)) return false
+    const routes = this.#options.tokens.findRoutes(withoutPort(exchange.head.authority))
+    return routes === undefined ? this.#isHostOf(exchange, token) : routes.some(route => route.token === token)
+  }
+
+  /** Returns true if the request's host and path resolve to this token, and the token is not deleted. */
   #isHostOf(exchange: Exchange, token: string | undefined): boolean {
     if (token === undefined || this.#isOwnHost(exchange)) return false
     const { tokens } = this.#options
+    const host = withoutPort(exchange.head.authority)
+    const routes = tokens.findRoutes(host)
+    if (routes !== undefined) return matchRoute(routes, routedPathOf(exchange.head)) === token
     const known = tokens.find(token)
-    return (
-      known !== undefined &&
-      known.record.deleted !== true &&
-      known === tokens.findByHost(withoutPort(exchange.head.authority))
-    )
+    return known !== undefined && known.record.deleted !== true && known === tokens.findByHost(host)
   }
 }

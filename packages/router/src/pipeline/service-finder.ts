@@ -1,6 +1,14 @@
 import type { Logger } from '@waiter/base'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { type Discovery, hostReadings, RAW_SERVICE_ID_PREFIX, type WaiterHeaders, withoutPort } from '@waiter/services'
+import {
+  type Discovery,
+  domainKey,
+  hostReadings,
+  RAW_SERVICE_ID_PREFIX,
+  TOKEN_GATE_PREFIX,
+  type WaiterHeaders,
+  withoutPort,
+} from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError } from '../services/request-errors.ts'
@@ -12,7 +20,7 @@ const TOKENS_MAX = 16
 
 export interface ServiceFinderOptions {
   readonly descriptors: Pick<DescriptorCache, 'select'>
-  readonly tokens: Pick<TokenReplica, 'find' | 'learn'>
+  readonly tokens: Pick<TokenReplica, 'completeVersion' | 'find' | 'learn'>
   readonly descriptions: Pick<KnownDescriptions, 'find' | 'learn'>
   readonly store: Pick<KeyValueStore, 'get'>
   readonly log: Logger
@@ -37,7 +45,9 @@ export class ServiceFinder {
     if (!namesUnknownToken(selection)) return selection
     const names = headers?.get('token') ?? namesOf(head).join(',')
     try {
-      return (await this.#learnTokens(names)) ? descriptors.select(head, headers) : selection
+      const isByHost = selection.discovery.ok
+      const learned = await Promise.all([this.#learnTokens(names), isByHost && this.#learnListing(head.host)])
+      return learned.includes(true) ? descriptors.select(head, headers) : selection
     } catch (cause) {
       log.warn({ err: cause, token: names }, 'could not look up a token in the store; using the cached tokens')
       return selection
@@ -65,6 +75,20 @@ export class ServiceFinder {
     const maintenance = selection.discovery.ok ? selection.discovery.value.maintenance : undefined
     if (maintenance !== undefined) return maintenanceError(maintenance)
     return isLatest ? selection.resolveLatestFor(requester) : selection.resolveFor(requester, exchange.head)
+  }
+
+  /**
+   * Loads the tokens that have added a host of the same domain to their `hosts`, if this router's watch has not yet
+   * delivered that write. Returns true if there was such a write.
+   */
+  async #learnListing(host: string): Promise<boolean> {
+    if (!/^[\w.-]{1,254}$/.test(host)) return false
+    const { store, tokens } = this.#options
+    const knownVersion = tokens.completeVersion
+    const gate = await store.get(TOKEN_GATE_PREFIX + domainKey(host))
+    if (gate === undefined || gate.version <= knownVersion) return false
+    await this.#learnTokens(gate.value)
+    return true
   }
 
   /** Loads the named tokens from the store. Returns true if any token or service is new to this router. */

@@ -2,6 +2,9 @@ import type { Logger } from '@waiter/base'
 import {
   findHostToken,
   foldHost,
+  type HostClaim,
+  HostClaims,
+  type HostRoute,
   hostKey,
   hostReadings,
   type OwnedName,
@@ -37,11 +40,14 @@ export type TokenListener = (name: string, before: KnownToken | undefined, after
 export class TokenReplica extends StoreMirror<KnownToken> {
   /** The wall-clock time at which this replica last saw a token change. */
   updatedAtMs: number = Date.now()
+  /** The replica has all token changes up to this version of the store. */
+  completeVersion: Version = 0
   #generation = 0
   readonly #usages = new Map<string, OwnerUsage>()
   readonly #listeners: Set<TokenListener>
   readonly #hostNames: HostNames
   readonly #deletedNames: HostNames
+  readonly #claims = new HostClaims()
 
   constructor(store: KeyValueStore, log: Logger) {
     const listeners = new Set<TokenListener>()
@@ -70,7 +76,11 @@ export class TokenReplica extends StoreMirror<KnownToken> {
         if (after !== undefined) this.#count(after, 1)
         hostNames.note(name, after !== undefined && after.record.deleted !== true)
         deletedNames.note(name, after?.record.deleted === true)
+        this.#claims.update(name, after?.record)
         for (const listener of listeners) listener(name, before, after)
+      },
+      onProgress: version => {
+        this.completeVersion = version
       },
       log,
     })
@@ -79,7 +89,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     this.#deletedNames = deletedNames
   }
 
-  /** Returns the token that a host name resolves to, even if it is deleted. */
+  /** Returns the token that has a host as its own name, even if it is deleted. */
   findByHost(host: string): KnownToken | undefined {
     return findHostToken(host, {
       find: name => this.find(name),
@@ -87,12 +97,33 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     })
   }
 
+  /** Returns true if a live or deleted token has this host as its name, or lists it in `hosts`. */
+  isTokenHost(host: string): boolean {
+    return this.findByHost(host) !== undefined || this.#claims.isListed(host)
+  }
+
+  /** Returns the routes of a host (without port), or undefined if no token's `hosts` has an effect on it. */
+  findRoutes(host: string): readonly HostRoute[] | undefined {
+    if (!this.#claims.isListed(host)) return undefined
+    const find = (token: string): OwnedName | undefined => this.#findLive(token)
+    const named = findHostToken(host, {
+      find,
+      findIgnoringCase: folded => find(this.#hostNames.findOnly(folded) ?? folded),
+    })
+    return this.#claims.findRoutes(host, named)
+  }
+
+  /** Returns the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
+  findOverlaps(name: string): readonly HostClaim[] {
+    return this.#claims.findOverlaps(name)
+  }
+
   /**
    * Returns true if a browser may have a web page open under this host name that was served by the service of a live or
    * deleted token.
    */
   mayHavePages(host: string): boolean {
-    if (this.findByHost(host) !== undefined) return true
+    if (this.isTokenHost(host)) return true
     const names = [...this.#hostNames.namesOf(hostKey(host)), ...this.#deletedNames.namesOf(hostKey(host))]
     const readings = hostReadings(host).map(foldHost)
     return names.some(name => readings.includes(foldHost(name)) && this.find(name) !== undefined)
@@ -103,9 +134,9 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#hostNames.findOnly(folded)
   }
 
-  /** Returns the other live tokens that the same host name may resolve to. */
-  findSameHost(token: string): readonly OwnedName[] {
-    return this.#ownersOf(hostKey(token)).filter(other => other.token !== token)
+  /** Returns the live tokens whose own names could share a host with a name. */
+  findNamed(name: string): readonly OwnedName[] {
+    return this.#ownersOf(hostKey(name))
   }
 
   /**
@@ -126,10 +157,12 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   }
 
   #ownersOf(hostKey: string): readonly OwnedName[] {
-    return this.#hostNames.namesOf(hostKey).flatMap(token => {
-      const record = this.find(token)?.record
-      return record === undefined || record.deleted === true ? [] : [{ token, owner: record.owner }]
-    })
+    return this.#hostNames.namesOf(hostKey).flatMap(token => this.#findLive(token) ?? [])
+  }
+
+  #findLive(token: string): OwnedName | undefined {
+    const record = this.find(token)?.record
+    return record === undefined || record.deleted === true ? undefined : { token, owner: record.owner }
   }
 
   /** A counter that increases with every token change. Caches compare it to detect that they are stale. */

@@ -1,4 +1,4 @@
-import type { Result, ServiceId } from '@waiter/base'
+import { BoundedMap, type Result, type ServiceId } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import {
   type Descriptor,
@@ -6,14 +6,19 @@ import {
   type Discovery,
   discoverService,
   type Entitlements,
+  type HostRoute,
   isCacheableSelection,
+  isOwnHostName,
+  matchRoute,
   type ResolveInput,
   resolveDiscovery,
   type ServiceDescription,
   type ServiceOverrides,
   type ServicesConfig,
   type WaiterHeaders,
+  withoutPort,
 } from '@waiter/services'
+import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
@@ -69,6 +74,12 @@ export class DescriptorCache {
   readonly #options: DescriptorCacheOptions
   readonly #byToken = new Map<string, Selection>()
   readonly #byHost = new Map<string, Selection>()
+  /**
+   * The routes of the hosts that tokens list in `hosts`. A wildcard matches any number of hosts, so these have their
+   * own limit, and share one selection for each token. Many hosts then never evict the entries of other tokens.
+   */
+  readonly #routesByHost = new BoundedMap<string, readonly HostRoute[]>(ENTRIES_MAX)
+  readonly #byRoutedToken = new Map<string, Selection>()
   #entryCount = 0
   #generation = -1
 
@@ -84,14 +95,40 @@ export class DescriptorCache {
         // These two headers do not describe a service, but they change the result.
         !headers.has('fallback-period-secs') &&
         !headers.has('forward-authorization'))
-    if (!isCacheable) return this.#discover(head, headers, undefined)
     this.#forgetIfOutdated()
+    if (!isCacheable) {
+      const routes = this.#routesOf(head)
+      return this.#discover(head, headers, undefined, routes && matchRoute(routes, routedPathOf(head)))
+    }
     // A blank header names no token, so the host decides, as in `discoverService`.
     const token = headers?.get('token')?.trim() || undefined
     const selections = token === undefined ? this.#byHost : this.#byToken
     // Use the name as written, because another spelling may mean another token.
     const name = token ?? head.authority
-    return selections.get(name) ?? this.#discover(head, headers ?? NO_HEADERS, { selections, name })
+    const cached = selections.get(name)
+    if (cached !== undefined) return cached
+    const routes = token === undefined ? this.#routesOf(head) : undefined
+    return routes === undefined
+      ? this.#discover(head, headers ?? NO_HEADERS, { selections, name })
+      : this.#selectByRoute(head, headers ?? NO_HEADERS, routes)
+  }
+
+  /** Returns the routes of the request's host, or undefined if no token's `hosts` has an effect on it. */
+  #routesOf({ authority }: RequestHead): readonly HostRoute[] | undefined {
+    const cached = this.#routesByHost.get(authority)
+    if (cached !== undefined) return cached
+    const host = withoutPort(authority)
+    const routes = this.#options.tokens.findRoutes(host)
+    if (routes === undefined || isOwnHostName(host, this.#options.config)) return undefined
+    this.#routesByHost.set(authority, routes)
+    return routes
+  }
+
+  #selectByRoute(head: RequestHead, headers: WaiterHeaders, routes: readonly HostRoute[]): Selection {
+    const name = matchRoute(routes, routedPathOf(head))
+    if (name === undefined) return this.#discover(head, headers, undefined)
+    const selections = this.#byRoutedToken
+    return selections.get(name) ?? this.#discover(head, headers, { selections, name }, name)
   }
 
   /** Clears the cache. Call it when something other than a token changes how requests resolve to services. */
@@ -104,6 +141,8 @@ export class DescriptorCache {
     if (this.#generation === generation && this.#entryCount < ENTRIES_MAX) return
     this.#byToken.clear()
     this.#byHost.clear()
+    this.#routesByHost.clear()
+    this.#byRoutedToken.clear()
     this.#options.versions.forgetAll()
     this.#entryCount = 0
     this.#generation = generation
@@ -113,11 +152,13 @@ export class DescriptorCache {
     head: RequestHead,
     headers: WaiterHeaders,
     place: { selections: Map<string, Selection>; name: string } | undefined,
+    routedToken?: string,
   ): Selection {
     const { config, tokens, entitlements, isOneUser, findOverrides, findServiceDescription } = this.#options
     const input = {
       headers,
       host: head.authority,
+      routedToken,
       findToken: (name: string) => tokens.find(name)?.record,
       findNameIgnoringCase: (lowerName: string) => tokens.findNameIgnoringCase(lowerName),
       config,

@@ -112,7 +112,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     entitlements,
     clientFacts,
     isWaiterHost,
-    isServedHost: host => isWaiterHost(host) || isToken(host),
+    isServedHost: host => isWaiterHost(host) || tokens.isTokenHost(host),
     log,
   })
   const foreignPages: ForeignPages = new ForeignPages({

@@ -18,6 +18,8 @@ export interface DiscoveryInput {
   readonly headers: WaiterHeaders
   /** The `Host` header or `:authority`, with or without port. */
   readonly host: string | undefined
+  /** The token to which an entry of `hosts` sends this request. It takes the place of the token that `host` names. */
+  readonly routedToken?: string | undefined
   /** Looks a token up in the router's memory. Deleted tokens may be returned; they count as absent. */
   readonly findToken: (name: string) => TokenRecord | undefined
   /** Finds the only live token whose name matches a folded name (`foldHost`), ignoring case and a trailing dot. */
@@ -73,13 +75,14 @@ function findOne(name: string, input: DiscoveryInput): Found | undefined {
 
 function discoverHost(host: string, input: DiscoveryInput): Discovery {
   const find = (name: string): Found | undefined => findOne(name, input)
-  const found = findHostToken(withoutPort(input.host!), {
-    find,
-    findIgnoringCase: lowerName => {
-      const name = input.findNameIgnoringCase?.(lowerName)
-      return name === undefined ? undefined : find(name)
-    },
-  })
+  const findIgnoringCase = (lowerName: string): Found | undefined => {
+    const name = input.findNameIgnoringCase?.(lowerName)
+    return name === undefined ? undefined : find(name)
+  }
+  const found =
+    input.routedToken === undefined
+      ? findHostToken(withoutPort(input.host!), { find, findIgnoringCase })
+      : find(input.routedToken)
   const name = found?.kind === 'token' ? found.token.token : host
   return assemble([name], 'host', found?.kind === 'token' ? [found] : [], input.config)
 }

@@ -86,10 +86,10 @@ export interface RollbackInput {
 }
 
 /**
- * The token keys that keep their current values in a rollback, so that a rollback changes neither who controls the
- * token nor whether it is in maintenance.
+ * The token keys that keep their current values in a rollback, so that a rollback does not change who controls the
+ * token, under which names it is reached, or whether it is in maintenance.
  */
-const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'maintenance'])
+const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'maintenance'])
 
 /**
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different

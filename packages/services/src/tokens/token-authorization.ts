@@ -64,7 +64,8 @@ function authorizeNew(input: TokenAuthorizationInput): TokenError | undefined {
   )
 }
 
-const NOT_FOR_EDITORS = ['editor', 'owner', 'run-as-user']
+/** `hosts` is among these keys because a path prefix can take requests away from the owner's other tokens. */
+const NOT_FOR_EDITORS = ['editor', 'hosts', 'owner', 'run-as-user']
 
 function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): TokenError | undefined {
   const { token, requester, entitlements } = input

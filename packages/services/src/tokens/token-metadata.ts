@@ -1,6 +1,7 @@
 import type { ServicesConfig, TokenDefaults } from '../config.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { compilePattern } from '../values/pattern.ts'
+import { checkHosts } from './host-entry.ts'
 import type { PreviousToken, TokenSystemMetadata, TokenUserMetadata } from './token.ts'
 import { checkTrafficSplit } from '../versions/traffic-split.ts'
 import { booleanValue, integerBetween, nameText, oneOf, type ValueCheck } from '../values/value-checks.ts'
@@ -17,6 +18,7 @@ export const USER_METADATA: Readonly<Record<keyof TokenUserMetadata, ValueCheck>
   editor: nameText(USER_CHARS_MAX),
   'fallback-period-secs': integerBetween(0, 86_400),
   'forward-authorization': booleanValue,
+  hosts: checkHosts,
   'https-redirect': booleanValue,
   maintenance: checkMaintenance,
   owner: nameText(USER_CHARS_MAX),

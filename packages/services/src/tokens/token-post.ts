@@ -9,6 +9,8 @@ import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
+import type { HostClaim } from './host-claims.ts'
+import { checkHostOwnership } from './host-ownership.ts'
 import { findNameConflict, type OwnedName } from './name-conflict.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenRecord } from './token.ts'
@@ -40,8 +42,10 @@ export interface TokenPostInput extends Preconditions {
   readonly nowMs: Millis
   /** Counts an owner's live tokens. Called only for new tokens. */
   readonly countLiveTokens: (owner: string) => number
-  /** Finds the other live tokens that could share a host with this name. Called only for new tokens. */
-  readonly findSameHost: (token: string) => readonly OwnedName[]
+  /** Finds the live tokens whose own names could share a host with a name. */
+  readonly findNamed: (name: string) => readonly OwnedName[]
+  /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
+  readonly findOverlaps: (name: string) => readonly HostClaim[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
 }
@@ -106,8 +110,10 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   const conflict =
     live !== undefined || isAdminMode
       ? undefined
-      : findNameConflict({ token: input.token, owner }, input.findSameHost(input.token), config)
+      : findNameConflict({ token: input.token, owner }, input.findNamed(input.token), config)
   if (conflict !== undefined) return err(conflict)
+  const hostWarnings = isDeletion ? ok([]) : checkHostOwnership({ ...input, live, edited, owner, isAdminMode })
+  if (!hostWarnings.ok) return hostWarnings
   const cluster = chooseCluster(input)
   if (!isAdminMode && !input.isRetry && live !== undefined && live.cluster === cluster && isSame(live, edited)) {
     return ok(describe('no-op', live, input))
@@ -125,7 +131,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ...system.value,
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
-  return ok(describe(live === undefined ? 'created' : 'updated', record, input))
+  return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))
 }
 
 /** @param given the history that an administrator sent */
@@ -211,6 +217,7 @@ function describe(
   kind: TokenPostDecision['kind'],
   record: TokenRecord,
   { token, body, config }: TokenPostInput,
+  hostWarnings: readonly string[] = [],
 ): TokenPostDecision {
   const { platforms = ['process'] } = config
   const message = kind === 'no-op' ? `No changes detected for ${token}` : `Successfully ${kind} ${token}`
@@ -218,6 +225,7 @@ function describe(
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
     ({ name, about }) => `${name} has no effect. ${about.replaceAll('`', '')}`,
   )
+  warnings.push(...hostWarnings)
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
   if (Object.hasOwn(body, 'cluster') && body.cluster !== record.cluster)

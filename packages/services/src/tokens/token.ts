@@ -20,11 +20,13 @@ export interface TokenUserMetadata {
   /** If true, the token's service starts without a request, and does not stop for being idle. */
   readonly 'always-on'?: boolean
   readonly 'cors-rules'?: readonly CorsRule[]
-  /** A user who may edit everything except `editor`, `owner` and `run-as-user`. */
+  /** A user who may edit everything except `editor`, `hosts`, `owner` and `run-as-user`. */
   readonly editor?: string
   readonly 'fallback-period-secs'?: number
   /** If false, the service receives Waiter's credentials in `authorization` instead of the client's. */
   readonly 'forward-authorization'?: boolean
+  /** Further host names, wildcards and path prefixes under which the token is reached (`parseHostEntry`). */
+  readonly hosts?: readonly string[]
   readonly 'https-redirect'?: boolean
   readonly maintenance?: { readonly message: string }
   readonly owner?: string
