@@ -31,11 +31,15 @@ const fileUrls: Plugin = {
   },
 }
 
-const pageTexts: Plugin = {
-  name: 'page-texts',
+/** Replaces modules that read source files with the values that they export. */
+const embeddedTexts: Plugin = {
+  name: 'embedded-texts',
   load: {
-    filter: { id: /\/page-texts\.ts$/ },
-    handler: async id => `export const PAGE_TEXTS = ${JSON.stringify((await import(id)).PAGE_TEXTS)}`,
+    filter: { id: /\/(?:page|server)-texts\.ts$/ },
+    handler: async id =>
+      Object.entries(await import(id))
+        .map(([name, value]) => `export const ${name} = ${JSON.stringify(value)}`)
+        .join('\n'),
   },
 }
 
@@ -43,7 +47,7 @@ const { output } = await build({
   cwd: ROOT,
   input: { 'cli-main': 'packages/cli/src/main.ts', 'server-main': 'packages/server/src/main.ts' },
   platform: 'node',
-  plugins: [fileUrls, pageTexts],
+  plugins: [fileUrls, embeddedTexts],
   // The Kubernetes client does not declare this. Without it, the bundle would have a class for each API of Kubernetes.
   treeshake: { moduleSideEffects: [{ test: /\/@kubernetes\/client-node\/dist\//, sideEffects: false }] },
   checks: { ineffectiveDynamicImport: false },

@@ -3,6 +3,7 @@ import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './a
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
 import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
+import { addDeploy } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
 import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
@@ -82,6 +83,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
     })
     return command
   }
+  addDeploy(add)
   addApply(add)
   addImport(add)
   addCompare(add)

@@ -14,7 +14,7 @@ const { Agent: HttpAgent, request: requestHttp } = process.getBuiltinModule('nod
 
 /** One request to Waiter's API. */
 export interface ApiRequest {
-  readonly method: 'GET' | 'POST' | 'DELETE'
+  readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
   /** The path and query, relative to the cluster's URL. */
   readonly path: string
   readonly headers?: Readonly<Record<string, string>>

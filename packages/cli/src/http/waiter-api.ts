@@ -82,6 +82,11 @@ export class WaiterApi {
     return this.#parse(request, await this.#client.send(request))
   }
 
+  /** Sends any request, and returns its response whatever the status is. */
+  async send(request: ApiRequest): Promise<ApiAnswer> {
+    return await this.#client.send(request)
+  }
+
   /** Reads the server's effective configuration. */
   async readSettings(): Promise<Json> {
     const request: ApiRequest = { method: 'GET', path: '/settings' }

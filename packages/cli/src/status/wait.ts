@@ -10,6 +10,10 @@ import { ask, mayPass } from './status-api.ts'
 export interface WaitOptions {
   readonly wait?: boolean
   readonly waitTimeout?: number
+  /** Overrides how long a version is watched after it starts to get requests. */
+  readonly observeMs?: number
+  /** Overrides the longest pause between two calls. */
+  readonly pollMsMax?: number
 }
 
 /** A token write whose rollout the CLI waits for. */
@@ -45,10 +49,10 @@ export function wantsWait({ wait, waitTimeout }: WaitOptions): boolean {
 export async function* poll<Answer>(
   read: () => Promise<Answer>,
   tell: (text: string) => void,
-  { waitTimeout = TIMEOUT_S }: WaitOptions,
+  { waitTimeout = TIMEOUT_S, pollMsMax = POLLING.maxMs }: WaitOptions,
 ): AsyncGenerator<Answer> {
   const deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
-  const backoff = new Backoff(POLLING, Math.random)
+  const backoff = new Backoff({ ...POLLING, maxMs: pollMsMax }, Math.random)
   while (performance.now() < deadlineMs) {
     try {
       yield await read()
@@ -105,6 +109,7 @@ export async function followAll(
 
 async function follow(io: Io, { api, token, etag }: Written, options: WaitOptions): Promise<Outcome> {
   const tell = progressOf(io, token)
+  const { observeMs = OBSERVE_MS } = options
   let observedSinceMs: number | undefined
   let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
   for await (const report of poll(() => ask(api, 'POST /token-deploy', { token }), tell, options)) {
@@ -122,8 +127,8 @@ async function follow(io: Io, { api, token, etag }: Written, options: WaitOption
     // Keep watching a version that is on probation or whose requests fail, because Waiter may be about to roll it back.
     const mayChange = state === 'probation' || (state === 'failed' && report.instances > 0)
     observedSinceMs ??= performance.now()
-    if (!mayChange || performance.now() >= observedSinceMs + OBSERVE_MS) break
-    tell(`Version ${version} gets the requests. Watching it for ${OBSERVE_MS / MS_PER_SECOND} s.`)
+    if (!mayChange || performance.now() >= observedSinceMs + observeMs) break
+    tell(`Version ${version} gets the requests. Watching it for ${observeMs / MS_PER_SECOND} s.`)
   }
   return outcome
 }

@@ -1,0 +1,86 @@
+import { posix } from 'node:path'
+import { checkTokenName, createServicesConfig } from '@waiter/services'
+import { checkDocument } from '../documents/check-document.ts'
+import { explainName } from '../documents/explain-name.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { type DocumentFile, readMaps, type WrittenMap } from '../documents/read-maps.ts'
+import { type DocumentProblem, renderPlace } from '../documents/token-document.ts'
+import { cliError } from '../errors.ts'
+import { printable } from '../output/printable.ts'
+import { renderYaml } from '../output/render-yaml.ts'
+
+export const APP_FILE = 'waiter-app.yaml'
+export const APP_FILES: readonly string[] = [APP_FILE, 'waiter-app.yml']
+
+/** The settings in a folder's `waiter-app.yaml`. */
+export interface AppFile {
+  readonly token?: string | undefined
+  readonly cmd?: string | undefined
+  /** The build command. False turns the detected build off. */
+  readonly build?: string | false | undefined
+  /** The build's memory limit in MiB, if it is not `mem`. */
+  readonly buildMem?: number | undefined
+  /** The directory to serve as a static site, relative to the folder. */
+  readonly static?: string | undefined
+  /** All other keys, which go into the token as they are. */
+  readonly keys: JsonObject
+}
+
+const EXPECTED = 'write one map of settings, such as `cmd: ./server --port $PORT`'
+const PROBLEMS_SHOWN_MAX = 20
+
+/** @throws WaiterError that lists the problems with their lines */
+export function parseAppFile(file: DocumentFile): AppFile {
+  const { maps, problems: syntax } = readMaps(file, EXPECTED)
+  const [map, second] = maps
+  const problems = [
+    ...syntax,
+    ...(map === undefined ? [] : findProblems(map)),
+    ...(second === undefined ? [] : [{ ...second.placeOf([]), message: EXPECTED }]),
+  ]
+  if (problems.length > 0) {
+    const shown = problems.toSorted((a, b) => a.line - b.line).slice(0, PROBLEMS_SHOWN_MAX)
+    throw cliError('document', shown.map(one => printable(`${renderPlace(one)}: ${one.message}`)).join('\n'))
+  }
+  const { token, cmd, build, 'build-mem': buildMem, static: directory, ...keys } = (map?.value ?? {}) as JsonObject
+  return {
+    token: token as string | undefined,
+    cmd: cmd as string | undefined,
+    build: typeof build === 'string' && build.trim() !== '' ? build : build === undefined ? undefined : false,
+    buildMem: buildMem as number | undefined,
+    static: typeof directory === 'string' ? posix.normalize(`${directory}/`).slice(0, -1) : undefined,
+    keys,
+  }
+}
+
+function findProblems(map: WrittenMap): readonly DocumentProblem[] {
+  const { token, build, 'build-mem': buildMem, static: directory, release, ...body } = map.value
+  const problems = [...checkDocument({ ...map, token: '', body })]
+  const refuse = (key: string, message: string): void =>
+    void problems.push({ ...map.placeOf([key]), message: `${key}: ${message}` })
+  if (typeof token === 'string') {
+    const checked = checkTokenName(token, createServicesConfig())
+    if (!checked.ok) refuse('token', explainName(checked.error))
+  } else if (token !== undefined) refuse('token', 'the name must be text; put it in quotes')
+  if (build !== undefined && build !== null && build !== false && typeof build !== 'string')
+    refuse('build', 'write one shell command, or false for no build; join several commands with &&')
+  if (buildMem !== undefined && !(typeof buildMem === 'number' && buildMem > 0))
+    refuse('build-mem', 'write a number of MiB, such as 2048')
+  if (release !== undefined) refuse('release', 'waiter deploy writes this itself; leave it out')
+  if (directory === undefined) return problems
+  if (typeof directory !== 'string' || directory === '' || /^\/|(?:^|\/)\.\.(?:\/|$)/.test(directory))
+    refuse('static', 'name a directory inside the folder, such as dist, or . for the folder itself')
+  if (body['cmd'] !== undefined) refuse('static', 'write either static or cmd, not both')
+  return problems
+}
+
+/** Renders the file for `waiter deploy --init`. */
+export function renderAppFile(settings: JsonObject): string {
+  return [
+    '# Settings for `waiter deploy`. Any key of a token may be added, for example:',
+    '#   hosts: [example.com]',
+    '#   data-directory: true',
+    renderYaml(settings),
+    '',
+  ].join('\n')
+}

@@ -1,0 +1,94 @@
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { decodeText } from '@waiter/base'
+import { UPLOAD_LIMITS } from '@waiter/releases'
+import { FILE_BYTES_MAX } from '../documents/read-text.ts'
+import { APP_FILES } from './app-file.ts'
+import { type IgnoreFiles, IgnoreRules } from './ignore-rules.ts'
+
+export interface ChosenFiles {
+  /** The files, links and directories to upload, relative to the folder. */
+  readonly paths: readonly string[]
+  /** The paths that are not directories. */
+  readonly files: ReadonlySet<string>
+  /** The files of environment variables that were left out, without templates such as `.env.example`. */
+  readonly envFiles: readonly string[]
+}
+
+/**
+ * No rule can include these names, at any depth. `.waiter` is the data directory of a Waiter that was started in the
+ * folder, and `.waiter.json` holds the credentials of this command.
+ */
+const NEVER_UPLOADED: ReadonlySet<string> = new Set(['.git', '.env', '.waiter', '.waiter.json', ...APP_FILES])
+const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env)$/
+
+/**
+ * Lists the content of a folder that belongs in its release. Links are not followed.
+ *
+ * @param leftOut further patterns that apply unless `.waiterignore` overrides them
+ */
+export function chooseFiles(folder: string, leftOut: readonly string[]): ChosenFiles {
+  const { prefix, rules } = readRepositoryRules(folder)
+  const paths: string[] = []
+  const files = new Set<string>()
+  const envFiles: string[] = []
+  const pending = [{ parent: '', inherited: rules.withDefaults(prefix, leftOut) }]
+  // One path beyond the limit is enough for `packFiles` to refuse the list.
+  while (pending.length > 0 && paths.length <= UPLOAD_LIMITS.entriesMax) {
+    const { parent, inherited } = pending.pop()!
+    const own = inherited.with(prefix + parent, readIgnoreFiles(join(folder, parent)))
+    for (const entry of readdirSync(join(folder, parent), { withFileTypes: true })) {
+      const path = parent + entry.name
+      const isDirectory = entry.isDirectory()
+      if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || own.ignores(prefix + path + (isDirectory ? '/' : ''))) {
+        if (!isDirectory && ENV_FILE.test(entry.name)) envFiles.push(path)
+      } else if (isDirectory) {
+        paths.push(path)
+        pending.push({ parent: `${path}/`, inherited: own })
+      } else if (entry.isFile() || entry.isSymbolicLink()) {
+        paths.push(path)
+        files.add(path)
+      }
+    }
+  }
+  return { paths: paths.sort(), files, envFiles: envFiles.sort() }
+}
+
+/**
+ * Reads the `.gitignore` files above a folder in a Git repository, and returns the folder's path in the repository.
+ * They do not apply if they ignore the folder itself, as they often do with `dist`.
+ */
+function readRepositoryRules(folder: string): { readonly prefix: string; readonly rules: IgnoreRules } {
+  const alone = { prefix: '', rules: IgnoreRules.none() }
+  const above: string[] = []
+  let root = folder
+  while (!existsSync(join(root, '.git'))) {
+    if (dirname(root) === root) return alone
+    root = dirname(root)
+    above.unshift(root)
+  }
+  const prefixOf = (directory: string): string => (directory === root ? '' : `${relative(root, directory)}/`)
+  const rules = above.reduce(
+    (before, directory) => before.with(prefixOf(directory), { git: readRules(directory, '.gitignore'), waiter: '' }),
+    alone.rules,
+  )
+  return root === folder || rules.ignores(prefixOf(folder)) ? alone : { prefix: prefixOf(folder), rules }
+}
+
+function readIgnoreFiles(directory: string): IgnoreFiles {
+  return { git: readRules(directory, '.gitignore'), waiter: readRules(directory, '.waiterignore') }
+}
+
+function readRules(directory: string, name: string): string {
+  const path = join(directory, name)
+  const stats = statSync(path, { throwIfNoEntry: false })
+  if (!stats?.isFile()) return ''
+  if (stats.size > FILE_BYTES_MAX) throw new Error(`${path} is larger than ${FILE_BYTES_MAX} bytes`)
+  const bytes = readFileSync(path)
+  try {
+    return decodeText(bytes)
+  } catch {
+    // Git accepts any encoding, so a comment in Latin-1 must not disable the rules.
+    return bytes.toString('utf8')
+  }
+}

@@ -1,0 +1,112 @@
+import { isMap, type JsonObject } from '../documents/json-document.ts'
+
+/** The uploaded files of a folder, as detection sees them. */
+export interface Folder {
+  has(path: string): boolean
+  /** Returns the text of a file that `has` reports. */
+  read(path: string): string
+}
+
+const DEPENDENCY_KEYS = ['dependencies', 'devDependencies', 'optionalDependencies', 'workspaces']
+const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
+
+/** Matches the development servers of tools that build static sites. They ignore `$PORT`, or serve unbuilt sources. */
+const DEVELOPMENT_SERVER =
+  /(?:^|\s)(?:vite(?: dev| serve| preview)?(?= -|$)|(?:react-scripts|craco|react-app-rewired|docusaurus) start|(?:ng|vue-cli-service|webpack) serve|webpack-dev-server|(?:astro|vitepress) (?:dev|preview)|gatsby develop|parcel (?!build)|(?:@11ty\/)?eleventy .*--serve)/
+
+/** The build tools that do not write to `dist`. */
+const OUTPUT_DIRECTORIES: readonly (readonly [tool: RegExp, directory: string])[] = [
+  [/\b(?:react-scripts|craco|react-app-rewired|docusaurus) build/, 'build'],
+  [/\bgatsby build/, 'public'],
+  [/\beleventy\b/, '_site'],
+  [/\bnext build/, 'out'],
+]
+
+export function scriptOf(manifest: JsonObject, name: string): string | undefined {
+  const { scripts } = manifest
+  const script = isMap(scripts) ? scripts[name] : undefined
+  return typeof script === 'string' && script.trim() !== '' ? script.trim() : undefined
+}
+
+/** Returns false for a package for which an installation would do nothing. */
+export function needsInstall(manifest: JsonObject): boolean {
+  return (
+    DEPENDENCY_KEYS.some(key => Object.keys(manifest[key] ?? {}).length > 0) ||
+    INSTALL_SCRIPTS.some(name => scriptOf(manifest, name) !== undefined)
+  )
+}
+
+/** Returns the command that installs the dependencies and runs the `build` script, or undefined if neither is needed. */
+export function chooseNodeBuild(manifest: JsonObject, folder: Folder): string | undefined {
+  const { program, install } = choosePackageManager(manifest, folder)
+  const steps = [needsInstall(manifest) && install, scriptOf(manifest, 'build') && `${program} run build`]
+  return steps.filter(Boolean).join(' && ') || undefined
+}
+
+/**
+ * Chooses the package manager by the lock file. Hosts need only npm, which fetches the others. Each installs the
+ * development dependencies also with `NODE_ENV=production`, because builds need them.
+ */
+function choosePackageManager(
+  { packageManager }: JsonObject,
+  folder: Folder,
+): { readonly program: string; readonly install: string } {
+  const [, named, version] = /^(npm|pnpm|yarn)@(\d+\.\d+\.\d+)/.exec(String(packageManager)) ?? []
+  const hasNpmLock = folder.has('package-lock.json') || folder.has('npm-shrinkwrap.json')
+  const uses = (name: string, lock: string): boolean => (named ? named === name : !hasNpmLock && folder.has(lock))
+  if (uses('pnpm', 'pnpm-lock.yaml')) {
+    const program = `npx --yes pnpm@${version ?? choosePnpmMajor(folder)}`
+    return { program, install: `${program} install --prod=false` }
+  }
+  if (uses('yarn', 'yarn.lock')) {
+    const isClassic = version?.startsWith('1.') ?? !/^__metadata:/m.test(folder.read('yarn.lock'))
+    const program = isClassic ? 'npx --yes yarn@1' : `npx --yes --package @yarnpkg/cli-dist@${version ?? 4} yarn`
+    // Without `node_modules`, only commands that Yarn starts would find the dependencies.
+    const linker = isClassic ? '' : 'export YARN_NODE_LINKER=node-modules && '
+    return { program, install: `${linker}${program} install${isClassic ? ' --production=false' : ''}` }
+  }
+  const install = 'npm install --include=dev --no-audit --no-fund'
+  // `npm ci` refuses a lock file that lacks a package. `npm install` adds the package and keeps all locked versions.
+  return { program: 'npm', install: hasNpmLock ? `npm ci --include=dev --no-audit --no-fund || ${install}` : install }
+}
+
+function choosePnpmMajor(folder: Folder): number {
+  const format = /^lockfileVersion: '?(\d+)/m.exec(folder.read('pnpm-lock.yaml'))?.[1]
+  // Versions 9 and 10 share a format. Version 10 runs only the install scripts that `pnpm-workspace.yaml` allows.
+  return format === '5' ? 7 : format === '6' ? 8 : folder.has('pnpm-workspace.yaml') ? 10 : 9
+}
+
+/** Returns the command that starts the package's server, or undefined if the package has none for production. */
+export function chooseNodeStart(manifest: JsonObject, folder: Folder): string | undefined {
+  // Without a `start` script, `npm start` runs `server.js`.
+  const start = scriptOf(manifest, 'start') ?? (folder.has('server.js') ? 'node server.js' : undefined)
+  if (start === undefined) return undefined
+  if (scriptOf(manifest, 'build') !== undefined) {
+    if (isDevelopmentServer(manifest, start)) return undefined
+    if (start === 'next dev' || start === 'next') return 'node_modules/.bin/next start'
+  }
+  // A plain Node command runs without npm, which would add its own start and memory to every instance.
+  const plain = start.replace(/^nodemon (?=[\w./-]+\.[cm]?js$)/, 'node ')
+  if (scriptOf(manifest, 'prestart') !== undefined || !/^node [\w ./=@:-]+$/.test(plain)) return 'npm start'
+  // Node refuses to start if the file of `--env-file` is missing, and `.env` files are not uploaded.
+  return plain.replaceAll(/ --env-file[= ](?:\.\/)?(\S+)/g, (flag, path) => (folder.has(path) ? flag : ''))
+}
+
+function isDevelopmentServer(manifest: JsonObject, start: string): boolean {
+  const [, alias] = /^(?:npm run|yarn(?: run)?|pnpm(?: run)?) ([\w:-]+)$/.exec(start) ?? []
+  return DEVELOPMENT_SERVER.test((alias && scriptOf(manifest, alias)) || start)
+}
+
+/** Returns the directory in which the `build` script leaves a static site. */
+export function chooseOutputDirectory(manifest: JsonObject, folder: Folder): string {
+  const build = scriptOf(manifest, 'build') ?? ''
+  if (/\bng build/.test(build) && folder.has('angular.json')) return findAngularOutput(folder.read('angular.json'))
+  return OUTPUT_DIRECTORIES.find(([tool]) => tool.test(build))?.[1] ?? 'dist'
+}
+
+/** Searches the text, because `angular.json` may contain comments. */
+function findAngularOutput(text: string): string {
+  const project = /"projects"\s*:\s*\{\s*"([^"]+)"/.exec(text)?.[1] ?? ''
+  const base = /"outputPath"\s*:\s*"([^"]+)"/.exec(text)?.[1] ?? `dist/${project}`
+  return /"builder"\s*:\s*"[^"]+:application"/.test(text) ? `${base}/browser` : base
+}

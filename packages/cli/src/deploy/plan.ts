@@ -1,0 +1,135 @@
+import type { JsonObject } from '../documents/json-document.ts'
+import { cliError } from '../errors.ts'
+import { APP_FILE, type AppFile } from './app-file.ts'
+import { chooseNodeBuild, chooseNodeStart, chooseOutputDirectory, type Folder, scriptOf } from './node-project.ts'
+import { composeProcfileCommand, parseProcfile } from './procfile.ts'
+
+/** Either the command of a server, or the directory of a static site. */
+export type Start = { readonly cmd: string } | { readonly static: string }
+
+/** How a folder is built and run. */
+export interface Plan {
+  /** The file from which the start was chosen. */
+  readonly source: string
+  readonly start: Start
+  readonly build: string | undefined
+  /** The values for keys that neither the folder nor the token sets. */
+  readonly defaults: JsonObject
+  /** True if the application refuses host names that it does not know, so that health checks must use its own. */
+  readonly checksHostName: boolean
+  /** Hints about parts of the folder that have no effect. */
+  readonly notes: readonly string[]
+}
+
+export interface Project {
+  readonly folder: Folder
+  readonly file: AppFile
+  /** The content of `package.json`, if the folder has one. */
+  readonly manifest: JsonObject | undefined
+}
+
+const PYTHON_BUILD = 'python3 -m venv .venv && .venv/bin/pip install -r requirements.txt'
+/** Lines to suggest for folders that are not recognised, by a file that is typical of them. */
+const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
+  ['manage.py', 'cmd: gunicorn PROJECT.wsgi'],
+  ['requirements.txt', `build: ${PYTHON_BUILD}`, 'cmd: .venv/bin/gunicorn app:app'],
+  ['go.mod', 'build: go build -o server .', 'cmd: ./server'],
+  ['Cargo.toml', 'build: cargo build --release', 'cmd: target/release/PROGRAM'],
+  ['index.php', 'cmd: php -S $HOST:$PORT'],
+  ['app.py', 'cmd: python3 app.py'],
+  ['main.py', 'cmd: python3 main.py'],
+  ...['server.js', 'index.js', 'app.js', 'server.mjs', 'index.mjs'].map(name => [name, `cmd: node ${name}`] as const),
+  ...['public', 'dist', 'build', 'docs', '_site'].map(name => [`${name}/index.html`, `static: ${name}`] as const),
+]
+
+/**
+ * Chooses how to build and run a folder. Each setting of `waiter-app.yaml` replaces the detected one.
+ *
+ * @throws WaiterError that says which line to write, if the folder is not recognised
+ */
+export function planDeployment(project: Project): Plan {
+  const { folder, file, manifest } = project
+  const processes = parseProcfile(folder.has('Procfile') ? folder.read('Procfile') : '')
+  const { source, start } = chooseStart(project, processes)
+  const build = chooseBuild(project, start)
+  if ('static' in start && build === undefined) requireIndex(folder, start.static)
+  const isProcfile = source === 'Procfile'
+  const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
+  const notes = [
+    unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
+    'cmd' in start &&
+      file.build === undefined &&
+      folder.has('requirements.txt') &&
+      `The packages of requirements.txt must be on the server. To install them, write in ${APP_FILE}:\n  build: ${PYTHON_BUILD}`,
+  ]
+  return {
+    source,
+    start,
+    build,
+    defaults: { ...chooseDefaults(start, manifest), ...(isProcfile && processes.has('release') && SLOW_START) },
+    checksHostName: 'cmd' in start && folder.has('manage.py'),
+    notes: notes.filter(note => note !== false),
+  }
+}
+
+function chooseStart(
+  { folder, file, manifest }: Project,
+  processes: ReadonlyMap<string, string>,
+): Pick<Plan, 'source' | 'start'> {
+  if (file.cmd !== undefined) return { source: APP_FILE, start: { cmd: file.cmd } }
+  if (file.static !== undefined) return { source: APP_FILE, start: { static: file.static } }
+  const web = processes.get('web')
+  if (web !== undefined) {
+    // A Procfile expects the programs of its dependencies on the PATH.
+    const tools = [manifest && '$PWD/node_modules/.bin:', String(file.build).includes('.venv') && '$PWD/.venv/bin:']
+    const path = tools.some(Boolean) ? `export PATH="${tools.filter(Boolean).join('')}$PATH"; ` : ''
+    return { source: 'Procfile', start: { cmd: path + composeProcfileCommand(web, processes.get('release')) } }
+  }
+  if (manifest !== undefined) {
+    const cmd = chooseNodeStart(manifest, folder)
+    if (cmd !== undefined) return { source: 'package.json', start: { cmd } }
+    if (scriptOf(manifest, 'build') !== undefined)
+      return { source: 'package.json', start: { static: chooseOutputDirectory(manifest, folder) } }
+  }
+  if (folder.has('index.html')) return { source: 'index.html', start: { static: '.' } }
+  const [, ...lines] = SUGGESTIONS.find(([name]) => folder.has(name)) ?? ['', 'cmd: ./server --port $PORT']
+  throw cliError(
+    'document',
+    [
+      'This folder has no Procfile with a web line, no package.json with a start or build script, and no index.html.',
+      `Say how to run it in ${APP_FILE}, for example:`,
+      ...lines.map(line => `  ${line}`),
+      'A server must listen on the port in $PORT.',
+    ].join('\n'),
+  )
+}
+
+function chooseBuild({ folder, file, manifest }: Project, start: Start): string | undefined {
+  if (file.build !== undefined) return file.build || undefined
+  const build = manifest && chooseNodeBuild(manifest, folder)
+  // A built site does not need its tools, which are usually a hundred times as large.
+  return build !== undefined && 'static' in start && start.static !== '.' ? `${build} && rm -rf node_modules` : build
+}
+
+function requireIndex(folder: Folder, directory: string): void {
+  const index = directory === '.' ? 'index.html' : `${directory}/index.html`
+  if (folder.has(index)) return
+  throw cliError(
+    'document',
+    `The static site has no ${index}, and no build makes it. If .gitignore leaves it out, write !${directory} in .waiterignore.`,
+  )
+}
+
+/** The `release` line of a Procfile runs within the first start. */
+const SLOW_START = { 'grace-period-secs': 120 }
+
+function chooseDefaults(start: Start, manifest: JsonObject | undefined): JsonObject {
+  const common = { 'termination-grace-period-secs': 30 }
+  // A build has the memory limit of its service, and a bundler needs more than most servers.
+  const mem = manifest !== undefined && scriptOf(manifest, 'build') !== undefined ? 1024 : 512
+  if ('static' in start)
+    return { 'concurrency-level': 200, cpus: 0.1, mem: manifest === undefined ? 256 : mem, ...common }
+  // Other servers often have only a few workers, so further requests should start further instances.
+  if (manifest === undefined) return { 'concurrency-level': 20, cpus: 0.5, mem, ...common }
+  return { 'concurrency-level': 80, cpus: 0.5, mem, ...common, env: { NODE_ENV: 'production' } }
+}

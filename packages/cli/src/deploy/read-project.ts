@@ -1,0 +1,59 @@
+import { existsSync, realpathSync, statSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
+import { WaiterError } from '@waiter/base'
+import { parseMap } from '../documents/read-document.ts'
+import { readTextFile } from '../documents/read-text.ts'
+import { cliError } from '../errors.ts'
+import { APP_FILES, parseAppFile } from './app-file.ts'
+import { type ChosenFiles, chooseFiles } from './choose-files.ts'
+import { needsInstall } from './node-project.ts'
+import type { Project } from './plan.ts'
+
+export interface ReadProject extends Project {
+  readonly directory: string
+  readonly folderName: string
+  /** The name of the folder's `waiter-app.yaml`, if it has one. */
+  readonly appFileName: string | undefined
+  readonly chosen: ChosenFiles
+}
+
+/** Lock files are the largest files that are read. */
+const TEXT_BYTES_MAX = 64 * 1024 * 1024
+
+/** @param name the folder as the user wrote it */
+export async function readProject(workingDirectory: string, name: string): Promise<ReadProject> {
+  try {
+    const path = resolve(workingDirectory, name)
+    if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
+      throw cliError('usage', `${name} is not a folder. Name the folder of the application; --name names its token.`)
+    return { ...(await readFolder(realpathSync(path), name)), folderName: basename(path) }
+  } catch (error) {
+    if (error instanceof WaiterError) throw error
+    throw unreadableFolder(error)
+  }
+}
+
+export function unreadableFolder(cause: unknown): WaiterError {
+  const advice = 'Make it readable, or list it in .waiterignore.'
+  return cliError('document', `cannot read a part of the folder: ${(cause as Error).message}. ${advice}`, cause)
+}
+
+async function readFolder(directory: string, name: string): Promise<Omit<ReadProject, 'folderName'>> {
+  const read = (path: string): string => {
+    try {
+      return readTextFile(join(directory, path), TEXT_BYTES_MAX)
+    } catch (error) {
+      throw cliError('document', `cannot read ${join(name, path)}: ${(error as Error).message}`, error)
+    }
+  }
+  const open = (path: string) => ({ name: join(name, path), text: read(path) })
+  const exists = (path: string): boolean => existsSync(join(directory, path))
+  const appFileName = APP_FILES.find(exists)
+  const file = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
+  const manifest = exists('package.json') ? await parseMap(open('package.json'), 'json') : undefined
+  // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
+  const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
+  const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [])
+  const folder = { has: (path: string) => chosen.files.has(path), read }
+  return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
+}

@@ -1,0 +1,100 @@
+import { WaiterError } from '@waiter/base'
+import type { Json, WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { ask } from '../status/status-api.ts'
+import { followAll, type Outcome, type WaitOptions, type Written } from '../status/wait.ts'
+import { APP_FILE } from './app-file.ts'
+import { withRetries } from './retry.ts'
+
+export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout'> {
+  readonly body: Json
+  /** True if the token already had this content. */
+  readonly isUnchanged: boolean
+}
+
+/** With fewer requests in the last minute, a few seconds of watching cannot show that a version is bad. */
+const BUSY_REQUESTS_MIN = 10
+const POLL_MS_MAX = 100
+const FRONT_PAGE_MS = 10_000
+/** 501 is not listed, because small servers answer it to `HEAD`. */
+const BROKEN_STATUSES = [500, 502, 503]
+
+/** Starts the token's version, and follows it until it serves or fails. Prints the progress and the result to stderr. */
+export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => void): Promise<Outcome> {
+  const { api, token, waitTimeout } = rollout
+  const etag = await withRetries(tell, () => startAgainIfFailed(rollout, tell))
+  const options = {
+    wait: true,
+    pollMsMax: POLL_MS_MAX,
+    ...(waitTimeout !== undefined && { waitTimeout }),
+    ...((rollout.isUnchanged && etag === rollout.etag) || !(await isBusy(api, token)) ? { observeMs: 0 } : {}),
+  }
+  const served: string[] = []
+  const outcomes = await followAll({ ...io, out: line => void served.push(line) }, [{ api, token, etag }], options)
+  const outcome = outcomes.get(token) as Outcome
+  const status = outcome.state === 'serving' ? await findBrokenFrontPage(rollout) : undefined
+  if (status === undefined) {
+    for (const line of served) io.err(line)
+    return outcome
+  }
+  const reason = `It runs and gets the requests, but it answers / with ${status}.`
+  io.err(
+    [
+      `waiter: Version ${outcome.version} of ${token} fails. ${reason}`,
+      `To read its output: waiter logs ${token}`,
+      `If an earlier version worked: waiter rollback ${token}`,
+      `If that answer is intended, set health-check-url in ${APP_FILE} to a path that answers 200.`,
+    ].join('\n'),
+  )
+  return { ...outcome, state: 'failed', reason }
+}
+
+/**
+ * Gives a version that failed at an earlier deployment another try, because the user may have repaired a secret or a
+ * database since. Returns the etag to follow.
+ */
+async function startAgainIfFailed(
+  { api, token, etag, isUnchanged }: Rollout,
+  tell: (text: string) => void,
+): Promise<string> {
+  const report = await ask(api, 'POST /token-deploy', { token })
+  if (report.etag !== etag) return etag
+  if (report.state === 'withdrawn') {
+    tell(`Version ${report.version} was withdrawn earlier. Trying it again.`)
+    return (await ask(api, 'POST /token-retry', { token })).etag
+  }
+  if (isUnchanged && report.state === 'failed' && report.instances === 0) {
+    tell(`Version ${report.version} failed earlier. Trying it again.`)
+    await ask(api, 'POST /token-restart', { token })
+  }
+  return etag
+}
+
+/** Returns true also if the traffic is unknown. */
+async function isBusy(api: WaiterApi, token: string): Promise<boolean> {
+  const overview = await ask(api, 'GET /overview', { name: token }).catch(ignoreWaiterError)
+  const row = overview?.services[0]
+  if (row === undefined) return true
+  return (row.requests ?? 0) >= BUSY_REQUESTS_MIN || row['running-requests'] + row['waiting-requests'] > 0
+}
+
+/**
+ * Requests `/` once, and returns the status if it is a server error. The default health check accepts a 404 for
+ * `/status`, which says nothing about the application's own pages.
+ */
+async function findBrokenFrontPage({ api, token, body }: Rollout): Promise<number | undefined> {
+  if (body['health-check-url'] !== undefined || body['traffic-split'] !== undefined) return undefined
+  const answer = await api
+    .send({
+      method: 'HEAD',
+      path: '/',
+      headers: { 'x-waiter-token': token, accept: '*/*' },
+      readTimeoutMs: FRONT_PAGE_MS,
+    })
+    .catch(ignoreWaiterError)
+  return BROKEN_STATUSES.find(status => status === answer?.status)
+}
+
+function ignoreWaiterError(error: unknown): undefined {
+  if (!(error instanceof WaiterError)) throw error
+}

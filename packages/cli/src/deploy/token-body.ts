@@ -1,0 +1,105 @@
+import { localAddress } from '@waiter/services'
+import { tokenUrl } from '@waiter/services/status'
+import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
+import { withoutSystemKeys } from '../documents/system-keys.ts'
+import type { Plan } from './plan.ts'
+import { quoteWord } from './shell.ts'
+
+export interface BodyInput {
+  readonly token: string
+  readonly plan: Plan
+  /** The token keys of `waiter-app.yaml`. */
+  readonly fileKeys: JsonObject
+  /** The token as it is stored. Empty for a new token. */
+  readonly stored: JsonObject
+  readonly user: string
+  readonly routerUrl: string
+}
+
+/** The path of the static server in a release. */
+export const STATIC_SERVER = '.waiter/serve.mjs'
+
+/** The maps whose entries are kept or removed one by one. Other values are replaced as a whole. */
+const MERGED_MAPS = ['env', 'metadata']
+/** The `metadata` entries that list the keys which the folder has set. Long lists continue in `deploy-keys-2` and so on. */
+const RECORD = 'deploy-keys'
+const RECORD_NAME = /^deploy-keys(?:-\d+)?$/
+/** Cuts the list between keys, into pieces that fit a `metadata` value. */
+const RECORD_PIECE = /\S.{0,997}(?= |$)/g
+
+/**
+ * Computes the token to write, without `release` and the default `version`. The folder wins over the stored token, and
+ * the stored token over the defaults. A key that the folder set at the last deployment, and does not set now, is removed.
+ */
+export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: BodyInput): JsonObject {
+  const { release: _release, version: _version, ...kept } = withoutFolderKeys(withoutSystemKeys(stored))
+  const wanted = { ...kept, ...fileKeys }
+  const [host] = listHosts(wanted)
+  const checkedHost = host?.replace(/\/.*/s, '') ?? new URL(tokenUrl(token, routerUrl)).hostname
+  const defaults = {
+    ...plan.defaults,
+    'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
+    ...(wanted['data-directory'] === true && { 'single-instance': true }),
+    ...(plan.checksHostName && { 'health-check-host': checkedHost }),
+  }
+  const folderKeys = {
+    ...('static' in plan.start && { 'health-check-url': '/' }),
+    ...(plan.checksHostName && fileKeys['hosts'] !== undefined && { 'health-check-host': checkedHost }),
+    ...fileKeys,
+  }
+  // Keys with a default are not recorded, so that the file of `--init` describes the same service as no file.
+  const standard = new Set([...listKeys(plan.defaults), 'owner', 'version'])
+  const record = renderRecord(listKeys(folderKeys).filter(key => !standard.has(key)))
+  return [kept, folderKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
+}
+
+export function commandOf({ start }: Pick<Plan, 'start'>): string {
+  return 'cmd' in start ? start.cmd : `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${quoteWord(start.static)}`
+}
+
+/** Lists the URLs of a token, with the one that is most likely to work from this machine first. */
+export function listUrls(token: string, body: JsonObject, routerUrl: string): readonly string[] {
+  const { protocol, port } = new URL(routerUrl)
+  const named = listHosts(body).map(host => {
+    const [name, ...path] = host.split('/')
+    return `${protocol}//${name}${port && `:${port}`}/${path.join('/')}`
+  })
+  const own = tokenUrl(token, routerUrl)
+  return named.length === 0 || localAddress(token, routerUrl) !== undefined ? [own, ...named] : named
+}
+
+/** Lists the entries of `hosts` that are not wildcards. */
+function listHosts({ hosts }: JsonObject): readonly string[] {
+  return (Array.isArray(hosts) ? hosts : []).filter(host => typeof host === 'string' && !host.startsWith('*'))
+}
+
+function overlay(base: JsonObject, top: JsonObject): JsonObject {
+  const merged = mergeDeep(base, top)
+  return { ...merged, ...Object.fromEntries(Object.entries(top).filter(([key]) => !MERGED_MAPS.includes(key))) }
+}
+
+/** Lists keys as `mem` or `env.COLOUR`. */
+function listKeys(body: JsonObject): readonly string[] {
+  return Object.entries(body).flatMap(([key, value]) =>
+    MERGED_MAPS.includes(key) && isMap(value) ? Object.keys(value).map(name => `${key}.${name}`) : [key],
+  )
+}
+
+function renderRecord(keys: readonly string[]): JsonObject {
+  const pieces = keys.toSorted().join(' ').match(RECORD_PIECE) ?? []
+  const entries = pieces.map((piece, index) => [index === 0 ? RECORD : `${RECORD}-${index + 1}`, piece])
+  return entries.length === 0 ? {} : { metadata: Object.fromEntries(entries) }
+}
+
+/** Removes the keys that the last deployment took from the folder, and the record of them. */
+function withoutFolderKeys(stored: JsonObject): JsonObject {
+  const { metadata } = stored
+  const records = Object.entries(isMap(metadata) ? metadata : {}).filter(([name]) => RECORD_NAME.test(name))
+  const removed = new Set(records.flatMap(([name, keys]) => [`metadata.${name}`, ...String(keys).split(' ')]))
+  const entries = Object.entries(stored).flatMap(([key, value]): [string, JsonValue][] => {
+    if (!(MERGED_MAPS.includes(key) && isMap(value))) return removed.has(key) ? [] : [[key, value]]
+    const left = Object.entries(value).filter(([name]) => !removed.has(`${key}.${name}`))
+    return left.length === 0 ? [] : [[key, Object.fromEntries(left)]]
+  })
+  return Object.fromEntries(entries)
+}
