@@ -161,7 +161,7 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   const wanted = { port: check.port, variable: `$PORT${hasPageAnswered ? 0 : portIndex}` }
   if (!flags.includes('has-connected'))
     return otherPorts.length > 0
-      ? explainOtherPort(otherPorts, wanted)
+      ? explainOtherPort(otherPorts, wanted, definition)
       : explainNothingListens(instance, wanted, definition)
   if (!hasPageAnswered) return explainCheck(check, definition)
   return {
@@ -177,11 +177,18 @@ interface NamedPort {
   readonly variable: string
 }
 
-function explainOtherPort(ports: readonly number[], { port, variable }: NamedPort): StartCause {
+function explainOtherPort(
+  ports: readonly number[],
+  { port, variable }: NamedPort,
+  definition: ServiceDefinition,
+): StartCause {
+  // The manual and most frameworks use PORT, which equals PORT0 unless the service sets it.
+  const alias =
+    variable === '$PORT0' && definition.effective.env['PORT'] === undefined ? ' PORT has the same value.' : ''
   const list = new Intl.ListFormat('en').format(ports.map(String))
   return {
     text: `The process listens on port${ports.length > 1 ? 's' : ''} ${list}, not on ${variable} (${port}).`,
-    advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.`,
+    advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.${alias}`,
     isCertain: true,
   }
 }

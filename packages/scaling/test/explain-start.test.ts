@@ -140,7 +140,7 @@ const ROWS: readonly Row[] = [
     flags: [GIVEN_UP],
     instance: { exitCode: 0, findings: { check: check({ problem: 'refused' }), otherPorts: [3000, 9229] } },
     text: 'The process listens on ports 3000 and 9229, not on $PORT0 (10169).',
-    advice: /variable PORT0/,
+    advice: /variable PORT0\. PORT has the same value/,
     isCertain: true,
   },
   {
