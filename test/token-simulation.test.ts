@@ -11,7 +11,12 @@ const SEEDS = process.env.TEST_LONG ? 20 : 1
 /** A change of the product can move a bug to another seed, so the search goes on for this many. */
 const MUTANT_SEEDS = 40
 /** The first seed that shows each planted bug, if it is not seed 1. `npm run sim -- tokens --mutants` prints them. */
-const FIRST_SEEDS: Readonly<Record<string, number>> = { 'no-rollout-record': 4, 'deletion-unseen': 25 }
+const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  'no-rollout-record': 4,
+  'deletion-unseen': 25,
+  'holder-forgotten': 12,
+  'always-on-unseen': 16,
+}
 
 t.test('tokens keep their promises under writes and faults (packages/server/test/simulation)', async t => {
   for (let seed = 1; seed <= SEEDS; seed++) {

@@ -28,7 +28,7 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     shownBy: 'deleted',
     token: 'always',
     story: 'The leader takes a deleted token for a live one.',
-    leaderStore: store => withTokensChanged(store, { deleted: false }),
+    leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, deleted: false })),
   },
   {
     name: 'stopping-not-counted',
@@ -55,6 +55,23 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
         key.startsWith(LOCK_PREFIX) ? new Promise(() => undefined) : store.compareAndSet(key, ...rest),
     }),
   },
+  {
+    name: 'holder-forgotten',
+    shownBy: 'single-instance',
+    token: 'single',
+    story: 'A new leader takes every stored lock for free, so it does not wait for a silent host.',
+    leaderStore: store =>
+      withWatchChanged(store, LOCK_PREFIX, (record, isListing) =>
+        isListing ? { ...record, holder: null, 'awaited-hosts': [] } : record,
+      ),
+  },
+  {
+    name: 'always-on-unseen',
+    shownBy: 'always on',
+    token: 'always',
+    story: 'The leader reads always-on as false.',
+    leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, 'always-on': false })),
+  },
 ]
 
 /** Acknowledges the writes below a prefix without storing them. */
@@ -68,17 +85,24 @@ function withoutWrites(store: KeyValueStore, prefix: string): KeyValueStore {
   }
 }
 
-/** Overrides some keys of every token that a watch delivers. */
-function withTokensChanged(store: KeyValueStore, changes: Record<string, unknown>): KeyValueStore {
+/** Rewrites the values that a watch of one prefix delivers. `isListing` is true for those that existed before it. */
+function withWatchChanged(
+  store: KeyValueStore,
+  changedPrefix: string,
+  rewrite: (record: object, isListing: boolean) => object,
+): KeyValueStore {
   return {
     ...store,
     watch: async function* (prefix, signal) {
+      let isListing = true
       for await (const change of store.watch(prefix, signal)) {
-        if (change.kind !== 'put' || prefix !== STORE_PREFIXES.tokens) yield change
-        else {
-          const value = JSON.stringify({ ...JSON.parse(change.entry.value), ...changes })
-          yield { ...change, entry: { ...change.entry, value } }
-        }
+        if (change.kind === 'synced') isListing = false
+        if (change.kind !== 'put' || prefix !== changedPrefix) yield change
+        else
+          yield {
+            ...change,
+            entry: { ...change.entry, value: JSON.stringify(rewrite(JSON.parse(change.entry.value), isListing)) },
+          }
       }
     },
   }
