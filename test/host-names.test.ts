@@ -8,6 +8,7 @@ const as = (user: string): Record<string, string> => ({ authorization: `Bearer $
 const waiter = await startWaiter({
   args: ['--nodes', '2'],
   config: {
+    hostname: ['waiter.example.com', 'localhost', '127.0.0.1'],
     'authenticator-config': {
       kind: 'api-keys',
       'api-keys': {
@@ -44,6 +45,8 @@ t.test('names and path prefixes reach their tokens on every router, and change n
     t.equal((await ask('example.com', '/apix', port)).text, 'site /apix')
   }
   t.equal((await ask('example.com', '/service-id')).text, id)
+  const explained = await ask('waiter.example.com', '/explain?name=api')
+  t.equal(JSON.parse(explained.text).status.url, 'http://example.com/api', 'the status shows the first entry')
   t.equal((await waiter.request({ headers: { host: 'example.com' } })).status, 401, 'the token’s access rules apply')
 })
 

@@ -89,7 +89,7 @@ function start(t: Test, first: readonly StatusRow[]) {
     },
   }
   const feed = new Feed(
-    { overview, members: () => Promise.reject(new Error('/secret/path')), warnings: () => [] },
+    { overview, members: () => Promise.reject(new Error('/secret/path')), urlOf: token => token, warnings: () => [] },
     silentLogger,
   )
   t.teardown(() => feed.stop())

@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
+import { tokenUrls } from '@waiter/services'
 import type { Overview } from '../status/overview.ts'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
@@ -23,8 +24,9 @@ export class Dashboard {
   constructor(parts: ApiParts, overview: Overview, closing: AbortSignal) {
     const members = async () => renderMembers(await clusterOf(parts).members())
     const warnings = () => [...parts.options.warnings(), ...describeOutages(parts.leader())]
+    const urlOf = (token: string, baseUrl: string) => tokenUrls(token, parts.tokens.find(token)?.record, baseUrl)[0]
     this.#parts = parts
-    this.#feed = new Feed({ overview, members, warnings }, parts.options.log)
+    this.#feed = new Feed({ overview, members, urlOf, warnings }, parts.options.log)
     this.#closing = closing
     closing.addEventListener('abort', () => this.#feed.stop())
   }

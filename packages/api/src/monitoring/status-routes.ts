@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { tokenUrls } from '@waiter/services'
 import type { StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -50,7 +51,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
           ? name !== undefined || overview.isOwn(call.env.requester, row)
           : owner === '*' || owner === row.owner
       const wanted = named.filter(isWanted).sort(compareRows)
-      return call.json({ services: await withUrls(call, wanted.slice(0, limit)), total: wanted.length, warnings })
+      return call.json({ services: withUrls(call, parts, wanted.slice(0, limit)), total: wanted.length, warnings })
     },
   )
 
@@ -67,7 +68,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => {
       const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
-      const [status] = await withUrls(call, [explanation.status])
+      const [status] = withUrls(call, parts, [explanation.status])
       return call.json({ ...explanation, status })
     },
   )
@@ -148,8 +149,8 @@ function requireName(parameter: string, value: string | undefined): string {
   throw badRequest(`The query parameter ${parameter} must name a token`)
 }
 
-async function withUrls(call: ApiCall, rows: readonly StatusRow[]) {
-  const { tokenUrl } = await import('@waiter/services/status')
+function withUrls(call: ApiCall, { tokens }: ApiParts, rows: readonly StatusRow[]) {
   const baseUrl = baseUrlOf(call)
-  return rows.map(row => ({ ...row, url: row.kind === 'token' ? tokenUrl(row.name, baseUrl) : null }))
+  const urlOf = (token: string): string => tokenUrls(token, tokens.find(token)?.record, baseUrl)[0]
+  return rows.map(row => ({ ...row, url: row.kind === 'token' ? urlOf(row.name) : null }))
 }

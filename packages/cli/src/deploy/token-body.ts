@@ -1,5 +1,4 @@
-import { localAddress } from '@waiter/services'
-import { tokenUrl } from '@waiter/services/status'
+import { hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import type { Plan } from './plan.ts'
@@ -34,8 +33,8 @@ const RECORD_PIECE = /\S.{0,997}(?= |$)/g
 export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: BodyInput): JsonObject {
   const { release: _release, version: _version, ...kept } = withoutFolderKeys(withoutSystemKeys(stored))
   const wanted = { ...kept, ...fileKeys }
-  const [host] = listHosts(wanted)
-  const checkedHost = host?.replace(/\/.*/s, '') ?? new URL(tokenUrl(token, routerUrl)).hostname
+  const host = hostEntriesOf(wanted).find(({ name }) => !name.startsWith('*'))
+  const checkedHost = host?.name ?? new URL(tokenUrls(token, undefined, routerUrl)[0]).hostname
   const defaults = {
     ...plan.defaults,
     'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
@@ -59,18 +58,8 @@ export function commandOf({ start }: Pick<Plan, 'start'>): string {
 
 /** Lists the URLs of a token, with the one that is most likely to work from this machine first. */
 export function listUrls(token: string, body: JsonObject, routerUrl: string): readonly string[] {
-  const { protocol, port } = new URL(routerUrl)
-  const named = listHosts(body).map(host => {
-    const [name, ...path] = host.split('/')
-    return `${protocol}//${name}${port && `:${port}`}/${path.join('/')}`
-  })
-  const own = tokenUrl(token, routerUrl)
-  return named.length === 0 || localAddress(token, routerUrl) !== undefined ? [own, ...named] : named
-}
-
-/** Lists the entries of `hosts` that are not wildcards. */
-function listHosts({ hosts }: JsonObject): readonly string[] {
-  return (Array.isArray(hosts) ? hosts : []).filter(host => typeof host === 'string' && !host.startsWith('*'))
+  // Leave out a further URL whose host has no dot, such as the token's own name. Few resolvers know such a name.
+  return tokenUrls(token, body, routerUrl).filter((url, index) => index === 0 || /^\w+:\/\/[^/]*\./.test(url))
 }
 
 function overlay(base: JsonObject, top: JsonObject): JsonObject {

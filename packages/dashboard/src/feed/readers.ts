@@ -1,4 +1,4 @@
-import { type Explanation, type StatusRow, tokenUrl } from '@waiter/services/status'
+import type { Explanation, StatusRow } from '@waiter/services/status'
 import type { ListView, Members, Parts, ServiceView, View } from '../messages.ts'
 import { listPage } from './list-page.ts'
 import type { RowChange, RowIndex } from './row-index.ts'
@@ -15,6 +15,8 @@ export interface Sources {
     isOwn(requester: string, row: StatusRow): boolean
     explain(name: string, requester: string): Promise<Explanation>
   }
+  /** Returns a token's URL for a client that reaches this router at `baseUrl`. */
+  urlOf(token: string, baseUrl: string): string
   members(): Promise<Members>
   warnings(): readonly string[]
 }
@@ -66,7 +68,7 @@ function openList(view: ListView, { overview }: Sources, index: RowIndex): Reade
   }
 }
 
-function openService({ name, requester, baseUrl }: ServiceView, { overview }: Sources): Reader {
+function openService({ name, requester, baseUrl }: ServiceView, { overview, urlOf }: Sources): Reader {
   let explained: StatusRow | undefined
   let age = Number.POSITIVE_INFINITY
   return {
@@ -80,7 +82,7 @@ function openService({ name, requester, baseUrl }: ServiceView, { overview }: So
       // Do not cache the explanation of a starting service: startup progress does not change its status row, so nothing
       // would invalidate the cache.
       if (status.state !== 'starting' && explanation.deployment?.state !== 'starting') age = 0
-      const url = status.kind === 'token' ? tokenUrl(name, baseUrl) : null
+      const url = status.kind === 'token' ? urlOf(name, baseUrl) : null
       return { status, explanation, url, isOwn: overview.isOwn(requester, status) }
     },
   }

@@ -1,5 +1,4 @@
 import { countOf, type Millis } from '@waiter/base'
-import { localAddress } from '../tokens/host-token.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
 import { deploymentOf } from './deployment.ts'
@@ -119,15 +118,6 @@ const RANKS: Readonly<Record<StatusState, number>> = { failing: 0, starting: 1, 
 export function compareRows(a: StatusRow, b: StatusRow): number {
   const byName = a.name < b.name ? -1 : Number(a.name > b.name)
   return Number(b['needs-attention']) - Number(a['needs-attention']) || RANKS[a.state] - RANKS[b.state] || byName
-}
-
-/**
- * Returns the token's URL for a client that reaches a router at `routerUrl`. On other machines, the token's name must
- * resolve in DNS.
- */
-export function tokenUrl(token: string, routerUrl: string): string {
-  const [, scheme = 'http', port = ''] = /^(https?):\/\/[^/]*?(:\d+)?(?:\/|$)/.exec(routerUrl) ?? []
-  return localAddress(token, routerUrl) ?? `${scheme}://${token}${port}/`
 }
 
 function timeOf(ms: Millis | null | undefined): string | null {
