@@ -237,6 +237,7 @@ export {
   type TokenListingEntry,
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
+export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
 export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {

@@ -145,6 +145,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#begin(fence)
     assertRunnable(definition)
     await this.#options.findIdentity(definition.effective['run-as-user'])
+    for (const step of this.#options.startSteps) if (step.appliesTo(definition)) await step.checkHost?.(definition)
     this.#begin(fence)
     const deletion = this.#services.get(definition.id)?.deletion
     if (deletion !== undefined) {

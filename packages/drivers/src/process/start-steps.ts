@@ -25,6 +25,8 @@ export interface StartAdditions {
  */
 export interface StartStep {
   appliesTo(definition: ServiceDefinition): boolean
+  /** Runs before this host accepts a service. @throws WaiterError WTR_UNFIT_HOST to make the leader choose another */
+  checkHost?(definition: ServiceDefinition): Promise<void>
   /** @throws WaiterError its message is shown as the reason why no instance starts, and the steps are retried */
   prepare(start: PendingStart): Promise<StartAdditions>
 }

@@ -197,7 +197,7 @@ export function readChangeMs(path: string): number {
 }
 
 /** Lets other users traverse the directory but not list it, whatever the umask. Services may run as other users. */
-function makePassable(path: string): void {
+export function makePassable(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 })
   chmodSync(path, 0o711)
 }

@@ -1,0 +1,47 @@
+/**
+ * A process that unpacks an archive into its working directory, or packs that directory. The archive is open as file
+ * descriptor 3. The task is the first argument, and the outcome is written to stdout, both as JSON.
+ *
+ * It starts as Waiter's user, because the service's user may be unable to read Waiter's code. It becomes that user
+ * before it touches any file, so neither an archive nor the links that a build leaves can reach what the user cannot.
+ */
+import { createReadStream, createWriteStream } from 'node:fs'
+import { WaiterError } from '@waiter/base'
+import { type ArchiveLimits, listFiles, packFiles, unpackArchive } from '@waiter/releases'
+import type { UserIdentity } from '../accounts.ts'
+import { dependsOnPath } from './path-dependence.ts'
+
+export type ArchiveTask = { readonly identity: UserIdentity | null; readonly limits: ArchiveLimits } & (
+  | { readonly kind: 'unpack' }
+  | { readonly kind: 'pack'; readonly extraFiles: Readonly<Record<string, string>> }
+)
+
+export type ArchiveOutcome =
+  | { readonly kind: 'done'; readonly dependsOnPath: boolean }
+  | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly status?: number }
+
+const ARCHIVE = { fd: 3 }
+
+async function run(task: ArchiveTask): Promise<ArchiveOutcome> {
+  const { identity, limits } = task
+  const directory = process.cwd()
+  if (identity !== null) {
+    process.setgroups!([...(identity.groups?.ids ?? [identity.gid])])
+    process.setgid!(identity.gid)
+    process.setuid!(identity.uid)
+  }
+  if (task.kind === 'unpack') {
+    await unpackArchive(createReadStream('', ARCHIVE), '.', limits)
+    return { kind: 'done', dependsOnPath: false }
+  }
+  const paths = listFiles('.', limits)
+  await packFiles({ directory: '.', paths, extraFiles: task.extraFiles, limits }, createWriteStream('', ARCHIVE))
+  return { kind: 'done', dependsOnPath: dependsOnPath(directory, paths) }
+}
+
+function describeFailure(error: NodeJS.ErrnoException): ArchiveOutcome {
+  const { code = '', message } = error
+  return { kind: 'failed', code, message, ...(error instanceof WaiterError && { status: error.status }) }
+}
+
+process.stdout.write(JSON.stringify(await run(JSON.parse(process.argv[2] ?? '')).catch(describeFailure)))

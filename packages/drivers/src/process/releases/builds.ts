@@ -1,0 +1,168 @@
+import { hash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { join } from 'node:path'
+import { WaiterError } from '@waiter/base'
+import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
+import type { BuildEvent, BuildOrder, BuildResult } from '@waiter/services'
+import { type Cgroups, openCgroups } from '../cgroups.ts'
+import { runArchiveJob } from './archive-worker.ts'
+import { runBuildCommand } from './build-command.ts'
+import { BuildProgress } from './build-progress.ts'
+import { Lanes } from './lanes.ts'
+import type { HeldDirectory } from './release-directories.ts'
+import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
+import { nameDirectory, nameTenant } from './release-place.ts'
+
+/** The limit on builds that run at once on a host. */
+export const BUILDS_RUNNING_MAX: number = 2
+/** The limits on builds that run or wait on a host, in all and for one owner. */
+export const BUILDS_MAX: number = 32
+export const BUILDS_PER_OWNER_MAX: number = 8
+/** The file that Waiter adds to a built release, so that other inputs give another release id. */
+const INPUTS_FILE = '.waiter-build'
+
+interface Build {
+  readonly order: BuildOrder
+  readonly progress: BuildProgress
+  readonly signal: AbortSignal
+}
+
+/** Runs builds on this host. The same inputs are built once: a client joins a running build, or gets the stored result. */
+export class Builds {
+  readonly #host: ReleaseHost
+  readonly #lanes = new Lanes(BUILDS_RUNNING_MAX)
+  /** The builds that run or wait, by owner and hash of their inputs. */
+  readonly #builds = new Map<string, Build>()
+  readonly #runs = new Set<Promise<void>>()
+  #cgroups: Cgroups | null | undefined
+
+  constructor(host: ReleaseHost) {
+    this.#host = host
+  }
+
+  /**
+   * Starts or joins a build, and yields its events. The last one is its result.
+   *
+   * @throws WaiterError WTR_NO_ACCOUNT or WTR_BUILD_BUSY before the first event; another host may take the build then
+   */
+  async *follow(order: BuildOrder, signal: AbortSignal): AsyncGenerator<BuildEvent> {
+    await this.#host.findIdentity(order.user)
+    this.#host.signal.throwIfAborted()
+    const key = `${order.owner} ${this.#hashInputs(order)}`
+    const known = this.#builds.get(key)
+    yield* (known?.signal.aborted === false ? known : this.#begin(key, order)).progress.follow(signal)
+  }
+
+  /** Resolves when all builds have ended. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#runs)
+  }
+
+  #begin(key: string, order: BuildOrder): Build {
+    const { hostId, clock, log } = this.#host
+    const owned = [...this.#builds.values()].filter(build => build.order.owner === order.owner)
+    if (this.#builds.size >= BUILDS_MAX || owned.length >= BUILDS_PER_OWNER_MAX) {
+      const message = `Too many builds are waiting on the host ${hostId}. Try again later.`
+      throw new WaiterError(message, { code: 'WTR_BUILD_BUSY', status: 503, retryable: true })
+    }
+    const unfollowed = new AbortController()
+    const progress = new BuildProgress(clock, () => unfollowed.abort(buildInterrupted('no client followed it')))
+    const build = { order, progress, signal: AbortSignal.any([this.#host.signal, unfollowed.signal]) }
+    this.#builds.set(key, build)
+    const run = this.#run(build)
+      .catch((cause): BuildResult => {
+        const { code, message, retryable } = describeHostTrouble(this.#host, 'build the release', cause)
+        log.info({ token: order.token, source: order.source, code, why: message }, 'a build failed')
+        return { kind: 'failed', code, message, retryable }
+      })
+      .then(result => {
+        this.#runs.delete(run)
+        if (this.#builds.get(key) === build) this.#builds.delete(key)
+        progress.finish(result)
+      })
+    this.#runs.add(run)
+    return build
+  }
+
+  async #run(build: Build): Promise<BuildResult> {
+    const { order, progress, signal } = build
+    const { directories, releases, findIdentity } = this.#host
+    const { inputsHash, name, release } = await this.#findEarlier(order)
+    if (release !== undefined) return { kind: 'built', release, cached: true }
+    if (this.#lanes.isFull) progress.print('Waiting for other builds to finish.\n')
+    return await this.#lanes.run(signal, () =>
+      directories.claims.hold(name, signal, async (claim): Promise<BuildResult> => {
+        // Another control process of this host may have built it while this one waited for the claim.
+        const meanwhile = await releases.findBuilt(inputsHash, order.owner)
+        if (meanwhile !== undefined) return { kind: 'built', release: meanwhile, cached: true }
+        const held = { name, claim, identity: await findIdentity(order.user) }
+        try {
+          return { kind: 'built', release: await this.#build(build, held, inputsHash), cached: false }
+        } catch (error) {
+          directories.discard(name, claim)
+          throw error
+        }
+      }),
+    )
+  }
+
+  /** Looks for an earlier result. If it works only at the path of another host, this host's path becomes an input. */
+  async #findEarlier(order: BuildOrder, root?: string): Promise<Earlier> {
+    const { directories, releases } = this.#host
+    const inputsHash = this.#hashInputs(order, root)
+    const name = nameDirectory(nameTenant(order.token, order.user), inputsHash)
+    const release = await releases.findBuilt(inputsHash, order.owner)
+    const path = release && (await this.#host.findRecord(release))?.build?.path
+    const isUsable = root !== undefined || path === undefined || path === directories.pathOf(name)
+    return isUsable ? { inputsHash, name, release } : await this.#findEarlier(order, directories.root)
+  }
+
+  async #build({ order, progress, signal }: Build, held: HeldDirectory, inputsHash: string): Promise<ReleaseId> {
+    const { directories, releases, hostId, architecture, cgroupPlace, log } = this.#host
+    const { token, source, user } = order
+    const { identity, claim } = held
+    const directory = directories.pathOf(held.name)
+    log.info({ token, source, user }, 'starting a build')
+    progress.start(hostId)
+    await directories.unpack(held, await releases.get(source, signal), signal)
+    if (this.#cgroups === undefined) this.#cgroups = openCgroups(cgroupPlace, directories.root, log)
+    const onOutput = (text: string): void => progress.print(text)
+    await runBuildCommand(this.#host, { order, held, cgroups: this.#cgroups, signal, onOutput })
+    const archive = join(claim.path, 'result.tar.gz')
+    const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const
+    const { dependsOnPath } = await runArchiveJob({ task, archive, directory, claim, signal })
+    const facts = { source, directoryName: inputsHash, architecture, ...(dependsOnPath && { path: directory }) }
+    const release = await releases.addBuilt(readLazily(archive), order.owner, facts)
+    directories.markReady(held, release)
+    log.info({ token, source, release }, 'built a release')
+    this.#host.sweep()
+    return release
+  }
+
+  /** The memory limit is no input, because it does not change the result of a build that succeeds. */
+  #hashInputs({ token, user, source, command, env }: BuildOrder, root = ''): string {
+    const variables = Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1))
+    return hash('sha256', JSON.stringify([token, user, source, command, variables, this.#host.architecture, root]))
+  }
+}
+
+interface Earlier {
+  readonly inputsHash: string
+  /** The name of the build's directory. */
+  readonly name: string
+  readonly release: ReleaseId | undefined
+}
+
+/** @param why completes the sentence "The build was stopped, because" */
+export function buildInterrupted(why: string): WaiterError {
+  return new WaiterError(`The build was stopped, because ${why}.`, {
+    code: 'WTR_BUILD_INTERRUPTED',
+    status: 503,
+    retryable: true,
+  })
+}
+
+/** Opens the file only when it is read, so that a refusal before that leaves no open descriptor. */
+async function* readLazily(path: string): AsyncGenerator<Uint8Array> {
+  yield* createReadStream(path)
+}

@@ -1,0 +1,46 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** The settings of npm that say where packages come from, and where the headers for native modules are. */
+const NPM_KEYS = /^(?:registry|proxy|https[-_]proxy|noproxy|cafile|strict[-_]ssl|nodedir)$/i
+const PASSED_ON = new RegExp(
+  '^(?:(?:https?|all|no)_proxy|SSL_CERT_(?:FILE|DIR)|NODE_EXTRA_CA_CERTS|(?:CURL|REQUESTS)_CA_BUNDLE|GIT_SSL_CAINFO|' +
+    'PIP_(?:CERT|(?:EXTRA_)?INDEX_URL|FIND_LINKS|TRUSTED_HOST)|(?:COREPACK_NPM|YARN)_REGISTRY|GOPROXY)$',
+  'i',
+)
+const NPM_PREFIX = 'npm_config_'
+/** Matches a value that may hold a login: a URL with a user or a query, or a reference to another variable. */
+const MAY_BE_SECRET = /[@?$]/
+
+/**
+ * Selects the certificate, proxy and registry settings that builds inherit. Every user who can build can read them, so
+ * a value that may hold a login is left out.
+ *
+ * @param npmrc the content of the `.npmrc` of Waiter's user
+ */
+export function selectDownloadSettings(
+  environment: Readonly<Record<string, string | undefined>>,
+  npmrc: string,
+): Record<string, string> {
+  const fromFile = npmrc.split('\n').map(line => {
+    const [, key = '', value] = /^\s*([\w-]+)\s*=\s*"?(.*?)"?\s*$/.exec(line) ?? []
+    return [NPM_PREFIX + key.replaceAll('-', '_'), value] as const
+  })
+  const selected: Record<string, string> = {}
+  for (const [name, value] of [...fromFile, ...Object.entries(environment)]) {
+    const isNpm = name.toLowerCase().startsWith(NPM_PREFIX) && NPM_KEYS.test(name.slice(NPM_PREFIX.length))
+    if (value && (isNpm || PASSED_ON.test(name)) && !MAY_BE_SECRET.test(value))
+      selected[isNpm ? name.toLowerCase() : name] = value
+  }
+  return selected
+}
+
+export function readDownloadSettings(): Record<string, string> {
+  let npmrc = ''
+  try {
+    npmrc = readFileSync(join(process.env['HOME'] ?? '/', '.npmrc'), 'utf8')
+  } catch {
+    // Most users have no such file.
+  }
+  return selectDownloadSettings(process.env, npmrc)
+}

@@ -1,0 +1,81 @@
+import { silentLogger } from '@waiter/base'
+import type { ReleaseId } from '@waiter/releases'
+import { schedulerClock } from '@waiter/schedulers'
+import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
+import { findShell } from '../machine-needs.ts'
+import type { StartStep } from '../start-steps.ts'
+import { selectStarterEnvironment } from '../starter-environment.ts'
+import { buildInterrupted, Builds } from './builds.ts'
+import { readDownloadSettings } from './download-settings.ts'
+import { ReleaseDirectories } from './release-directories.ts'
+import type { ReleaseHost } from './release-host.ts'
+import { readArchitecture } from './release-place.ts'
+import { ReleaseStep } from './release-step.ts'
+
+type Needed = 'hostId' | 'releases' | 'findRecord' | 'findIdentity' | 'buildMsMax'
+
+export type ReleaseRunnerOptions = Pick<ReleaseHost, Needed> &
+  Partial<Omit<ReleaseHost, 'directories' | 'signal' | 'sweep'>> & {
+    /** The directory of the host's scheduler. */
+    readonly dataDir: string
+  }
+
+/** Runs and builds releases on this host. It outlives the host's schedulers, so a change of leader stops no build. */
+export interface ReleaseRunner {
+  readonly startStep: StartStep
+  readonly builds: Pick<Builds, 'follow'>
+  /** Stops all builds and downloads. Instances keep running. */
+  close(): Promise<void>
+}
+
+/** Opens the host's release directories, and cleans up in the background what a crash has left there. */
+export function openReleaseRunner({ dataDir, ...options }: ReleaseRunnerOptions): ReleaseRunner {
+  const { clock = schedulerClock, log = silentLogger, releases, findRecord } = options
+  const directories = new ReleaseDirectories(dataDir, log, () => clock.wallMs())
+  const closing = new AbortController()
+  let recorded: ReadonlyMap<ReleaseId, unknown> | undefined
+  // The list of records may be older than a directory, so only the store can confirm that a release is deleted.
+  const isDeleted = async (id: ReleaseId): Promise<boolean> =>
+    recorded?.has(id) === false && !closing.signal.aborted && (await findRecord(id)) === undefined
+  let sweeps = Promise.resolve()
+  let isSweepQueued = false
+  const sweep = (): void => {
+    if (isSweepQueued) return
+    isSweepQueued = true
+    sweeps = sweeps
+      .then(async () => {
+        isSweepQueued = false
+        if (!closing.signal.aborted) await directories.sweep(isDeleted)
+      })
+      .catch(err => log.warn({ err }, 'cannot remove unused release directories'))
+  }
+  const host: ReleaseHost = {
+    architecture: readArchitecture(),
+    starterEnvironment: selectStarterEnvironment(process.env),
+    readDownloadSettings,
+    shell: findShell() ?? '/bin/bash',
+    openFiles: null,
+    cgroupPlace: findCgroupPlace(readCgroupFacts()),
+    ...options,
+    clock,
+    log,
+    directories,
+    signal: closing.signal,
+    sweep,
+  }
+  sweep()
+  const unsubscribe = releases.onCollect(records => {
+    recorded = records
+    sweep()
+  })
+  const builds = new Builds(host)
+  return {
+    startStep: new ReleaseStep(host),
+    builds,
+    close: async () => {
+      unsubscribe()
+      closing.abort(buildInterrupted(`the host ${host.hostId} is stopping`))
+      await Promise.all([builds.settled(), sweeps])
+    },
+  }
+}

@@ -1,0 +1,150 @@
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Logger, ServiceId } from '@waiter/base'
+import { replaceFile } from '@waiter/base/node'
+import { type LocalRelease, limitsOf, type ReleaseId } from '@waiter/releases'
+import type { UserIdentity } from '../accounts.ts'
+import { readBootId } from '../process-table.ts'
+import { makePassable, parseJson, STATE_FILE } from '../state-files.ts'
+import { runArchiveJob } from './archive-worker.ts'
+import { type Claim, Claims } from './claims.ts'
+import { Lanes } from './lanes.ts'
+
+/** How long a directory is kept after its last start, if no service of this host uses it. It can be unpacked again. */
+export const UNUSED_DIRECTORY_KEPT_MS: number = 24 * 3_600_000
+/** The limit on archives that one control process unpacks at once. */
+const UNPACKS_MAX = 4
+const DIRECTORY_NAME = /^[0-9a-f]+-[0-9a-f]+$/
+
+/** The file that marks a directory as complete. */
+interface Marker {
+  readonly release: ReleaseId
+  /** Unpacked files are not fsynced, so they are trusted only until the machine restarts. */
+  readonly bootId: string
+  /** The owner of the files. Null for Waiter's own user. */
+  readonly uid: number | null
+  readonly usedAtMs: number
+  readonly services: readonly ServiceId[]
+}
+
+/** A release directory, and the claim under which it may be changed. */
+export interface HeldDirectory {
+  readonly name: string
+  readonly identity: UserIdentity | null
+  readonly claim: Claim
+}
+
+/**
+ * The directories in which releases run on this host. All its control processes share them.
+ *
+ * ```
+ * <dataDir>/releases/NAME/          the files; only the service's user can enter it
+ * <dataDir>/releases/ready/NAME     marks that directory as complete
+ * <dataDir>/releases/claims/…/      locks and temporary files (`Claims`)
+ * ```
+ */
+export class ReleaseDirectories {
+  readonly root: string
+  readonly claims: Claims
+  readonly #instancesDir: string
+  readonly #markersDir: string
+  readonly #bootId = readBootId()
+  readonly #unpacks = new Lanes(UNPACKS_MAX)
+  readonly #wallMs: () => number
+
+  /** @param dataDir the directory of the host's scheduler */
+  constructor(dataDir: string, log: Logger, wallMs: () => number) {
+    makePassable(join(dataDir, 'releases'))
+    this.root = realpathSync(join(dataDir, 'releases'))
+    this.claims = new Claims(this.root, log)
+    this.#instancesDir = join(dataDir, 'instances')
+    this.#markersDir = join(this.root, 'ready')
+    this.#wallMs = wallMs
+    mkdirSync(this.#markersDir, { recursive: true, mode: 0o700 })
+  }
+
+  pathOf(name: string): string {
+    return join(this.root, name)
+  }
+
+  /** Finds a tenant's directory of a release without the store, so that instances can restart without a quorum. */
+  find(tenant: string, release: ReleaseId): string | undefined {
+    return readdirSync(this.#markersDir).find(
+      name => name.startsWith(`${tenant}-`) && this.#readMarker(name)?.release === release,
+    )
+  }
+
+  isReady({ name, identity }: HeldDirectory): boolean {
+    return this.#readMarker(name)?.uid === (identity?.uid ?? null) && existsSync(this.pathOf(name))
+  }
+
+  /** Marks a directory as complete, and records its use. */
+  markReady({ name, identity }: HeldDirectory, release: ReleaseId, service?: ServiceId): void {
+    const others = this.#readMarker(name)?.services.filter(id => id !== service && this.#hasService(id)) ?? []
+    const marker: Marker = {
+      release,
+      bootId: this.#bootId,
+      uid: identity?.uid ?? null,
+      usedAtMs: this.#wallMs(),
+      services: service === undefined ? others : [...others, service],
+    }
+    replaceFile(join(this.#markersDir, name), JSON.stringify(marker), STATE_FILE)
+  }
+
+  /** Replaces the directory with the content of an archive. It is not marked as complete. */
+  async unpack(held: HeldDirectory, release: LocalRelease, signal: AbortSignal): Promise<void> {
+    const { name, identity, claim } = held
+    const directory = claim.makeDirectory('files', identity)
+    const task = { kind: 'unpack', identity, limits: limitsOf(release.record) } as const
+    await this.#unpacks.run(signal, () => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
+    this.discard(name, claim)
+    renameSync(directory, this.pathOf(name))
+  }
+
+  /** Moves a directory among the claim's temporary files, which are removed when the claim ends. */
+  discard(name: string, claim: Claim): void {
+    rmSync(join(this.#markersDir, name), { force: true })
+    const path = this.pathOf(name)
+    if (!existsSync(path)) return
+    chmodSync(path, 0o700) // Moving a directory needs the right to write to it.
+    const holder = join(claim.path, 'discarded')
+    mkdirSync(holder, { recursive: true, mode: 0o700 })
+    renameSync(path, join(holder, String(readdirSync(holder).length)))
+  }
+
+  /** Removes the directories that are incomplete or unused, and those of deleted releases. */
+  async sweep(isDeleted: (release: ReleaseId) => Promise<boolean>): Promise<void> {
+    await this.claims.clearAbandoned()
+    const isGarbage = async (name: string): Promise<boolean> => {
+      const marker = this.#readMarker(name)
+      return marker === undefined || this.#isUnused(marker) || (await isDeleted(marker.release))
+    }
+    for (const name of new Set([...readdirSync(this.root), ...readdirSync(this.#markersDir)])) {
+      await nextTurn()
+      if (!DIRECTORY_NAME.test(name) || !(await isGarbage(name))) continue
+      // Check again under the claim, because another process may have completed or used the directory meanwhile.
+      await this.claims.holdIfFree(name, async claim => (await isGarbage(name)) && this.discard(name, claim))
+    }
+  }
+
+  #isUnused({ usedAtMs, services }: Marker): boolean {
+    return this.#wallMs() - usedAtMs > UNUSED_DIRECTORY_KEPT_MS && !services.some(id => this.#hasService(id))
+  }
+
+  /** The scheduler keeps a service's folder until well after its last instance has ended. */
+  #hasService(id: ServiceId): boolean {
+    return existsSync(join(this.#instancesDir, id))
+  }
+
+  #readMarker(name: string): Marker | undefined {
+    try {
+      const marker = parseJson(readFileSync(join(this.#markersDir, name), 'utf8')) as Marker | undefined
+      return marker?.bootId === this.#bootId ? marker : undefined
+    } catch (cause) {
+      // Any other error, such as too many open files, must not make a directory in use look incomplete.
+      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+      throw cause
+    }
+  }
+}
