@@ -1,5 +1,5 @@
 import { chooseClusters, clusterAt, clusterNamed } from './config/choose-clusters.ts'
-import type { CliConfig, Cluster } from './config/cluster.ts'
+import type { CliConfig, Cluster, Credentials, HttpSettings } from './config/cluster.ts'
 import { loadConfig } from './config/load-config.ts'
 import { findNetrcLogin } from './config/netrc.ts'
 import { cliError } from './errors.ts'
@@ -32,7 +32,10 @@ export interface CommandContext {
   readonly config: CliConfig
   /** One client for each selected cluster. There is at least one. */
   readonly apis: readonly WaiterApi[]
+  /** Connects with the key of a login to the cluster's URL, else with the credentials of the configuration. */
   readonly connect: (cluster: Cluster) => WaiterApi
+  /** Connects with exactly these credentials. */
+  readonly connectAs: (cluster: Cluster, credentials: Credentials | undefined) => WaiterApi
   /**
    * Set by `--original` or `WAITER_ORIGINAL`. The CLI then behaves like that of Two Sigma's original Waiter, wherever
    * that differs from this CLI's release 0.1.0.
@@ -40,20 +43,28 @@ export interface CommandContext {
   readonly isOriginal: boolean
 }
 
-/** Reads the configuration and creates the cluster clients, without sending a request. */
-export async function createContext(io: Io, options: GlobalOptions): Promise<CommandContext> {
+/**
+ * Reads the configuration and creates the cluster clients, without sending a request.
+ *
+ * @param http replaces the configured time-outs and retries
+ */
+export async function createContext(io: Io, options: GlobalOptions, http?: HttpSettings): Promise<CommandContext> {
   const config = await loadConfig(options.config, io)
   const trace = options.verbose === true ? (line: string) => io.err(`waiter: ${line}`) : () => undefined
-  const connect = (configured: Cluster): WaiterApi => {
-    const credentials = configured.credentials ?? findNetrcLogin(io, configured.url)
+  const connectAs = (configured: Cluster, credentials: Credentials | undefined): WaiterApi => {
     const cluster = { ...configured, credentials, proxy: chooseProxy(configured.url, io.environment) }
-    return new WaiterApi(createClient({ cluster, http: config.http, trace }))
+    return new WaiterApi(createClient({ cluster, http: http ?? config.http, trace }))
+  }
+  const connect = (cluster: Cluster): WaiterApi => {
+    const key = config.logins.find(({ url }) => url === cluster.url)?.key
+    if (key !== undefined) return connectAs(cluster, { kind: 'bearer', key })
+    return connectAs(cluster, cluster.credentials ?? findNetrcLogin(io, cluster.url))
   }
   const { WAITER_URL: url = '' } = io.environment
   // Flags take precedence over `WAITER_URL`. `--config` does so only if the file lists clusters.
   const isNamed = (options.url ?? options.cluster) !== undefined || (options.config !== undefined && config.hasClusters)
   const clusters = isNamed || url === '' ? chooseClusters(config, options) : [clusterAt(config, url, 'WAITER_URL')]
-  return { io, config, apis: clusters.map(connect), connect, isOriginal: wantsOriginal(io, options) }
+  return { io, config, apis: clusters.map(connect), connect, connectAs, isOriginal: wantsOriginal(io, options) }
 }
 
 export function wantsOriginal({ environment }: Io, { original }: GlobalOptions): boolean {

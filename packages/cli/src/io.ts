@@ -5,7 +5,7 @@ import { styleText } from 'node:util'
 import { readBody } from '@waiter/base/http'
 import { cliError } from './errors.ts'
 import { printable } from './output/printable.ts'
-import { createAnswerReader } from './prompt.ts'
+import { createAnswerReader, readHiddenLine } from './prompt.ts'
 import { isOn } from './yes-or-no.ts'
 
 /** A command's access to its streams, terminal and environment. */
@@ -24,6 +24,8 @@ export interface Io {
   stdinLines(): AsyncIterable<string>
   /** Prompts on stderr and reads a line of standard input. Returns undefined if there is no answer. */
   ask(question: string): Promise<string | undefined>
+  /** Prompts at the terminal, and reads a line without showing it. Returns undefined after Ctrl-C or Ctrl-D. */
+  askHidden(question: string): Promise<string | undefined>
   /** True if a user at a terminal can see and answer prompts. */
   readonly isInteractive: boolean
   /** The terminal's width, or undefined if stdout is not a terminal. */
@@ -56,6 +58,12 @@ export function createProcessIo(homeDirectory: string): Io {
       process.stderr.write(`${printable(question)}${isatty(0) ? ' ' : '\n'}`)
       readAnswer ??= createAnswerReader(process.stdin)
       return readAnswer()
+    },
+    askHidden: async question => {
+      // Turn the echo off before the prompt appears, so that a quick paste is not shown.
+      const answer = readHiddenLine(process.stdin)
+      process.stderr.write(`${printable(question)} `)
+      return await answer.finally(() => process.stderr.write('\n'))
     },
     isInteractive: isatty(0) && isatty(2),
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,

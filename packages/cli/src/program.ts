@@ -1,10 +1,12 @@
 import { Command, CommanderError, Option } from 'commander'
 import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { addClientCommands, addSelfCommands } from './client-commands.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
 import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
 import { addDeploy } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
+import { addExamples } from './help/examples.ts'
 import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
@@ -69,7 +71,12 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
       outputError: (text, write) => write(text.replace(/^error: /, 'waiter: ')),
     })
     .addOption(new Option('-c, --cluster <name>', 'a cluster of the configuration'))
-    .addOption(new Option('-u, --url <url>', 'the URL of a Waiter (default: $WAITER_URL, else http://127.0.0.1:9091)'))
+    .addOption(
+      new Option(
+        '-u, --url <url>',
+        'the URL of a Waiter (default: $WAITER_URL, else that of waiter login, else http://127.0.0.1:9091)',
+      ),
+    )
     .addOption(new Option('-C, --config <file>', 'configuration (default: ./.waiter.json, else ~/.waiter.json)'))
     .addOption(new Option('-v, --verbose', 'print each request'))
     .option(...ORIGINAL_FLAG)
@@ -89,6 +96,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   addCompare(add)
   addStatusCommands(add)
   addReading(add)
+  addClientCommands(add)
   addDelete(add)
   addKill(add)
   addPing(add)
@@ -106,6 +114,8 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   addCluster(program, add)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)
+  addSelfCommands(program, io)
+  addExamples(program)
   return program
 }
 
@@ -308,13 +318,16 @@ function addReading(add: AddCommand): void {
       return await listTokens(context, options)
     })
       .addOption(new Option('-u, --user <name>', 'tokens of this user (default: yours)').conflicts('all'))
-      .option('--all', 'tokens of all users'),
+      .option('--all', 'tokens of all users')
+      .alias('list'),
   )
   withFormats(
     add('show <token>', 'show a token and its services', async (context, token, options) => {
       const { showToken } = await import('./commands/show.ts')
       return await showToken(context, token, options)
-    }).option('--no-services', 'the token only'),
+    })
+      .option('--no-services', 'the token only')
+      .option('--reveal', 'show the values of env on a terminal, too; a pipe gets them anyway'),
   )
 }
 

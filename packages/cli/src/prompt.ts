@@ -1,3 +1,4 @@
+import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 
 /**
@@ -30,4 +31,13 @@ export function createAnswerReader(input: Readable & { readonly isTTY?: boolean 
     pending = pending.slice(line.length + 1)
     return line.trim()
   }
+}
+
+/** Reads one line from a terminal with its echo turned off. Resolves with undefined after Ctrl-C or Ctrl-D. */
+export function readHiddenLine(input: Readable): Promise<string | undefined> {
+  // Readline puts a terminal into raw mode, and has no output to which it could echo.
+  const reader = createInterface({ input, terminal: true, historySize: 0 })
+  const { promise, resolve } = Promise.withResolvers<string | undefined>()
+  reader.once('line', resolve).once('close', () => resolve(undefined))
+  return promise.finally(() => reader.close())
 }

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { type AddCommand, seconds, wholeNumber } from './add-command.ts'
+import { type AddCommand, collect, seconds, wholeNumber } from './add-command.ts'
 import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
@@ -12,10 +12,21 @@ const SHORT_PARAMETERS: readonly (readonly [flags: string, meaning: string])[] =
   ['-C, --cmd <command>', 'command that starts the server'],
   ['-t, --cmd-type <type>', 'kind of the command'],
   ['-c, --cpus <number>', 'CPUs of an instance'],
-  ['-m, --mem <MiB>', 'memory of an instance'],
+  ['-m, --mem <amount>', 'memory of an instance, in MiB or with a unit: 512, 512Mi, 1Gi'],
+  ['--concurrency-level <count>', 'requests that an instance gets at a time; raise it for a web application'],
   ['--ports <count>', 'how many ports an instance gets'],
 ]
-const PARAMETER_KEYS = ['name', 'owner', 'version', 'cmd', 'cmdType', 'cpus', 'mem', 'ports'] as const
+const PARAMETER_KEYS = [
+  'name',
+  'owner',
+  'version',
+  'cmd',
+  'cmdType',
+  'cpus',
+  'mem',
+  'concurrencyLevel',
+  'ports',
+] as const
 type ParameterOptions = Readonly<Partial<Record<(typeof PARAMETER_KEYS)[number], string>>>
 
 /** Adds the commands that write tokens from flags and manage them. */
@@ -24,7 +35,10 @@ export function addTokenCommands(add: AddCommand): void {
     const meaning = kind === 'create' ? 'create a token, or replace it' : 'change the named parameters of a token'
     const command = add(`${kind} [token] [parameters...]`, meaning, async (context, token, rest, options) => {
       const { writeToken } = await import('./commands/write-token.ts')
-      return await writeToken(context, kind, wordsOf(token, rest), { ...options, parameters: parametersOf(options) })
+      return await writeToken(context, kind, wordsOf(token, rest, options), {
+        ...options,
+        parameters: parametersOf(options),
+      })
     })
     withWait(addParameters(command))
       .option('--json <file>', 'parameters from JSON; - is standard input')
@@ -36,6 +50,7 @@ export function addTokenCommands(add: AddCommand): void {
       .option('--output <file>', 'write the token to a file instead of sending it; - prints it')
       // With neither flag, a conflict between the file and the flags is an error.
       .setOptionValue('override', undefined)
+    if (kind === 'update') command.option('--remove-env <name>', 'remove a variable; may be repeated', collect)
     command.option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
   }
   const init = add(
@@ -43,7 +58,7 @@ export function addTokenCommands(add: AddCommand): void {
     'write an example file for waiter apply',
     async (context, token, rest, options) => {
       const { init } = await import('./commands/init.ts')
-      return await init(context, wordsOf(token, rest), { ...options, parameters: parametersOf(options) })
+      return await init(context, wordsOf(token, rest, options), { ...options, parameters: parametersOf(options) })
     },
   )
   addParameters(init)
@@ -136,15 +151,22 @@ function addReady(add: AddCommand): void {
 function addParameters(command: Command): Command {
   for (const [flags, meaning] of SHORT_PARAMETERS) command.option(flags, meaning)
   return command
+    .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
     .allowUnknownOption()
-    .addHelpText('after', '\nAny other parameter is a flag of its name: --health-check-url /status --env.COLOUR red')
+    .addHelpText('after', '\nAny other parameter is a flag of its name: --health-check-url /status --metadata.team web')
 }
 
 function parametersOf(options: ParameterOptions): Record<string, string | undefined> {
-  const { cmdType, ...others } = Object.fromEntries(PARAMETER_KEYS.map(key => [key, options[key]]))
-  return { ...others, 'cmd-type': cmdType }
+  const { cmdType, concurrencyLevel, ...others } = Object.fromEntries(PARAMETER_KEYS.map(key => [key, options[key]]))
+  return { ...others, 'cmd-type': cmdType, 'concurrency-level': concurrencyLevel }
 }
 
-function wordsOf(token: string | undefined, rest: readonly string[]): readonly string[] {
-  return token === undefined ? rest : [token, ...rest]
+/** Returns the arguments that `readTokenWords` parses. */
+function wordsOf(
+  token: string | undefined,
+  rest: readonly string[],
+  options: { readonly env?: readonly string[] },
+): readonly string[] {
+  const variables = (options.env ?? []).map(assignment => `--env=${assignment}`)
+  return [...variables, ...(token === undefined ? [] : [token]), ...rest]
 }

@@ -1,15 +1,20 @@
+import { isDeepStrictEqual } from 'node:util'
+import { tokenUrls } from '@waiter/services'
 import { askAll, type ClusterAnswer, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, numberOf, objectOf, type StoredToken, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { renderAge, sortKeys } from '../output/format.ts'
+import { hideEnvValues } from '../output/hide-env.ts'
 import { printable } from '../output/printable.ts'
 import { renderFields, renderTable } from '../output/table.ts'
 
 export interface ShowOptions extends FormatOptions {
   /** False if `--no-services` was given. */
   readonly services: boolean
+  /** Shows the values of variables on a terminal, too. */
+  readonly reveal?: boolean
 }
 
 interface Found {
@@ -21,10 +26,14 @@ interface Found {
 export async function showToken(context: CommandContext, token: string, options: ShowOptions): Promise<number> {
   const format = formatOf(options)
   const { answers } = await askAll(context, api => ask(api, token, options.services))
-  const found = answers.flatMap(({ api, value }) => (value === undefined ? [] : [{ api, value }]))
+  const plain = answers.flatMap(({ api, value }) => (value === undefined ? [] : [{ api, value }]))
+  // Other people may see a terminal. Programs, which read a pipe, get the values.
+  const hides = context.io.columns !== undefined && options.reveal !== true
+  const found = hides ? plain.map(({ api, value }) => ({ api, value: hideEnvValues(value) })) : plain
   if (format !== 'text') await print(context.io, sortKeys(toData(found)), format)
   if (found.length === 0) throw cliError('notFound', `there is no token ${JSON.stringify(token)}`)
   if (format === 'text') for (const one of found) context.io.out(`${renderToken(one, token, context.io)}\n`)
+  if (!isDeepStrictEqual(found, plain)) context.io.err(`To see the values of variables: waiter show ${token} --reveal`)
   return EXIT.ok
 }
 
@@ -49,13 +58,20 @@ function toData(found: readonly ClusterAnswer<Found>[]): Json {
  * The token keys that `waiter show` leaves out of its list of fields, because it prints them separately or not at all.
  */
 const APART = ['cmd', 'env', 'previous']
+/** The bookkeeping keys that a terminal does not show. */
+const INTERNAL = ['deleted', 'root']
 
 function renderToken({ api, value: { stored, services = [] } }: ClusterAnswer<Found>, token: string, io: Io): string {
   const { body, etag } = stored
+  const isTerminal = io.columns !== undefined
+  const urls = isTerminal ? tokenUrls(token, body, api.cluster.url).map((url): [string, string] => ['url', url]) : []
   const fields = Object.entries(body)
-    .filter(([key]) => !APART.includes(key))
+    .filter(([key]) => !APART.includes(key) && !(isTerminal && INTERNAL.includes(key)))
     .map(([key, value]): [string, string] => [key, renderValue(value)])
-  const parts = [io.style('bold', `${token} in ${labelOf(api.cluster)}`), renderFields([...fields, ['etag', etag]])]
+  const parts = [
+    io.style('bold', `${token} in ${labelOf(api.cluster)}`),
+    renderFields([...urls, ...fields, ['etag', etag]]),
+  ]
   const command = textOf(body, 'cmd')
   if (command !== '') parts.push(`${io.style('bold', 'Command')}\n${printable(command)}`)
   const environment = Object.entries(objectOf(body, 'env')).map(([key, value]): [string, string] => [

@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { checkTokenName, createServicesConfig, localAddress } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
-import { commonPaths, type JsonObject, mergeDeep } from '../documents/json-document.ts'
+import { commonPaths, isMap, type JsonObject, mergeDeep } from '../documents/json-document.ts'
 import { type DocumentFormat, readDocument } from '../documents/read-document.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
@@ -33,6 +33,8 @@ export interface WriteOptions extends WaitOptions {
   /** A file to write the document to, instead of sending it to Waiter. */
   readonly output?: string
   readonly admin?: boolean
+  /** The variables that an update removes from the stored token. */
+  readonly removeEnv?: readonly string[]
   /** The unparsed values of the parameters that have a short flag. */
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
@@ -49,7 +51,7 @@ export async function writeToken(
   const checked = checkTokenName(name, createServicesConfig())
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
-  const kept = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
+  const kept = withoutVariables(withoutSystemKeys((stored?.body ?? {}) as JsonObject), options.removeEnv ?? [])
   // When updating, a top-level key in the file replaces the stored value entirely. A flag such as `--env.COLOUR`
   // changes only one entry of the stored map.
   const body =
@@ -76,6 +78,14 @@ export async function writeToken(
   if (missing.length > 0) context.io.err(renderMissing(name, missing))
   else if (address !== undefined) context.io.out(printable(`It answers at ${address}`))
   return await waitIfWanted(context.io, { api, token: name, etag }, options)
+}
+
+/** Removes variables from a token. A name that it lacks is ignored, so that a script can run twice. */
+function withoutVariables(token: JsonObject, names: readonly string[]): JsonObject {
+  const { env, ...others } = token
+  if (!isMap(env) || !names.some(name => Object.hasOwn(env, name))) return token
+  const left = Object.entries(env).filter(([name]) => !names.includes(name))
+  return left.length === 0 ? others : { ...token, env: Object.fromEntries(left) }
 }
 
 async function readWanted(context: CommandContext, words: readonly string[], options: WriteOptions) {

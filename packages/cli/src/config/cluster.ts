@@ -28,14 +28,23 @@ export interface HttpSettings {
   readonly readTimeoutMs: number
 }
 
+/** A Waiter that `waiter login` has stored. */
+export interface Login {
+  readonly url: string
+  /** Absent if that Waiter needs no key. */
+  readonly key?: string
+}
+
 /** The effective CLI configuration. */
 export interface CliConfig {
   readonly http: HttpSettings
   readonly clusters: readonly Cluster[]
   /** Disabled clusters are used only if a command names them. */
   readonly disabled: readonly Cluster[]
-  /** True if the configuration files list clusters. Otherwise `clusters` contains only the local Waiter. */
+  /** True if the configuration files list clusters. Otherwise `clusters` has the latest login or the local Waiter. */
   readonly hasClusters: boolean
+  /** The logins that apply, the latest one first. */
+  readonly logins: readonly Login[]
   /** The credentials to use with `--url`. */
   readonly credentials: Credentials | undefined
   /** The name of the configuration file, for use in messages. Undefined if there is no such file. */

@@ -3,6 +3,7 @@ import { type CliConfig, type Cluster, type Credentials, type HttpSettings, LOCA
 import { parseClusterUrl } from './cluster-url.ts'
 import { type ConfigIo, readConfigFiles } from './config-files.ts'
 import type { AuthSection, ConfigFile } from './config-schema.ts'
+import { readLogins } from './logins.ts'
 
 const MS_PER_S = 1000
 /**
@@ -18,7 +19,8 @@ const LOCAL = { name: 'local', url: LOCAL_URL }
 
 /**
  * Reads `--config FILE`, else `./.waiter.json`, else `~/.waiter.json`, on top of the site's file. If no clusters are
- * configured, the command uses the local Waiter.
+ * configured, the command uses the Waiter of the latest login, else the local one. `--config` turns logins off, so
+ * that the file alone says where its credentials go.
  *
  * @throws WaiterError that names the file and key, but never quotes a value, which may be a password
  */
@@ -27,8 +29,13 @@ export async function loadConfig(wanted: string | undefined, io: ConfigIo): Prom
   const credentials = toCredentials(config.http?.auth)
   const { clusters, 'additional-clusters': additional } = config
   const hasClusters = clusters !== undefined || additional !== undefined
-  const entries = hasClusters ? [...(additional ?? []), ...(clusters ?? [])] : [LOCAL]
-  return { http: toHttp(config.http), ...toClusters(file, entries, credentials), hasClusters, credentials, file }
+  const logins = wanted === undefined ? readLogins(io) : []
+  const { url = LOCAL_URL } = logins[0] ?? {}
+  const chosen =
+    hasClusters || url === LOCAL_URL
+      ? toClusters(file, hasClusters ? [...(additional ?? []), ...(clusters ?? [])] : [LOCAL], credentials)
+      : toClusters(file, [{ name: url, url }], undefined)
+  return { http: toHttp(config.http), ...chosen, hasClusters, logins, credentials, file }
 }
 
 function toHttp(http: ConfigFile['http']): HttpSettings {

@@ -1,5 +1,6 @@
 import { findTokenKeyProblems } from '@waiter/services'
 import { isNo, isYes } from '../yes-or-no.ts'
+import { parseMemory } from './flag-values.ts'
 import type { JsonValue } from './json-document.ts'
 
 /** Keys whose values are always strings, even if they look like numbers or booleans. */
@@ -20,9 +21,12 @@ export type ReadScalar = (text: string) => JsonValue
 
 /**
  * Builds the value of a token key from strings. They stay strings if the key accepts that (`--image 7`). Otherwise they
- * are converted to numbers and booleans where possible (`--cpus .5`).
+ * are converted to numbers and booleans where possible (`--cpus .5`). `mem` may have a unit, and commas
+ * separate the entries of `hosts`.
  */
 export function typeParameter(key: string, build: (read: ReadScalar) => JsonValue): JsonValue {
+  if (key === 'mem') return build(text => parseMemory(text) ?? guessType(text))
+  if (key === 'hosts') return build(text => text.split(/[\s,]+/).filter(host => host !== ''))
   const asText = build(text => text)
   return TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: asText }).length === 0 ? asText : build(guessType)
 }

@@ -1,4 +1,5 @@
 import { cliError } from '../errors.ts'
+import { parseAssignment } from './flag-values.ts'
 import { isMap, type JsonObject, type JsonValue } from './json-document.ts'
 import { type ReadScalar, typeParameter } from './parameter-types.ts'
 
@@ -26,7 +27,7 @@ export function readTokenWords(
   if (others.length > 0) throw cliError('usage', `one token at a time: ${others.join(' ')} is too much`)
   let texts: JsonObject = {}
   for (const [name, text] of [...Object.entries(declared), ...flags])
-    if (text !== undefined) texts = place(texts, name.split('.'), 0, text)
+    if (text !== undefined) texts = placeFlag(texts, name, text)
   const { context, ...rest } = texts
   const typed = Object.entries(rest).map(([key, value]) => [key, typeParameter(key, read => readAll(value, read))])
   return { token, parameters: Object.fromEntries(typed), variables: isMap(context) ? context : {} }
@@ -54,6 +55,15 @@ function splitWords(words: readonly string[]): { operands: string[]; flags: [nam
 function readAll(value: JsonValue, read: ReadScalar): JsonValue {
   if (!isMap(value)) return read(String(value))
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, readAll(item, read)]))
+}
+
+function placeFlag(map: JsonObject, name: string, text: string): JsonObject {
+  if (name === 'env') {
+    const [variable, value] = parseAssignment(text)
+    return place(map, ['env', variable], 0, value)
+  }
+  // The name of a variable may have dots of its own.
+  return place(map, name.startsWith('env.') ? ['env', name.slice('env.'.length)] : name.split('.'), 0, text)
 }
 
 function place(map: JsonObject, path: readonly string[], depth: number, text: string): JsonObject {

@@ -35,8 +35,8 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
       'authentication',
       `Authentication failed on ${labelOf(cluster)}. ${
         cluster.credentials === undefined
-          ? 'Say who you are with http.auth in .waiter.json (docs/reference/cli.md).'
-          : 'It does not know the user or key of http.auth in .waiter.json.'
+          ? `Say who you are: waiter login ${cluster.url}, or http.auth in .waiter.json.`
+          : 'It does not know the user or key of waiter login, or of http.auth in .waiter.json.'
       }`,
     )
   const said = readWaiterError(answer)

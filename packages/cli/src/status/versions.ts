@@ -1,14 +1,16 @@
 import { countOf } from '@waiter/base'
 import type { HistoryEntry } from '@waiter/services/status'
-import { findToken } from '../commands/find.ts'
+import { type Copy, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
+import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from './status-api.ts'
 import { renderTime, widthOf, wrap } from './text.ts'
-import { poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
+import { areServing, followAll, poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
 
 /** The length of a displayed etag, which is enough to distinguish a token's versions. */
 const ETAG_CHARS = 8
@@ -45,16 +47,40 @@ function renderHistory(io: Io, versions: readonly HistoryEntry[]): string {
   return [head, ...explained].join('\n')
 }
 
-/** `waiter rollback`: restores an earlier version of a token. */
+/** `waiter rollback`: restores an earlier version of a token, and names the keys that this changes. */
 export async function rollback(
   context: CommandContext,
   token: string,
-  options: WaitOptions & { readonly to?: string },
+  options: WaitOptions & FormatOptions & { readonly to?: string },
 ): Promise<number> {
-  const { api } = await findToken(context, token)
+  const { io } = context
+  const format = formatOf(options)
+  const before = await findToken(context, token)
+  const { api } = before
   const { etag, version } = await ask(api, 'POST /token-rollback', { token, to: options.to })
-  context.io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))
-  return await waitIfWanted(context.io, { api, token, etag }, options)
+  const changes = await readChanges({ ...before, token }, etag)
+  if (format === 'text') {
+    io.out(printable(`Successfully rolled ${token} back to version ${version ?? '-'}.`))
+    // The changes go to stderr, because scripts expect one line on stdout.
+    for (const change of changes ?? []) io.err(`  ${renderChange(change)}`)
+    if (changes === undefined) io.err(`waiter: cannot list the keys that have changed. See: waiter history ${token}`)
+    return await waitIfWanted(io, { api, token, etag }, options)
+  }
+  const outcomes = await followAll({ ...io, out: io.err }, [{ api, token, etag }], options)
+  const result = { token, cluster: api.cluster.name, etag, version, changes: changes?.map(hideValues) ?? null }
+  await print(io, { ...result, deployment: outcomes.get(token) }, format)
+  return areServing(outcomes) ? EXIT.ok : EXIT.failed
+}
+
+/** Compares a token with its copy from before a write. Returns undefined if that write cannot be read back. */
+async function readChanges(
+  { api, token, stored }: Omit<Copy, 'kind'>,
+  etag: string,
+): Promise<readonly Change[] | undefined> {
+  // The write has succeeded, so a failure of this read must not fail the command.
+  const written = await api.readToken(token).catch(() => undefined)
+  if (written?.etag !== etag) return undefined
+  return computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
 }
 
 /** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */
@@ -69,7 +95,9 @@ export async function retry(context: CommandContext, token: string, options: Wai
 export async function unlock(context: CommandContext, token: string): Promise<number> {
   const { api } = await findToken(context, token)
   const { hosts } = await ask(api, 'POST /token-unlock', { token })
-  context.io.out(printable(`Successfully unlocked ${token}, which waited for ${hosts.join(', ')}. It may start on another host.`))
+  context.io.out(
+    printable(`Successfully unlocked ${token}, which waited for ${hosts.join(', ')}. It may start on another host.`),
+  )
   return EXIT.ok
 }
 

@@ -146,6 +146,7 @@ function describeFailure(token: string, { state, version, reason, instead, advic
   return [
     `waiter: ${version ? `Version ${version}` : 'The new version'} of ${token} ${FAILURES[state as keyof typeof FAILURES]}. ${reason}`,
     ...output.map(line => `  | ${line}`),
+    output.length > 0 && `All its output: waiter logs ${token} --since 1h`,
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
     state === 'withdrawn' && `To try it again: waiter retry ${token} --wait`,

@@ -77,6 +77,7 @@ export function createCommandLine(defaultUrl: string): CommandLine {
           io.err(question)
           return answers.shift()
         },
+        askHidden: question => io.ask(question),
         isInteractive: columns !== undefined,
         columns,
         environment: { ...environment, ...env },

@@ -40,21 +40,29 @@ const DEFAULT_COMMAND = 'npm start --'
 export function renderUsage(command: string = DEFAULT_COMMAND): string {
   return `Usage: ${command} [options]
 
-  --nodes N        nodes to start on this machine (default 3, 1 with --join; see docs/operations/clusters.md)
-  --workers N      router processes of each node, sharing its port; auto: one per core, at most 8 (default auto)
-  --port P         port of the first router; the next routers take the following ports (default 9091)
+  --nodes N        nodes to start on this machine (default 3, 1 with --join)
+  --workers N      router processes of each node, sharing its port (default auto: one per core,
+                   at most 8)
+  --port P         port of the first router; the next routers take the next ports (default 9091)
   --host ADDR      address on which routers listen (default 127.0.0.1; 0.0.0.0 lets others in)
-  --advertise ADDR address or name of this host for nodes of other hosts (default: none can reach it)
+  --advertise ADDR address or name of this host for other hosts (default: none can reach it)
   --cluster-port P first port for nodes of other hosts (default 9190 with --advertise)
   --join H:P       control node of a cluster to join, by its gRPC address; may be repeated
-  --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join address answers
+  --bootstrap NAME the host with this --name starts a new cluster if it has no data and no --join
+                   address answers
   --secret-file F  copy of the file cluster-secret of a host of that cluster
-  --name NAME      what names of this host's nodes begin with (default node, or node- and its id with --join)
+  --name NAME      prefix of this host's node names (default node, or node- and its id with --join)
   --roles ROLES    control,router (default), or router: without a vote
   --data-dir DIR   tokens, instances and logs live here (default .waiter)
   --config FILE    YAML configuration
   --json           print one line of JSON when ready; logs go to stderr
   --help           this text
+
+Examples:
+  # try Waiter on this machine
+  ${command}
+  # run one node on another port, with its data in another directory
+  ${command} --nodes 1 --port 8080 --data-dir /tmp/waiter
 `
 }
 

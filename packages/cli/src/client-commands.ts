@@ -1,0 +1,54 @@
+import { Argument, type Command, Option } from 'commander'
+import type { AddCommand } from './add-command.ts'
+import { SCRIPTS, type Shell } from './completion/scripts.ts'
+import type { Io } from './io.ts'
+import { VERSION } from './version.ts'
+
+/** Adds the commands that connect the user's files and browser with a Waiter. */
+export function addClientCommands(add: AddCommand): void {
+  add(
+    'login [url]',
+    'store the URL of a Waiter, and your key from a prompt or standard input',
+    async (context, url) => {
+      const { login } = await import('./commands/login.ts')
+      return await login(context, url)
+    },
+  )
+  add('logout [url]', 'remove a stored URL and its key', async (context, url) => {
+    const { logout } = await import('./commands/login.ts')
+    return await logout(context, url)
+  })
+  add('open <token> [path]', 'open a service in the browser', async (context, token, path, options) => {
+    const { open } = await import('./commands/open.ts')
+    return await open(context, token, path, options)
+  }).option('-p, --print', 'only print the URL')
+  add(
+    'export <tokens...>',
+    'print tokens as a file for apply, with the values of env',
+    async (context, tokens, options) => {
+      const { exportTokens } = await import('./commands/export.ts')
+      return await exportTokens(context, tokens, options)
+    },
+  )
+    .addOption(new Option('--json', 'print JSON').conflicts('yaml'))
+    .option('--yaml', 'print YAML (the default)')
+}
+
+/** Adds the commands that describe this program. They work without a configuration. */
+export function addSelfCommands(program: Command, io: Io): void {
+  program
+    .command('completion')
+    .description('print a script that completes commands, flags and token names')
+    .addArgument(new Argument('[shell]', 'default: the shell in $SHELL').choices(Object.keys(SCRIPTS)))
+    .addOption(new Option('--complete', 'answer a completion script').hideHelp())
+    .action(async (given: Shell | undefined, options: { readonly complete?: boolean }, command: Command) => {
+      if (options.complete === true) return await (await import('./completion/complete.ts')).complete(program, io)
+      const shell = given ?? io.environment['SHELL']?.split('/').at(-1) ?? ''
+      if (!Object.hasOwn(SCRIPTS, shell)) command.error('error: name your shell: bash, zsh or fish')
+      io.out(SCRIPTS[shell as Shell])
+    })
+  program
+    .command('version')
+    .description('print the version of this command')
+    .action(() => io.out(VERSION))
+}

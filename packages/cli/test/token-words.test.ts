@@ -1,0 +1,33 @@
+import t from 'tap'
+import { readTokenWords } from '../src/documents/token-words.ts'
+
+const read = (line: string) => readTokenWords(line.split(' '), {}).parameters
+
+t.test('mem takes a unit, which is a power of 1,024', async t => {
+  const amounts = {
+    512: 512,
+    '1Gi': 1024,
+    '1.5GiB': 1536,
+    '1gb': 1024,
+    '512m': 512,
+    '256Mi': 256,
+    '1500Ki': 2,
+    '1Xi': '1Xi',
+    Gi: 'Gi',
+  }
+  for (const [text, mem] of Object.entries(amounts)) t.strictSame(read(`--mem ${text}`), { mem }, text)
+})
+
+t.test('a variable is NAME=VALUE or a flag of its own, and its name may have dots', async t => {
+  t.strictSame(read('--env A=b=c --env=EMPTY= --env a.b=1 --env.c.d true'), {
+    env: { A: 'b=c', EMPTY: '', 'a.b': '1', 'c.d': 'true' },
+  })
+  for (const line of ['--env s3cret', '--env =s3cret'])
+    t.throws(() => read(line), { message: /^--env takes NAME=VALUE(?!.*s3cret)/ })
+  t.throws(() => read('--env A=1 --env.A 2'), { message: '--env.A is there twice' })
+})
+
+t.test('commas separate hosts', async t => {
+  t.strictSame(read('--hosts a.example,b.example/api'), { hosts: ['a.example', 'b.example/api'] })
+  t.strictSame(read('--hosts='), { hosts: [] })
+})
