@@ -78,10 +78,11 @@ function choosePnpmMajor(folder: Folder): number {
 
 /** Returns the command that starts the package's server, or undefined if the package has none for production. */
 export function chooseNodeStart(manifest: JsonObject, folder: Folder): string | undefined {
-  // Without a `start` script, `npm start` runs `server.js`.
-  const start = scriptOf(manifest, 'start') ?? (folder.has('server.js') ? 'node server.js' : undefined)
+  const hasBuild = scriptOf(manifest, 'build') !== undefined
+  // Without a `start` script, `npm start` runs `server.js`. A package with only `build` is a static site all the same.
+  const start = scriptOf(manifest, 'start') ?? (!hasBuild && folder.has('server.js') ? 'node server.js' : undefined)
   if (start === undefined) return undefined
-  if (scriptOf(manifest, 'build') !== undefined) {
+  if (hasBuild) {
     if (isDevelopmentServer(manifest, start)) return undefined
     if (start === 'next dev' || start === 'next') return 'node_modules/.bin/next start'
   }

@@ -17,6 +17,6 @@ export function deriveTokenName(folderName: string): string {
   // Folders whose names have no Latin letters or digits must not all get the same token.
   if (name === '') return `app-${hash('sha256', folderName.normalize()).slice(0, HASH_CHARS)}`
   // A host name that ends with a dot and a number would be read as an IP address.
-  const host = name.replace(/\.(\d+)$/, (_, digits) => `-${digits}`).replaceAll(/\.(?=\d+-)/g, '-')
+  const host = /\.\d+$/.test(name) ? name.replaceAll('.', '-') : name
   return checkTokenName(host, createServicesConfig()).ok ? host : `app-${host}`
 }

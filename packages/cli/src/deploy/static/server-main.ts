@@ -80,7 +80,7 @@ if (!existsSync(join(directory, 'index.html'))) {
   process.exit(1)
 }
 const root = realpathSync(directory)
-/** A site that a build has made in its own directory may be a single-page application, unless it has a 404 page. */
+/** A site in a directory of its own, such as `dist`, may be a single-page application, unless it has a 404 page. */
 const isSinglePage = directory !== '.' && !existsSync(join(root, '404.html'))
 /** All instances of a version share this etag. File times differ between hosts, and so they cannot be used. */
 const serviceId = process.env['WAITER_SERVICE_ID'] ?? String(Math.random())
@@ -106,7 +106,8 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
     const location = `./${rawPath.slice(rawPath.lastIndexOf('/') + 1)}/${query}`
     return refuse(response, 301, { location })
   }
-  const isRoute = isSinglePage && !path.includes('/.') && extname(path) === ''
+  const isNavigation = request.headers.accept?.includes('text/html') === true
+  const isRoute = isSinglePage && isNavigation && !path.includes('/.') && extname(path) === ''
   const fallback = await find(isRoute ? '/index.html' : '/404.html')
   if (fallback === undefined) return refuse(response, 404)
   if (isRoute) return await send(request, response, fallback)

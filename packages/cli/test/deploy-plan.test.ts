@@ -1,0 +1,223 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { findTokenKeyProblems } from '@waiter/services'
+import t, { type Test } from 'tap'
+import { type Plan, planDeployment } from '../src/deploy/plan.ts'
+import { composeProcfileCommand } from '../src/deploy/procfile.ts'
+import { readProject } from '../src/deploy/read-project.ts'
+import { type BodyInput, composeBody } from '../src/deploy/token-body.ts'
+import { deriveTokenName } from '../src/deploy/token-name.ts'
+import { createCommandLine } from './support/command-line.ts'
+import { createFolder, type Files, writeFiles } from './support/folders.ts'
+
+const planOf = async (t: Test, files: Files): Promise<Plan> =>
+  planDeployment(await readProject(createFolder(t, files), '.'))
+const scripts = (scripts: object, more: object = {}): Files => ({ 'package.json': { scripts, ...more } })
+const DEPENDS = { devDependencies: { a: '1' } }
+const INSTALL = 'npm install --include=dev --no-audit --no-fund'
+
+t.test('the start is chosen from the files of the folder', async t => {
+  const vite = { build: 'tsc && vite build', dev: 'vite' }
+  const angular = '{"projects": {"shop": {"builder": "@angular/build:application"}}}'
+  const cases: readonly (readonly [Files, Plan['start']])[] = [
+    [{ Procfile: '\uFEFF# web: no\r\nworker: w\r\nweb:gunicorn app.wsgi \r\n' }, { cmd: 'gunicorn app.wsgi' }],
+    [{ Procfile: Buffer.from('\uFEFFweb: serve\r\n', 'utf16le'), 'index.html': '' }, { cmd: 'serve' }],
+    [
+      { Procfile: 'web: tool', ...scripts({ start: 'x' }) },
+      { cmd: 'export PATH="$PWD/node_modules/.bin:$PATH"; tool' },
+    ],
+    [{ Procfile: 'worker: w', ...scripts({ start: 'node ./bin/www' }) }, { cmd: 'node ./bin/www' }],
+    [{ 'package.json': '\uFEFF{"scripts": {"start": "node a.js"}}\r\n', 'index.html': '' }, { cmd: 'node a.js' }],
+    [scripts({ start: 'node a.js', prestart: 'x' }), { cmd: 'npm start' }],
+    [scripts({ start: 'node a.js && tool' }), { cmd: 'npm start' }],
+    [scripts({ start: 'nodemon a.js' }), { cmd: 'node a.js' }],
+    [{ ...scripts({ start: 'node --env-file=.env a.js' }), '.env': '' }, { cmd: 'node a.js' }],
+    [{ ...scripts({}), 'server.js': '' }, { cmd: 'node server.js' }],
+    [scripts({ start: 'next start', build: 'next build' }), { cmd: 'npm start' }],
+    [scripts({ start: 'vite-node server.ts', build: 'vite build' }), { cmd: 'npm start' }],
+    [scripts({ start: 'vite build && node a.js', build: 'vite build' }), { cmd: 'npm start' }],
+    [{ ...scripts(vite), 'index.html': '' }, { static: 'dist' }],
+    [{ ...scripts(vite), 'server.js': '' }, { static: 'dist' }],
+    [scripts({ ...vite, start: 'vite --open' }), { static: 'dist' }],
+    [scripts({ ...vite, start: 'vite preview' }), { static: 'dist' }],
+    [scripts({ ...vite, start: 'npm run dev' }), { static: 'dist' }],
+    [scripts({ start: 'react-scripts start', build: 'react-scripts build' }), { static: 'build' }],
+    [
+      { ...scripts({ start: 'ng serve', build: 'ng build' }), 'angular.json': angular },
+      { static: 'dist/shop/browser' },
+    ],
+    [{ 'index.html': '', ...scripts({ test: 'x' }) }, { static: '.' }],
+    [{ 'index.html': '', 'waiter-app.yaml': '# Nothing yet.\n' }, { static: '.' }],
+    [{ 'site/index.html': '', 'waiter-app.yml': 'static: ./site/' }, { static: 'site' }],
+    [{ Procfile: 'web: a', 'waiter-app.yaml': '\uFEFFcmd: b\r\n' }, { cmd: 'b' }],
+  ]
+  for (const [files, start] of cases) t.strictSame((await planOf(t, files)).start, start, JSON.stringify(files))
+})
+
+t.test('the build is chosen from the scripts and the lock file', async t => {
+  const server = scripts({ start: 'x' }, DEPENDS)
+  const cases: readonly (readonly [Files, string | undefined])[] = [
+    [scripts({ start: 'x' }, { dependencies: {} }), undefined],
+    [scripts({ start: 'x', build: 'y' }), 'npm run build'],
+    [scripts({ build: 'y' }, DEPENDS), `${INSTALL} && npm run build && rm -rf node_modules`],
+    [server, INSTALL],
+    [
+      { ...server, 'package-lock.json': '', 'yarn.lock': '' },
+      `npm ci --include=dev --no-audit --no-fund || ${INSTALL}`,
+    ],
+    [{ ...server, 'package-lock.json': '', '.gitignore': 'package-lock.json' }, INSTALL],
+    [{ ...server, 'yarn.lock': '# yarn lockfile v1' }, 'npx --yes yarn@1 install --production=false'],
+    [
+      { ...server, 'yarn.lock': '__metadata:\n  version: 8' },
+      'export YARN_NODE_LINKER=node-modules && npx --yes --package @yarnpkg/cli-dist@4 yarn install',
+    ],
+    [{ ...server, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" }, 'npx --yes pnpm@8 install --prod=false'],
+    [
+      scripts({ start: 'x' }, { ...DEPENDS, packageManager: 'pnpm@10.1.0+sha512.ab' }),
+      'npx --yes pnpm@10.1.0 install --prod=false',
+    ],
+    [{ ...server, 'waiter-app.yaml': 'cmd: other' }, INSTALL],
+    [{ ...server, 'waiter-app.yaml': 'build: make' }, 'make'],
+    [{ ...server, 'waiter-app.yaml': 'build: false' }, undefined],
+    [{ Procfile: 'web: gunicorn a', 'requirements.txt': 'Django' }, undefined],
+  ]
+  for (const [files, build] of cases) t.equal((await planOf(t, files)).build, build, JSON.stringify(files))
+})
+
+t.test('a folder that cannot be deployed gets an error that says what to write', async t => {
+  const cases: readonly (readonly [Files, RegExp])[] = [
+    [{ 'README.md': '' }, /in waiter-app.yaml, for example:\n {2}cmd: /],
+    [{ 'go.mod': '' }, /build: go build -o server \.\n {2}cmd: \.\/server/],
+    [{ 'public/index.html': '' }, /static: public/],
+    [{ 'dist/index.html': '', '.gitignore': 'dist', 'waiter-app.yaml': 'static: dist' }, /!dist in \.waiterignore/],
+    [{ 'package.json': '{\n"scripts": }' }, /^package\.json:2/],
+    [{ 'waiter-app.yaml': 'cmd: a\nmemm: 1' }, /^waiter-app\.yaml:2: memm: there is no such key; did you mean mem\?/],
+    [{ 'waiter-app.yaml': 'cmd: a\nstatic: b' }, /:2: static: write either static or cmd/],
+    [{ 'waiter-app.yaml': 'static: a/../..' }, /static: name a directory inside the folder/],
+    [
+      { 'waiter-app.yaml': 'build: [a, b]\nbuild-mem: x\nrelease: a\ntoken: 1a' },
+      /:1: build.*:2: build-mem.*:3: release.*:4: token/s,
+    ],
+    [{ 'waiter-app.yaml': 'cmd: a\n---\ncmd: b' }, /:3: write one map/],
+  ]
+  for (const [files, message] of cases) await t.rejects(planOf(t, files), { message }, JSON.stringify(files))
+})
+
+t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {
+  const argumentsOf = (web: string): string =>
+    execFileSync('/bin/sh', ['-c', `echo ${composeProcfileCommand(web, undefined)}`], { env: { PORT: '7' } }).toString()
+  t.equal(argumentsOf('python manage.py runserver --noreload'), 'python manage.py runserver --noreload 0.0.0.0:7\n')
+  t.equal(argumentsOf('flask --app a run'), 'flask --app a run --host 0.0.0.0 --port 7\n')
+  t.equal(argumentsOf('uvicorn a:app'), 'uvicorn a:app --host 0.0.0.0 --port 7\n')
+  t.equal(argumentsOf('uvicorn a:app --port=$PORT'), 'uvicorn a:app --port=7\n')
+  t.equal(argumentsOf('gunicorn -k uvicorn.workers.UvicornWorker a'), 'gunicorn -k uvicorn.workers.UvicornWorker a\n')
+})
+
+t.test('the release line of a Procfile runs before the server until it has succeeded once', async t => {
+  const cwd = createFolder(t, {})
+  const command = composeProcfileCommand('echo web', `echo "it's" release; test -e ready # a comment`)
+  const run = (): unknown[] => {
+    const { status, stdout } = spawnSync('/bin/sh', ['-c', command], { cwd, encoding: 'utf8' })
+    return [status, stdout]
+  }
+  t.strictSame(run(), [1, "it's release\n"])
+  writeFiles(cwd, { ready: '' })
+  t.strictSame(run(), [0, "it's release\nweb\n"])
+  t.strictSame(run(), [0, 'web\n'])
+})
+
+t.test('the name of any folder gives a token name that is a host name', async t => {
+  const names = {
+    shop: 'shop',
+    'My Café_2 (copy)': 'my-cafe-2-copy',
+    'example.com': 'example.com',
+    '.hidden.': 'hidden',
+    '2048': 'app-2048',
+    x: 'app-x',
+    localhost: 'app-localhost',
+    'shop-1.2.3': 'shop-1-2-3',
+    ['a'.repeat(255)]: 'a'.repeat(59),
+  }
+  for (const [folder, token] of Object.entries(names)) t.equal(deriveTokenName(folder), token)
+  t.match(deriveTokenName('网站'), /^app-[0-9a-f]{6}$/)
+  t.not(deriveTokenName('网站'), deriveTokenName('商店'))
+})
+
+t.test('the token to write', async t => {
+  const plan = await planOf(t, scripts({ start: 'node a.js' }))
+  const compose = (input: Partial<BodyInput>) =>
+    composeBody({ token: 'shop', plan, fileKeys: {}, stored: {}, user: 'al', routerUrl: 'http://localhost', ...input })
+  const first = compose({})
+  t.strictSame(first, {
+    cmd: 'node a.js',
+    'concurrency-level': 80,
+    cpus: 0.5,
+    mem: 512,
+    'termination-grace-period-secs': 30,
+    env: { NODE_ENV: 'production' },
+    'run-as-user': 'al',
+  })
+
+  const updated = {
+    ...first,
+    mem: 99,
+    owner: 'bo',
+    'run-as-user': 'bo',
+    hosts: ['a.example'],
+    env: { A: '1', NODE_ENV: 'x' },
+  }
+  const stored = { ...updated, cmd: 'old', version: '1', release: 'sha256:0', root: 'r', 'last-update-user': 'bo' }
+  t.strictSame(compose({ stored }), updated, 'keys of waiter update are kept')
+
+  const env = Object.fromEntries(Array.from({ length: 90 }, (_, index) => [`A_VERY_LONG_NAME.${index}`, 'x']))
+  const fileKeys = { env, metadata: { team: 'a' }, 'min-instances': 1 }
+  const withFile = compose({ stored, fileKeys })
+  t.strictSame(withFile['env'], { ...updated.env, ...env })
+  t.strictSame(findTokenKeyProblems(withFile), [])
+  t.strictSame(compose({ stored: withFile, fileKeys }), withFile, 'the same folder gives the same token')
+  t.strictSame(compose({ stored: withFile }), updated, 'keys that leave the file leave the token')
+  t.equal(compose({ stored, fileKeys: { mem: 7 } })['mem'], 7, 'the file wins')
+
+  t.equal(compose({ fileKeys: { 'data-directory': true } })['single-instance'], true)
+  const site = compose({ plan: await planOf(t, { 'index.html': '' }) })
+  t.equal(site['health-check-url'], '/')
+  t.equal(compose({ stored: site })['health-check-url'], undefined)
+
+  const django = await planOf(t, { Procfile: 'web: gunicorn a', 'manage.py': '' })
+  const local = compose({ plan: django })
+  t.equal(local['health-check-host'], 'shop.localhost')
+  const hosts = ['*.example.com', 'example.com/api']
+  t.equal(compose({ plan: django, stored: local, fileKeys: { hosts } })['health-check-host'], 'example.com')
+})
+
+t.test('--init writes a file that describes the same service, and --dry-run lists the files', async t => {
+  const { runHere: run, directory, remove } = createCommandLine('')
+  t.teardown(remove)
+  const folders = {
+    'My App': scripts({ start: 'x' }, DEPENDS),
+    site: { 'index.html': '' },
+    web: { Procfile: `web: a "b" #c\nrelease: d` },
+  }
+  for (const [name, files] of Object.entries(folders)) {
+    writeFiles(join(directory, name), files)
+    const describe = async () => {
+      const project = await readProject(directory, name)
+      const plan = planDeployment(project)
+      const input = { token: 'shop', plan, fileKeys: project.file.keys, stored: {}, user: 'al', routerUrl: 'http://a' }
+      return [project.chosen.paths, plan.build, composeBody(input)]
+    }
+    const before = await describe()
+    t.match(await run(['deploy', name, '--init']), { code: 0, stdout: `Wrote ${name}/waiter-app.yaml.\n` })
+    t.strictSame(await describe(), before)
+  }
+  t.match(
+    readFileSync(join(directory, 'My App/waiter-app.yaml'), 'utf8'),
+    /^token: my-app\nbuild: npm .*\ncmd: npm start$/m,
+  )
+  t.match(await run(['deploy', 'site', '--init']), { code: 1, stderr: /already a file site\/waiter-app.yaml/ })
+  t.match(await run(['deploy', 'site', '-n']), { code: 0, stdout: /^index.html\n$/, stderr: /static: \./ })
+  t.match(await run(['deploy', 'site', '--name', 'a b']), { code: 2, stderr: /--name: / })
+  const missing = await run(['deploy', 'absent', '--json'])
+  t.strictSame([missing.code, JSON.parse(missing.stdout).error.code], [2, 'WTR_USAGE'])
+})
