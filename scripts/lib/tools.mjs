@@ -5,6 +5,7 @@ export const TOOLS = {
   bench: {
     'cold-start': ['benchmarks/cold-start/main.ts', "how long a first request takes, and Waiter's share of it"],
     dashboard: ['benchmarks/dashboard/main.ts', 'what 100 viewers cost with 10,000 tokens'],
+    deploy: ['benchmarks/deploy/main.ts', "how long waiter deploy takes, and a router's memory in a large upload"],
     differential: ['benchmarks/differential/main.ts', 'how odd requests fare in Waiter, nginx and HAProxy'],
     footprint: ['benchmarks/footprint/main.ts', 'the CPU time of a start, and the memory of an idle Waiter'],
     growth: ['benchmarks/growth/main.ts', 'whether a write costs more when ten times as much is stored'],

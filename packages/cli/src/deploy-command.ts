@@ -15,6 +15,7 @@ export function addDeploy(add: AddCommand): void {
     .addOption(new Option('--init', 'only write the detected settings to waiter-app.yaml').conflicts('dryRun'))
     .option('-n, --dry-run', 'only print the settings and the files to upload')
     .option('--wait-timeout <seconds>', 'how long the start may take after the build (default: 300)', seconds())
+    .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))
   withFormats(command)
   withExamples(
     command,

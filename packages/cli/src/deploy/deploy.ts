@@ -23,6 +23,7 @@ export interface DeployOptions extends FormatOptions {
   readonly init?: boolean
   readonly dryRun?: boolean
   readonly waitTimeout?: number
+  readonly watchSecs?: number
 }
 
 /** The output of `--json`. Each step adds its fields, so that a failure reports how far the command came. */
@@ -99,7 +100,7 @@ async function serve(target: Target, release: string, options: DeployOptions, re
   const [url = '', ...others] = listUrls(token, body, api.cluster.url)
   report['url'] = url
   if (others.length > 0) tell(`It also answers at ${others.join(', ')}`)
-  if (!new URL(url).hostname.includes('.'))
+  if (URL.parse(url)?.hostname.includes('.') === false)
     tell(`The name ${token} must lead to Waiter in your DNS. To use another name, write hosts: [NAME] in ${APP_FILE}.`)
   io.out(printable(url))
   return EXIT.ok

@@ -1,7 +1,9 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { WaiterError } from '@waiter/base'
-import { parseMap } from '../documents/read-document.ts'
+import { isMap, type JsonObject, type JsonValue } from '../documents/json-document.ts'
+import { parseJsonText } from '../documents/json-text.ts'
+import type { DocumentFile } from '../documents/read-maps.ts'
 import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILES, parseAppFile } from './app-file.ts'
@@ -50,10 +52,16 @@ async function readFolder(directory: string, name: string): Promise<Omit<ReadPro
   const exists = (path: string): boolean => existsSync(join(directory, path))
   const appFileName = APP_FILES.find(exists)
   const file = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
-  const manifest = exists('package.json') ? await parseMap(open('package.json'), 'json') : undefined
+  const manifest = exists('package.json') ? await parseManifest(open('package.json')) : undefined
   // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
   const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
   const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [])
   const folder = { has: (path: string) => chosen.files.has(path), read }
   return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
+}
+
+async function parseManifest(file: DocumentFile): Promise<JsonObject> {
+  const manifest = (await parseJsonText(file, 'document', 'npm cannot read it either')) as JsonValue
+  if (isMap(manifest)) return manifest
+  throw cliError('document', `${file.name}: it must hold a JSON object`)
 }

@@ -10,10 +10,14 @@ export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout'> {
   readonly body: Json
   /** True if the token already had this content. */
   readonly isUnchanged: boolean
+  /** How long to watch the version after it has taken over. */
+  readonly watchSecs?: number
 }
 
 /** With fewer requests in the last minute, a few seconds of watching cannot show that a version is bad. */
 const BUSY_REQUESTS_MIN = 10
+const WATCH_SECS = 5
+const MS_PER_SECOND = 1_000
 const POLL_MS_MAX = 100
 const FRONT_PAGE_MS = 10_000
 /** 501 is not listed, because small servers answer it to `HEAD`. */
@@ -23,12 +27,10 @@ const BROKEN_STATUSES = [500, 502, 503]
 export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => void): Promise<Outcome> {
   const { api, token, waitTimeout } = rollout
   const etag = await withRetries(tell, () => startAgainIfFailed(rollout, tell))
-  const options = {
-    wait: true,
-    pollMsMax: POLL_MS_MAX,
-    ...(waitTimeout !== undefined && { waitTimeout }),
-    ...((rollout.isUnchanged && etag === rollout.etag) || !(await isBusy(api, token)) ? { observeMs: 0 } : {}),
-  }
+  // Without traffic or without a new version, watching would show nothing.
+  const isWorthWatching = !(rollout.isUnchanged && etag === rollout.etag) && (await isBusy(api, token))
+  const observeMs = (rollout.watchSecs ?? (isWorthWatching ? WATCH_SECS : 0)) * MS_PER_SECOND
+  const options = { wait: true, pollMsMax: POLL_MS_MAX, observeMs, ...(waitTimeout !== undefined && { waitTimeout }) }
   const served: string[] = []
   const outcomes = await followAll({ ...io, out: line => void served.push(line) }, [{ api, token, etag }], options)
   const outcome = outcomes.get(token) as Outcome

@@ -23,6 +23,20 @@ const MERGED_MAPS = ['env', 'metadata']
 /** The `metadata` entries that list the keys which the folder has set. Long lists continue in `deploy-keys-2` and so on. */
 const RECORD = 'deploy-keys'
 const RECORD_NAME = /^deploy-keys(?:-\d+)?$/
+/**
+ * The keys that keep their last value when they leave the file. `--init` writes most of them, and its file must describe
+ * the same service as no file.
+ */
+const UNRECORDED = [
+  'concurrency-level',
+  'cpus',
+  'env.NODE_ENV',
+  'grace-period-secs',
+  'mem',
+  'owner',
+  'termination-grace-period-secs',
+  'version',
+]
 /** Cuts the list between keys, into pieces that fit a `metadata` value. */
 const RECORD_PIECE = /\S.{0,997}(?= |$)/g
 
@@ -34,7 +48,7 @@ export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: 
   const { release: _release, version: _version, ...kept } = withoutFolderKeys(withoutSystemKeys(stored))
   const wanted = { ...kept, ...fileKeys }
   const host = hostEntriesOf(wanted).find(({ name }) => !name.startsWith('*'))
-  const checkedHost = host?.name ?? new URL(tokenUrls(token, undefined, routerUrl)[0]).hostname
+  const checkedHost = host?.name ?? URL.parse(tokenUrls(token, undefined, routerUrl)[0])?.hostname ?? token
   const defaults = {
     ...plan.defaults,
     'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
@@ -46,13 +60,11 @@ export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: 
     ...(plan.checksHostName && fileKeys['hosts'] !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
   }
-  // Keys with a default are not recorded, so that the file of `--init` describes the same service as no file.
-  const standard = new Set([...listKeys(plan.defaults), 'owner', 'version'])
-  const record = renderRecord(listKeys(folderKeys).filter(key => !standard.has(key)))
+  const record = renderRecord(listKeys(folderKeys).filter(key => !UNRECORDED.includes(key)))
   return [kept, folderKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
 }
 
-export function commandOf({ start }: Pick<Plan, 'start'>): string {
+function commandOf({ start }: Pick<Plan, 'start'>): string {
   return 'cmd' in start ? start.cmd : `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${quoteWord(start.static)}`
 }
 
