@@ -78,7 +78,9 @@ t.test('open prints the URL, and gives it to the browser', async t => {
     await eventually(() => (existsSync(opened) && readFileSync(opened, 'utf8')) || undefined, 'the browser'),
     `${url}a?b=$c&d\n`,
   )
-  t.equal((await run(['open', 'unknown'])).code, 1)
+  t.match(await run(['open', '--print']), { code: 1, stdout: /no token "waiter-cli-/ }, "the folder's name")
+  cli.file('waiter-app.yaml', 'token: shop')
+  t.equal((await run(['open', '/admin', '--print'])).stdout, `${url}admin\n`)
 })
 
 t.test('a failed start shows the error above a long stack trace', async t => {

@@ -18,10 +18,14 @@ export function addClientCommands(add: AddCommand): void {
     const { logout } = await import('./commands/login.ts')
     return await logout(context, url)
   })
-  add('open <token> [path]', 'open a service in the browser', async (context, token, path, options) => {
-    const { open } = await import('./commands/open.ts')
-    return await open(context, token, path, options)
-  }).option('-p, --print', 'only print the URL')
+  add(
+    'open [token] [path]',
+    'open a service in the browser; by default the one deployed from this folder',
+    async (context, token, path, options) => {
+      const { open } = await import('./commands/open.ts')
+      return await open(context, token, path, options)
+    },
+  ).option('-p, --print', 'only print the URL')
   add(
     'export <tokens...>',
     'print tokens as a file for apply, with the values of env',

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { tokenUrls } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
+import { readFolderToken } from '../deploy/folder-token.ts'
 import { cliError, EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
@@ -12,11 +13,14 @@ const START_MS = 1_000
 /** `waiter open`: prints the URL of a token, and opens it in a browser. */
 export async function open(
   context: CommandContext,
-  token: string,
-  path: string | undefined,
+  first: string | undefined,
+  second: string | undefined,
   options: { readonly print?: boolean },
 ): Promise<number> {
   const { io } = context
+  // A token's name cannot begin with a slash, so `waiter open /admin` gives only the path.
+  const [named, path] = first?.startsWith('/') && second === undefined ? [undefined, first] : [first, second]
+  const token = named ?? (await readFolderToken(io))
   const { api, stored } = await findToken(context, token)
   const [base] = tokenUrls(token, stored.body, api.cluster.url)
   const url = URL.parse(path === undefined ? base : `${base.replace(/\/$/, '')}/${path.replace(/^\//, '')}`)?.href

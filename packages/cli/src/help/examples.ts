@@ -16,6 +16,7 @@ const EXAMPLES: Readonly<Record<string, readonly (readonly [line: string, effect
     ['rollback shop --to 3', 'go back to version 3 of waiter history shop'],
   ],
   open: [
+    ['open', 'open the service that waiter deploy made from this folder'],
     ['open shop /admin', 'open a page of the service'],
     ['open shop --print', 'print its URL for a script'],
   ],
