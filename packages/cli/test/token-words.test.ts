@@ -1,4 +1,5 @@
 import t from 'tap'
+import { parseTemplate } from '../src/documents/template.ts'
 import { readTokenWords } from '../src/documents/token-words.ts'
 
 const read = (line: string) => readTokenWords(line.split(' '), {}).parameters
@@ -30,4 +31,6 @@ t.test('a variable is NAME=VALUE or a flag of its own, and its name may have dot
 t.test('commas separate hosts', async t => {
   t.strictSame(read('--hosts a.example,b.example/api'), { hosts: ['a.example', 'b.example/api'] })
   t.strictSame(read('--hosts='), { hosts: [] })
+  const file = { name: 'shop.yaml', text: 'hosts: [www.$domain]' }
+  t.strictSame(await parseTemplate(file, 'yaml', { domain: 'a.example' }), { hosts: ['www.a.example'] }, 'a template')
 })

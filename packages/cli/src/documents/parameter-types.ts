@@ -26,8 +26,8 @@ export type ReadScalar = (text: string) => JsonValue
  */
 export function typeParameter(key: string, build: (read: ReadScalar) => JsonValue): JsonValue {
   if (key === 'mem') return build(text => parseMemory(text) ?? guessType(text))
-  if (key === 'hosts') return build(text => text.split(/[\s,]+/).filter(host => host !== ''))
   const asText = build(text => text)
+  if (key === 'hosts') return typeof asText === 'string' ? asText.split(/[\s,]+/).filter(host => host !== '') : asText
   return TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: asText }).length === 0 ? asText : build(guessType)
 }
 
