@@ -50,6 +50,7 @@ type ApiOptions = Pick<
   | 'store'
   | 'spoolDirectory'
   | 'cluster'
+  | 'releases'
   | 'log'
   | 'messages'
   | 'supportInfo'

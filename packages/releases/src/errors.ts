@@ -20,3 +20,8 @@ export function releaseNotFound(id: ReleaseId): WaiterError {
     details: { release: id },
   })
 }
+
+/** @param why a sentence that says what failed */
+export function releaseUnavailable(why: string, cause?: unknown): WaiterError {
+  return new WaiterError(why, { code: 'WTR_RELEASE_UNAVAILABLE', status: 503, retryable: true, cause })
+}

@@ -1,6 +1,6 @@
 import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
-import type { ControlReport } from '@waiter/protocol'
+import type { ClusterReleases, ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
 import type { Entitlements, ServicesConfig } from '@waiter/services'
 import type { EjectionConfig, FindService } from '@waiter/slots'
@@ -42,6 +42,8 @@ export interface RouterOptions {
   readonly spoolDirectory?: string
   /** The control nodes, for `/cluster/members`. */
   readonly cluster?: ClusterLink
+  /** The archives of deployed code. Absent if the tokens are in Redis. */
+  readonly releases?: ClusterReleases | undefined
   /** Creates the slot exchange. If it is absent, the router neither lends nor borrows slots. */
   readonly createSlotExchange?: (find: FindService) => SlotExchange
   /** Fetches the metrics of this node's control process. Returns undefined if the node has none. */

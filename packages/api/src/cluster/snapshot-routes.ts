@@ -4,6 +4,7 @@ import { receiveSnapshot, takeSnapshot } from '../operations/snapshots.ts'
 import { type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
+import { findGoneReleases } from '../releases/release-access.ts'
 import { sendPieces } from '../send-pieces.ts'
 
 /** The size limit of a snapshot file. It equals the limit on the state that control nodes send to each other. */
@@ -21,7 +22,7 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/cluster/snapshot',
       summary: 'A checked copy of tokens, overrides and suspensions, all of one moment',
       description:
-        'Has what tokens have, secrets in their `env` as well. Of any size: its last line is a checksum, without which it is not whole.',
+        'Has what tokens have, secrets in their `env` as well. Of any size: its last line is a checksum, without which it is not whole. It lists releases; `/cluster/releases/{id}` has their archives.',
       tag: 'operations',
       access: 'administrator',
       answers: { 200: { description: 'The file.', media: ['application/octet-stream'] } },
@@ -52,7 +53,12 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description: 'It is restored.',
-          json: z.strictObject({ written: z.int(), removed: z.int(), pieces: z.int() }),
+          json: z.strictObject({
+            written: z.int(),
+            removed: z.int(),
+            pieces: z.int(),
+            'tokens-without-release': z.array(z.string()).optional(),
+          }),
         },
       },
     },
@@ -66,7 +72,10 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
       try {
         const restored = await snapshot.restore(store, force)
         log.warn({ ...restored, force }, 'a snapshot was restored')
-        return call.json({ ...restored })
+        const releases = await snapshot.restoreReleases(store)
+        const gone = await findGoneReleases(parts, [...releases.values()])
+        const tokens = [...releases].flatMap(([token, release]) => (gone.has(release) ? token : []))
+        return call.json({ ...restored, ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}) })
       } finally {
         await snapshot.close()
       }

@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import type { ReleaseId } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
 import {
   frameSnapshot,
@@ -7,6 +8,7 @@ import {
   type SnapshotEntry,
   SnapshotReader,
 } from '@waiter/store/port'
+import { isReleaseKey, restoreReleaseRecords } from './snapshot-releases.ts'
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
 
@@ -38,7 +40,7 @@ export async function takeSnapshot(
     let entries = 0
     let lines = ''
     for await (const entry of store.list('')) {
-      if (!isKept(entry.key)) continue
+      if (!isKept(entry.key) && !isReleaseKey(entry.key)) continue
       entries += 1
       lines += renderSnapshotEntry(entry)
       if (lines.length < SPOOL_CHARS) continue
@@ -57,6 +59,8 @@ export async function takeSnapshot(
 export interface ReceivedSnapshot {
   /** Restores the snapshot into the cluster. See `SnapshotRestorer`. */
   restore(store: KeyValueStore, force: boolean): Promise<Restored>
+  /** Restores the records of releases, and returns the release of each token that has one. Call it after `restore`. */
+  restoreReleases(store: KeyValueStore): Promise<ReadonlyMap<string, ReleaseId>>
   close(): Promise<void>
 }
 
@@ -76,14 +80,19 @@ export async function receiveSnapshot(
     let stranger: string | undefined
     await send(async piece => {
       const entries = reader.push(Buffer.from(piece.buffer, piece.byteOffset, piece.length))
-      stranger ??= entries.find(({ key }) => !isKept(key))?.key
+      stranger ??= entries.find(({ key }) => !isKept(key) && !isReleaseKey(key))?.key
       await spool.write(piece)
     })
     reader.finish()
     if (stranger !== undefined) throw foreign(stranger)
-    const entries = { [Symbol.asyncIterator]: () => entriesOf(spool) }
+    const entries = { [Symbol.asyncIterator]: () => entriesOf(spool, key => !isReleaseKey(key)) }
     return {
       restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entries),
+      restoreReleases: store =>
+        restoreReleaseRecords(
+          store,
+          entriesOf(spool, () => true),
+        ),
       close: () => spool.close(),
     }
   } catch (error) {
@@ -92,9 +101,9 @@ export async function receiveSnapshot(
   }
 }
 
-async function* entriesOf(spool: SpoolFile): AsyncGenerator<SnapshotEntry> {
+async function* entriesOf(spool: SpoolFile, isWanted: (key: string) => boolean): AsyncGenerator<SnapshotEntry> {
   const reader = new SnapshotReader()
-  for await (const piece of spool.read()) yield* reader.push(piece)
+  for await (const piece of spool.read()) yield* reader.push(piece).filter(({ key }) => isWanted(key))
   reader.finish()
 }
 

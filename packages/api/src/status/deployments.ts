@@ -23,6 +23,7 @@ import {
   type TokenStanding,
   type VersionWritten,
 } from '@waiter/services/status'
+import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { type StatusParts, TokenInspector } from './token-inspector.ts'
 
@@ -47,7 +48,16 @@ export class Deployments {
 
   async history(): Promise<readonly HistoryEntry[]> {
     const record = await this.#read()
-    return historyOf((await this.#inspector.inspect(this.#call.token, record, record.owner)).standing)
+    const { standing } = await this.#inspector.inspect(this.#call.token, record, record.owner)
+    const releases = standing.versions.map(version => version.record.release)
+    const gone = await findGoneReleases(
+      this.#parts,
+      releases.filter(release => release !== undefined),
+    )
+    return historyOf(standing).map((entry, index) => {
+      const isGone = gone.has(releases[index] ?? '')
+      return isGone ? { ...entry, reason: `${RELEASE_GONE} ${entry.reason ?? ''}`.trim() } : entry
+    })
   }
 
   /** Starts the latest version as a request would, unless it is already running, and returns its rollout state. */
@@ -72,6 +82,7 @@ export class Deployments {
       rollout,
     })
     if (!body.ok) throw tokenFailure(body.error)
+    await requireUsableRelease(this.#parts, this.#call, body.value)
     const { etag, record } = await this.#write(latest, body.value, { isRetry: false })
     // A withdrawal outlasts writes, but a user who names a withdrawn version wants it to be tried again.
     if (!rollout?.withdrawn.some(({ key }) => key === descriptionKey(record)))

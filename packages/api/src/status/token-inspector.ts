@@ -29,7 +29,7 @@ export const OLD_LEADER =
 const ENTRIES_MAX = 100
 
 export interface StatusParts {
-  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log'>
+  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log' | 'releases'>
   readonly tokens: TokenReplica
   readonly tokenService: TokenService
   readonly rollouts: RolloutReader

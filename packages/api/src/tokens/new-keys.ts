@@ -3,7 +3,7 @@ import { findNewEnvForms, type JsonObject } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
 
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
-const NEW_KEYS = ['always-on', 'data-directory', 'hosts', 'single-instance']
+const NEW_KEYS = ['always-on', 'data-directory', 'hosts', 'release', 'single-instance']
 const EARLIER_RELEASES = ['0.1.0', '0.2.0']
 
 /** @throws WaiterError 409 if the body has a new key, or a new form of `env`, that a member of the cluster does not know */

@@ -17,6 +17,7 @@ import { tokenFailure } from '../writers/token-service.ts'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
+import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
@@ -122,6 +123,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const token = chooseTokenNameForPost(body, await withHostToken(call))
       if (!token.ok) throw tokenFailure(token.error)
       await requireKnownKeys(parts, token.value, body)
+      await requireUsableRelease(parts, { requester: call.env.requester, token: token.value }, body)
       const decision = await tokenService.post({
         token: token.value,
         body,

@@ -1,33 +1,42 @@
-import { createReadStream } from 'node:fs'
-import { WaiterError } from '@waiter/base'
+import { dirname, join } from 'node:path'
+import { countOf, WaiterError } from '@waiter/base'
 import { FileReplacement } from '@waiter/base/node'
-import { type SnapshotHeader, SnapshotReader } from '@waiter/store/port'
+import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
+import { SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
+import { type Backup, checkBackup, noteReleases, readPart } from '../documents/backup-file.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { numberOf } from '../http/waiter-api.ts'
 import { printable } from '../output/printable.ts'
+import { BACKUP_MODE, restoreArchives, saveArchives, writing } from './backup-releases.ts'
 import { onlyCluster } from './cluster.ts'
-
-/** Only the owner may read a snapshot file, because tokens can contain secrets. */
-const MODE = 0o600
-const PIECE_BYTES = 256 * 1024
 
 /**
  * `waiter cluster snapshot FILE`: saves a snapshot. The file is replaced only once the snapshot is complete and
  * verified.
  */
-export async function takeSnapshot(context: CommandContext, file: string): Promise<number> {
+export async function takeSnapshot(
+  context: CommandContext,
+  file: string,
+  { releases: directory }: { readonly releases?: string } = {},
+): Promise<number> {
   const api = onlyCluster(context)
   const reader = new SnapshotReader()
-  using replacement = writing(file, () => new FileReplacement(file, { mode: MODE, isDurable: true }))
+  using replacement = writing(file, () => new FileReplacement(file, { mode: BACKUP_MODE, isDurable: true }))
+  const append = (piece: string | Uint8Array): void => writing(file, () => replacement.write(piece))
+  const records = new Map<ReleaseId, ReleaseRecord>()
   await api.takeSnapshot(async piece => {
-    reader.push(piece)
-    writing(file, () => replacement.write(piece))
+    noteReleases(reader.push(piece), records)
+    append(piece)
   })
   reader.finish()
+  const gone = await saveArchives(api, records, { append, directory })
   writing(file, () => replacement.commit())
   context.io.out(printable(`${reader.keys.size} entries of ${labelOf(api.cluster)} are in ${file}.`))
+  const saved = records.size - gone.length
+  if (saved > 0) context.io.out(printable(`Saved the code of ${countOf(saved, 'release')} in ${directory ?? file}.`))
+  for (const id of gone) context.io.err(printable(`The backup lacks the release ${id}, which no reachable host has.`))
   return EXIT.ok
 }
 
@@ -35,11 +44,17 @@ export async function takeSnapshot(context: CommandContext, file: string): Promi
 export async function restoreSnapshot(
   context: CommandContext,
   file: string,
-  { force = false }: { readonly force?: boolean },
+  {
+    force = false,
+    releases: directory = join(dirname(file), 'releases'),
+  }: { readonly force?: boolean; readonly releases?: string },
 ): Promise<number> {
   const api = onlyCluster(context)
-  const { header, bytes } = await checkSnapshot(file)
-  const restored = await api.restoreSnapshot({ bytes, open: () => readPieces(file, bytes) }, force)
+  const backup = await readBackup(file)
+  const { header, snapshot } = backup
+  // Upload the archives first, so that each token can start as soon as it exists.
+  const uploaded = await restoreArchives(api, backup, directory)
+  const restored = await api.restoreSnapshot({ bytes: snapshot.bytes, open: () => readPart(snapshot) }, force)
   const removed = numberOf(restored, 'removed')
   const pieces = numberOf(restored, 'pieces')
   const how = pieces > 1 ? ` (in ${pieces} pieces: it was too large to take effect all at once)` : ''
@@ -49,6 +64,10 @@ export async function restoreSnapshot(
         `${labelOf(api.cluster)}${removed === 0 ? '' : `; ${removed} others were removed`}${how}.`,
     ),
   )
+  if (uploaded > 0) context.io.out(printable(`Restored the code of ${countOf(uploaded, 'release')}.`))
+  const tokens = restored['tokens-without-release']
+  if (Array.isArray(tokens))
+    context.io.err(printable(`The backup lacks the code of these tokens. Deploy them again: ${tokens.join(', ')}`))
   return EXIT.ok
 }
 
@@ -69,37 +88,11 @@ export async function recoverTokens(
   return EXIT.ok
 }
 
-async function checkSnapshot(file: string): Promise<{ readonly header: SnapshotHeader; readonly bytes: number }> {
-  const reader = new SnapshotReader()
-  let bytes = 0
+async function readBackup(file: string): Promise<Backup> {
   try {
-    for await (const piece of readPieces(file) as AsyncIterable<Buffer>) {
-      reader.push(piece)
-      bytes += piece.length
-    }
+    return await checkBackup(file)
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw cliError('document', `cannot read ${file}: ${(error as Error).message}`, error)
-  }
-  return { header: reader.finish(), bytes }
-}
-
-/**
- * Streams at most `bytes` bytes of a snapshot file, so that only the verified part is uploaded even if the file grows
- * afterwards.
- */
-function readPieces(file: string, bytes: number = Number.POSITIVE_INFINITY) {
-  return createReadStream(file, { highWaterMark: PIECE_BYTES, end: bytes - 1 })
-}
-
-/**
- * Runs `step`, an access to the snapshot file. If it fails, the error names the file, so that the user does not suspect
- * the cluster.
- */
-function writing<T>(file: string, step: () => T): T {
-  try {
-    return step()
-  } catch (error) {
-    throw cliError('document', `cannot write ${file}: ${(error as Error).message}`, error)
   }
 }

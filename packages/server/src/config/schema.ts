@@ -385,6 +385,10 @@ export const settingsSchema = z.strictObject({
       'Pairs of a pattern and a metric group. A service belongs to the group of the first pattern that matches its whole name.',
     ),
   'kv-config': kvConfig,
+  'release-config': section('The archives that `waiter deploy` uploads and builds.', {
+    'limit-bytes-per-owner': positive(21_474_836_480, 'Bytes that the archives of one owner may have together.'),
+    'keep-unused-secs': positive(3_600, 'How long a release is kept when no token or service names it.'),
+  }),
   'token-config': section('Tokens.', {
     'history-length': z
       .int()

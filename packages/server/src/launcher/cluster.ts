@@ -102,6 +102,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     host,
     ports: planNodePorts(spec.settings),
     schedulerDirectory: data.paths.scheduler,
+    archiveDirectory: data.paths.archives,
     context: nodeId => contextOf(spec, nodeId, 'control'),
     onChange: members => {
       for (const { workers } of routers) workers.send({ kind: 'members', members })

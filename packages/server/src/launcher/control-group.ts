@@ -21,6 +21,7 @@ export interface ControlGroupOptions {
   readonly host: HostContext
   readonly ports: NodePorts
   readonly schedulerDirectory: string
+  readonly archiveDirectory: string
   /** Returns the startup context for a node's control process. */
   readonly context: (nodeId: string) => ChildContext
   /** Called when control processes are added or removed, or change their addresses. */
@@ -227,7 +228,7 @@ export class ControlGroup {
   }
 
   #startOf({ id, nodeId, index }: ControlIdentity, child: SupervisedChild): ControlStart {
-    const { members, known, schedulerDirectory, context, host, ports } = this.#options
+    const { members, known, schedulerDirectory, archiveDirectory, context, host, ports } = this.#options
     const { group, 'first-members': firstMembers, 'first-term': firstTerm, 'next-id': nextId } = members.file
     const { address, raftAddress } = child.addresses ?? known.all.map(toAddresses).find(one => one.id === id) ?? {}
     return {
@@ -243,6 +244,7 @@ export class ControlGroup {
       },
       known: known.all,
       schedulerDirectory,
+      archiveDirectory,
       openFiles: this.#openFiles,
       // Unless the ports are fixed, reuse those of this member's previous run, because the other members know that
       // address.

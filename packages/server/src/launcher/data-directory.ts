@@ -16,6 +16,8 @@ export interface DataPaths {
   /** The logs of the control nodes, one directory for each. */
   readonly raft: string
   readonly scheduler: string
+  /** The archives of releases. The directory is created by the first upload. */
+  readonly archives: string
 }
 
 /** A data directory that this process has locked. */
@@ -63,6 +65,7 @@ export function openDataDirectory(path: string, terms: SecretTerms = {}): DataDi
         controls: join(path, 'controls.json'),
         raft: join(path, 'raft'),
         scheduler: join(path, 'scheduler'),
+        archives: join(path, 'archives'),
       },
       host: openHost(join(path, 'host.json')),
       clusterSecret: openSecret(join(path, 'cluster-secret'), terms),

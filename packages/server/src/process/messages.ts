@@ -41,6 +41,8 @@ export interface ControlStart extends ChildContext {
   /** The last known addresses of this member and the others. */
   readonly known: readonly MemberAddress[]
   readonly schedulerDirectory: string
+  /** The directory of the host's release archives. */
+  readonly archiveDirectory: string
   /** The soft limit on open files in the shell that started Waiter, or null if it is unknown. */
   readonly openFiles: number | null
   /** The gRPC listen address, for routers and other nodes. */

@@ -9,6 +9,7 @@ import {
   createRpcClients,
   formatAddress,
   type NodeAuth,
+  ReleaseClients,
   RouterServiceService,
   type RpcServer,
   startRpcServer,
@@ -51,7 +52,12 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const { settings, nodeId, worker, clusterSecrets, bind } = message
   const auth = openNodeAuth(message)
   const clients = createRpcClients(auth)
-  const { directory, store, cluster, siblings, measureControl, closeCluster } = openCluster(message, auth, parent, log)
+  const { directory, store, cluster, releases, siblings, measureControl, closeCluster } = openCluster(
+    message,
+    auth,
+    parent,
+    log,
+  )
   const services = toServicesConfig(settings)
   const routerId = createRouterId(message)
   const tls =
@@ -75,6 +81,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store,
     cluster,
+    releases,
     spoolDirectory: message.spoolDirectory,
     gossip: toGossip(settings),
     createProxyServer: options =>
@@ -169,6 +176,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     const own = controls.findLast(({ nodeId, hostId }) => nodeId === message.nodeId && hostId === message.host.hostId)
     return own && calls.measure(own.grpc)
   }
+  const releaseClients = new ReleaseClients(auth)
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
     if (message.settings['kv-config'].kind !== 'redis') return undefined
@@ -185,7 +193,11 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       transferLeader: (node: string) => calls.transferLeader(directory, node),
       leave: (node: string, force: boolean) => calls.leave(directory, { nodeIds: [node], force }),
     },
+    // Clusters that share their tokens through Redis would not share the archives that those tokens name.
+    releases:
+      message.settings['kv-config'].kind === 'redis' ? undefined : releaseClients.cluster(() => directory.any()),
     closeCluster: () => {
+      releaseClients.close()
       siblings?.close()
       directory.close()
       calls.close()

@@ -11,7 +11,7 @@ import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /** The parameters that determine which program runs, and in which environment. */
-const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'scheduler']
+const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'release', 'scheduler']
 /**
  * Parameters that give a pod credentials. Like `env`, they are withheld from a service that may not get the token's
  * secrets.
@@ -91,6 +91,19 @@ export function withholdSecrets(
     else given[name] = name === 'env' ? Object.assign({}, ...values) : values.at(-1)
   }
   return given
+}
+
+/**
+ * Returns false if the service would get a release from a source that must not share its secrets with it. Uploaded code
+ * is as confidential as `env`, and another command or run-as user could read it.
+ */
+export function mayUseRelease(
+  { sources, headers }: { readonly sources: readonly DescriptionSource[]; readonly headers: SourceHeaders },
+  recipient: Recipient,
+): boolean {
+  const source = sources.findLast(({ description }) => description.release !== undefined)
+  if (source === undefined) return true
+  return givesSecrets(source, isOverridden(source, sources, headers, recipient.entitlements), recipient)
 }
 
 /**

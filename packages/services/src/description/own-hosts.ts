@@ -6,6 +6,7 @@ import { mergeDefaults } from './effective-description.ts'
 const OWN_HOSTS_ONLY = [
   ['single-instance', 'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.'],
   ['data-directory', "It is a directory on one of Waiter's own hosts, which pods and tasks cannot reach."],
+  ['release', "Only Waiter's own hosts can fetch uploaded code."],
 ] as const
 
 /**
@@ -14,7 +15,7 @@ const OWN_HOSTS_ONLY = [
  * @param where names the platform, such as "on the platform pods"
  */
 export function explainOwnHostsOnly(description: ServiceDescription, where: string): string | undefined {
-  const found = OWN_HOSTS_ONLY.find(([name]) => description[name] === true)
+  const found = OWN_HOSTS_ONLY.find(([name]) => Boolean(description[name]))
   return found && `${found[0]} is not available ${where}. ${found[1]}`
 }
 

@@ -1,7 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { chooseAuthorizationMode } from '../access/authorization-mode.ts'
 import { createSimpleEntitlements, type Entitlements } from '../access/entitlements.ts'
-import { withholdSecrets } from '../access/env-access.ts'
+import { mayUseRelease, withholdSecrets } from '../access/env-access.ts'
 import { hidePodTemplate } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDefinition, ServiceDescription } from '../description/description.ts'
@@ -74,6 +74,8 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
     return err(headerError(`A token with ${feature} needs a concrete run-as-user`, {}))
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
+  if (!mayUseRelease({ sources: discovery.sources, headers }, recipient))
+    return err(headerError("Only a token's owner may run its release with another command or as another user", {}))
   const given = withholdSecrets(description, { sources: discovery.sources, headers }, recipient)
   const mapped = applyServiceMapping(withParams(given, headers), discovery, input.config)
   const valid = validate(mapped, { discovery, headers, config: input.config })
@@ -122,7 +124,7 @@ function refuseHeaders(
 
 /** Refuses a request that would derive a further service from a private token or service. */
 function refuseDerivation({ sources }: Discovery, headers: HeaderParameters): DescriptorError | undefined {
-  const forged = PRIVATE_PARAMETERS.find(name => Object.hasOwn(headers.parameters, name))
+  const forged = [...PRIVATE_PARAMETERS, 'release'].find(name => Object.hasOwn(headers.parameters, name))
   if (forged !== undefined) return headerError(`Only a token can set ${forged}, not a header`, {})
   for (const { description } of sources) {
     const feature = findPrivateFeature(description)

@@ -132,7 +132,7 @@ export interface HistoryEntry {
   readonly user: string | null
   /** `current` means that requests are routed to this version, but it has no serving instance at present. */
   readonly state: 'serving' | 'current' | 'withdrawn' | 'superseded'
-  /** Why the version was withdrawn. */
+  /** Why the version was withdrawn, or that its release is gone. */
   readonly reason: string | null
   /** The keys that differ from the previous write. */
   readonly changes: readonly string[]

@@ -1,0 +1,42 @@
+import { RELEASE_PREFIX, type ReleaseId, type ReleaseRecord } from '@waiter/releases'
+import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import type { KeyValueStore, SnapshotEntry } from '@waiter/store/port'
+
+const CONFLICTS_MAX = 10
+
+/** Returns true for the key of a release's record. */
+export function isReleaseKey(key: string): boolean {
+  return key.startsWith(RELEASE_PREFIX)
+}
+
+/**
+ * Adds the records of a snapshot's releases to those of the cluster. A restore never replaces or deletes such a record:
+ * the archives are uploaded first and have written theirs, and the collector deletes those that nothing names.
+ *
+ * @returns the release of each restored token that has one
+ */
+export async function restoreReleaseRecords(
+  store: KeyValueStore,
+  entries: AsyncIterable<SnapshotEntry>,
+): Promise<ReadonlyMap<string, ReleaseId>> {
+  const releases = new Map<string, ReleaseId>()
+  for await (const { key, value } of entries) {
+    if (isReleaseKey(key)) await mergeRecord(store, key, JSON.parse(value) as ReleaseRecord)
+    if (!key.startsWith(STORE_PREFIXES.tokens) || !value.includes('"release"')) continue
+    const { release, deleted } = JSON.parse(value) as TokenRecord
+    if (release !== undefined && deleted !== true) releases.set(key.slice(STORE_PREFIXES.tokens.length), release)
+  }
+  return releases
+}
+
+/** Writes the record even if it does not change, because that renews its grace period. */
+async function mergeRecord(store: KeyValueStore, key: string, saved: ReleaseRecord): Promise<void> {
+  let entry = await store.get(key)
+  for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
+    const stored = entry && (JSON.parse(entry.value) as ReleaseRecord)
+    const record = { ...saved, ...stored, owners: [...new Set([...saved.owners, ...(stored?.owners ?? [])])] }
+    const outcome = await store.compareAndSet(key, entry?.version ?? 0, JSON.stringify(record))
+    if (outcome.kind === 'written') return
+    entry = outcome.current
+  }
+}

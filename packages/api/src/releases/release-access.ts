@@ -1,0 +1,151 @@
+import { WaiterError } from '@waiter/base'
+import type { ClusterReleases } from '@waiter/protocol'
+import { isReleaseId, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
+import {
+  isPermitted,
+  type JsonObject,
+  roleTowards,
+  roleTowardsToken,
+  type TokenRecord,
+  writesOf,
+} from '@waiter/services'
+import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
+import { requireUpgradedMembers } from '../tokens/new-keys.ts'
+import { tokenFailure } from '../writers/token-service.ts'
+
+/** How many releases one call asks for. Each costs the control process a read of the store. */
+const IDS_PER_CALL = 100
+
+/** The parts of the router that the checks of this file use. */
+interface ReleaseParts extends Pick<ApiParts, 'tokenService' | 'rollouts'> {
+  readonly options: Pick<ApiParts['options'], 'entitlements' | 'releases'>
+}
+
+/** @throws WaiterError 409 if this cluster keeps its tokens in Redis */
+export function releasesOf({ options }: Pick<ReleaseParts, 'options'>): ClusterReleases {
+  if (options.releases !== undefined) return options.releases
+  const message =
+    'Releases are not available with tokens in Redis: clusters that share their tokens do not share uploaded code. ' +
+    'Use an image, or put the files on the hosts yourself.'
+  throw tokenFailure({ status: 409, message, details: {} })
+}
+
+/** @throws WaiterError 409 if this cluster cannot store releases, because of Redis or a member that is too old */
+export async function requireReleases(parts: ApiParts, token = ''): Promise<ClusterReleases> {
+  const releases = releasesOf(parts)
+  await requireUpgradedMembers(parts, token, 'release')
+  return releases
+}
+
+/**
+ * Returns the user who gets a release that is uploaded for a token: its owner, or the caller if it does not exist yet.
+ *
+ * @throws WaiterError WTR_FORBIDDEN (403) unless the caller may write the token
+ */
+export async function ownerForUpload(call: ApiCall, parts: ApiParts, token: string): Promise<string> {
+  const live = await readLive(parts, token)
+  if (live === undefined) return userOf(call)
+  if (mayChange(parts, call.env.requester, live)) return live.owner
+  throw new WaiterError(
+    `${token} is owned by ${live.owner}; its owner, its editor and administrators may deploy it. Choose another name.`,
+    { code: 'WTR_FORBIDDEN', status: 403, details: { token, owner: live.owner } },
+  )
+}
+
+/**
+ * Returns the record of a release that the caller may use for a token, and renews its grace period.
+ *
+ * @throws WaiterError WTR_NO_SUCH_RELEASE (404), also if the release is another user's
+ */
+export async function requireOwnRelease(
+  call: ApiCall,
+  parts: ApiParts,
+  token: string,
+  id: ReleaseId,
+): Promise<ReleaseRecord> {
+  const live = await readLive(parts, token)
+  const record = await claimRelease(parts, { requester: call.env.requester, token, live }, id)
+  if (record === undefined) throw releaseNotFound(id)
+  return record
+}
+
+/** A user who is about to write a token. */
+interface Writer {
+  readonly requester: string
+  readonly token: string
+}
+
+/**
+ * Checks the `release` of a token that is about to be written, and keeps it from being collected meanwhile. A write
+ * that keeps the stored release passes, so that a token whose archive is lost can still be changed.
+ *
+ * @throws WaiterError WTR_TOKEN_REFUSED
+ */
+export async function requireUsableRelease(
+  parts: ReleaseParts,
+  { requester, token }: Writer,
+  { release, deleted }: JsonObject,
+): Promise<void> {
+  // The validation of the token refuses a malformed id. A deleted token, which an administrator may copy, runs nothing.
+  if (!isReleaseId(release) || deleted === true) return
+  const live = await readLive(parts, token)
+  if (live?.release === release) return
+  if ((await claimRelease(parts, { requester, token, live }, release)) !== undefined) return
+  const details = { token, release }
+  if (live !== undefined && listReleases(parts, token, live).includes(release) && mayChange(parts, requester, live))
+    throw tokenFailure({ status: 409, message: `This version of ${token} cannot run. ${RELEASE_GONE}`, details })
+  const message = `You have not uploaded the release ${release} to this cluster. Upload the folder with waiter deploy.`
+  throw tokenFailure({ status: 400, message, details })
+}
+
+/** Explains a version whose archive no host has. */
+export const RELEASE_GONE = 'Its release is gone: no reachable host has the archive. Deploy its folder again.'
+
+/** Returns those of the releases whose archive is gone. */
+export async function findGoneReleases(
+  { options }: Pick<ReleaseParts, 'options'>,
+  ids: readonly ReleaseId[],
+): Promise<ReadonlySet<ReleaseId>> {
+  const gone = new Set(ids)
+  for (let at = 0; at < ids.length; at += IDS_PER_CALL) {
+    const found = await options.releases?.find(ids.slice(at, at + IDS_PER_CALL))
+    for (const id of found?.keys() ?? []) gone.delete(id)
+  }
+  return gone
+}
+
+/** Knowing a hash is no permission, because every user can read the `release` of every token. */
+async function claimRelease(
+  parts: ReleaseParts,
+  { requester, token, live }: Writer & { readonly live: TokenRecord | undefined },
+  id: ReleaseId,
+): Promise<ReleaseRecord | undefined> {
+  const releases = releasesOf(parts)
+  const record = (await releases.find([id])).get(id)
+  if (record === undefined) return undefined
+  const { entitlements } = parts.options
+  const isOwn = record.owners.some(owner => isPermitted('change-token', roleTowards(requester, owner, entitlements)))
+  const isOfToken =
+    live !== undefined &&
+    mayChange(parts, requester, live) &&
+    (record.owners.includes(live.owner) || listReleases(parts, token, live).includes(id))
+  if (!isOwn && !isOfToken) return undefined
+  await releases.renew(id)
+  return record
+}
+
+/** Lists the releases of the versions that the token has had under its present owner. */
+function listReleases({ rollouts }: ReleaseParts, token: string, live: TokenRecord): readonly ReleaseId[] {
+  const rollout = rollouts.find(token, live)
+  const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
+  return [...writesOf(live), ...recorded].flatMap(write => (write?.owner === live.owner ? (write.release ?? []) : []))
+}
+
+function mayChange({ options }: ReleaseParts, requester: string, token: TokenRecord): boolean {
+  return isPermitted('change-token', roleTowardsToken(requester, token, options.entitlements))
+}
+
+async function readLive({ tokenService }: ReleaseParts, token: string): Promise<TokenRecord | undefined> {
+  const { record } = await tokenService.read(token)
+  return record?.deleted === true ? undefined : record
+}
