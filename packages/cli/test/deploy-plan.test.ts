@@ -61,6 +61,7 @@ t.test('the build is chosen from the scripts and the lock file', async t => {
     [scripts({ start: 'x' }, { dependencies: {} }), undefined],
     [scripts({ start: 'x', build: 'y' }), 'npm run build'],
     [scripts({ build: 'y' }, DEPENDS), `${INSTALL} && npm run build && rm -rf node_modules`],
+    [scripts({ build: 'react-scripts build' }), 'CI=false npm run build && rm -rf node_modules'],
     [server, INSTALL],
     [
       { ...server, 'package-lock.json': '', 'yarn.lock': '' },
@@ -69,8 +70,16 @@ t.test('the build is chosen from the scripts and the lock file', async t => {
     [{ ...server, 'package-lock.json': '', '.gitignore': 'package-lock.json' }, INSTALL],
     [{ ...server, 'yarn.lock': '# yarn lockfile v1' }, 'npx --yes yarn@1 install --production=false'],
     [
-      { ...server, 'yarn.lock': '__metadata:\n  version: 8' },
-      'export YARN_NODE_LINKER=node-modules && npx --yes --package @yarnpkg/cli-dist@4 yarn install',
+      { ...server, 'yarn.lock': 'resolved "https://registry.yarnpkg.com/a.tgz"' },
+      `sed -i "s#https://registry.yarnpkg.com#$(npm config get registry | sed 's,/$,,')#" yarn.lock && npx --yes yarn@1 install --production=false`,
+    ],
+    [
+      { ...server, 'yarn.lock': '__metadata:\n  version: 8', '.yarnrc.yml': 'npmRegistryServer: x' },
+      'export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules && npx --yes --package @yarnpkg/cli-dist@4 yarn install',
+    ],
+    [
+      scripts({ start: 'x' }, { ...DEPENDS, packageManager: 'yarn@1.22.0' }),
+      'npx --yes yarn@1 install --production=false',
     ],
     [{ ...server, 'pnpm-lock.yaml': "lockfileVersion: '6.0'" }, 'npx --yes pnpm@8 install --prod=false'],
     [

@@ -7,6 +7,15 @@ export interface Folder {
   read(path: string): string
 }
 
+interface PackageManager {
+  readonly program: string
+  /** The command that installs the dependencies. */
+  readonly install: string
+}
+
+const YARN_REGISTRY = 'https://registry.yarnpkg.com'
+/** A shell expression for the registry that npm uses on the host, without a final slash. */
+const NPM_REGISTRY = "$(npm config get registry | sed 's,/$,,')"
 const DEPENDENCY_KEYS = ['dependencies', 'devDependencies', 'optionalDependencies', 'workspaces']
 const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 
@@ -14,9 +23,11 @@ const INSTALL_SCRIPTS = ['preinstall', 'install', 'postinstall', 'prepare']
 const DEVELOPMENT_SERVER =
   /(?:^|\s)(?:vite(?: dev| serve| preview)?(?= -|$)|(?:react-scripts|craco|react-app-rewired|docusaurus) start|(?:ng|vue-cli-service|webpack) serve|webpack-dev-server|(?:astro|vitepress) (?:dev|preview)|gatsby develop|parcel (?!build)|(?:@11ty\/)?eleventy .*--serve)/
 
+const CREATE_REACT_APP = /\b(?:react-scripts|craco|react-app-rewired) build/
 /** The build tools that do not write to `dist`. */
 const OUTPUT_DIRECTORIES: readonly (readonly [tool: RegExp, directory: string])[] = [
-  [/\b(?:react-scripts|craco|react-app-rewired|docusaurus) build/, 'build'],
+  [CREATE_REACT_APP, 'build'],
+  [/\bdocusaurus build/, 'build'],
   [/\bgatsby build/, 'public'],
   [/\beleventy\b/, '_site'],
   [/\bnext build/, 'out'],
@@ -39,7 +50,10 @@ export function needsInstall(manifest: JsonObject): boolean {
 /** Returns the command that installs the dependencies and runs the `build` script, or undefined if neither is needed. */
 export function chooseNodeBuild(manifest: JsonObject, folder: Folder): string | undefined {
   const { program, install } = choosePackageManager(manifest, folder)
-  const steps = [needsInstall(manifest) && install, scriptOf(manifest, 'build') && `${program} run build`]
+  const build = scriptOf(manifest, 'build')
+  // Builds have `CI=true`, with which Create React App treats every warning as an error.
+  const variables = CREATE_REACT_APP.test(build ?? '') ? 'CI=false ' : ''
+  const steps = [needsInstall(manifest) && install, build && `${variables}${program} run build`]
   return steps.filter(Boolean).join(' && ') || undefined
 }
 
@@ -47,10 +61,7 @@ export function chooseNodeBuild(manifest: JsonObject, folder: Folder): string | 
  * Chooses the package manager by the lock file. Hosts need only npm, which fetches the others. Each installs the
  * development dependencies also with `NODE_ENV=production`, because builds need them.
  */
-function choosePackageManager(
-  { packageManager }: JsonObject,
-  folder: Folder,
-): { readonly program: string; readonly install: string } {
+function choosePackageManager({ packageManager }: JsonObject, folder: Folder): PackageManager {
   const [, named, version] = /^(npm|pnpm|yarn)@(\d+\.\d+\.\d+)/.exec(String(packageManager)) ?? []
   const hasNpmLock = folder.has('package-lock.json') || folder.has('npm-shrinkwrap.json')
   const uses = (name: string, lock: string): boolean => (named ? named === name : !hasNpmLock && folder.has(lock))
@@ -58,16 +69,28 @@ function choosePackageManager(
     const program = `npx --yes pnpm@${version ?? choosePnpmMajor(folder)}`
     return { program, install: `${program} install --prod=false` }
   }
-  if (uses('yarn', 'yarn.lock')) {
-    const isClassic = version?.startsWith('1.') ?? !/^__metadata:/m.test(folder.read('yarn.lock'))
-    const program = isClassic ? 'npx --yes yarn@1' : `npx --yes --package @yarnpkg/cli-dist@${version ?? 4} yarn`
-    // Without `node_modules`, only commands that Yarn starts would find the dependencies.
-    const linker = isClassic ? '' : 'export YARN_NODE_LINKER=node-modules && '
-    return { program, install: `${linker}${program} install${isClassic ? ' --production=false' : ''}` }
-  }
+  if (uses('yarn', 'yarn.lock')) return chooseYarn(version, folder)
   const install = 'npm install --include=dev --no-audit --no-fund'
   // `npm ci` refuses a lock file that lacks a package. `npm install` adds the package and keeps all locked versions.
   return { program: 'npm', install: hasNpmLock ? `npm ci --include=dev --no-audit --no-fund || ${install}` : install }
+}
+
+/** Points Yarn to npm's registry, which may be a mirror. Yarn's own default is another name for the public registry. */
+function chooseYarn(version: string | undefined, folder: Folder): PackageManager {
+  const read = (path: string): string => (folder.has(path) ? folder.read(path) : '')
+  const lock = read('yarn.lock')
+  if (version?.startsWith('1.') ?? !/^__metadata:/m.test(lock)) {
+    const program = 'npx --yes yarn@1'
+    const relocate = `sed -i "s#${YARN_REGISTRY}#${NPM_REGISTRY}#" yarn.lock && `
+    return { program, install: `${lock.includes(YARN_REGISTRY) ? relocate : ''}${program} install --production=false` }
+  }
+  const program = `npx --yes --package @yarnpkg/cli-dist@${version ?? 4} yarn`
+  const registry = /^npmRegistryServer:/m.test(read('.yarnrc.yml')) ? '' : ` YARN_NPM_REGISTRY_SERVER="${NPM_REGISTRY}"`
+  // Without `node_modules`, only commands that Yarn starts would find the dependencies.
+  return {
+    program,
+    install: `export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules${registry} && ${program} install`,
+  }
 }
 
 function choosePnpmMajor(folder: Folder): number {
