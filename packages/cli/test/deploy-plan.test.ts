@@ -35,6 +35,7 @@ t.test('the start is chosen from the files of the folder', async t => {
     [{ ...scripts({ start: 'node --env-file=.env a.js' }), '.env': '' }, { cmd: 'node a.js' }],
     [{ ...scripts({}), 'server.js': '' }, { cmd: 'node server.js' }],
     [scripts({ start: 'next start', build: 'next build' }), { cmd: 'npm start' }],
+    [scripts({ start: 'nest start', 'start:prod': 'x', build: 'nest build' }), { cmd: 'npm run start:prod' }],
     [scripts({ start: 'vite-node server.ts', build: 'vite build' }), { cmd: 'npm start' }],
     [scripts({ start: 'vite build && node a.js', build: 'vite build' }), { cmd: 'npm start' }],
     [{ ...scripts(vite), 'index.html': '' }, { static: 'dist' }],
@@ -111,6 +112,14 @@ t.test('a folder that cannot be deployed gets an error that says what to write',
     [{ 'waiter-app.yaml': 'cmd: a\n---\ncmd: b' }, /:3: write one map/],
   ]
   for (const [files, message] of cases) await t.rejects(planOf(t, files), { message }, JSON.stringify(files))
+})
+
+t.test('notes name the parts of a folder that will not work', async t => {
+  const notesOf = async (files: Files): Promise<string> => (await planOf(t, files)).notes.join('\n')
+  const site = scripts({ build: 'vite build' })
+  t.match(await notesOf({ ...site, 'vite.config.js': "  base: '/repo/'," }), /loads its files from \/repo\//)
+  t.equal(await notesOf({ ...site, 'vite.config.js': "  base: '/'," }), '')
+  t.match(await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }), /not: worker.*build: python3 -m venv/s)
 })
 
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {

@@ -107,6 +107,8 @@ export function chooseNodeStart(manifest: JsonObject, folder: Folder): string | 
   if (start === undefined) return undefined
   if (hasBuild) {
     if (isDevelopmentServer(manifest, start)) return undefined
+    // `nest start` would compile the application again at every start.
+    if (start === 'nest start' && scriptOf(manifest, 'start:prod') !== undefined) return 'npm run start:prod'
     if (start === 'next dev' || start === 'next') return 'node_modules/.bin/next start'
   }
   // A plain Node command runs without npm, which would add its own start and memory to every instance.
@@ -126,6 +128,12 @@ export function chooseOutputDirectory(manifest: JsonObject, folder: Folder): str
   const build = scriptOf(manifest, 'build') ?? ''
   if (/\bng build/.test(build) && folder.has('angular.json')) return findAngularOutput(folder.read('angular.json'))
   return OUTPUT_DIRECTORIES.find(([tool]) => tool.test(build))?.[1] ?? 'dist'
+}
+
+/** Returns the `base` of a Vite configuration if the site expects to be served elsewhere than at `/`. */
+export function findViteBase(folder: Folder): string | undefined {
+  const name = ['js', 'mjs', 'ts', 'mts'].map(ending => `vite.config.${ending}`).find(path => folder.has(path))
+  return name && /^\s*base:\s*["']((?:https?:\/)?\/[^"'\n]+)["']/m.exec(folder.read(name))?.[1]
 }
 
 /** Searches the text, because `angular.json` may contain comments. */

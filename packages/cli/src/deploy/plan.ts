@@ -1,7 +1,14 @@
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILE, type AppFile } from './app-file.ts'
-import { chooseNodeBuild, chooseNodeStart, chooseOutputDirectory, type Folder, scriptOf } from './node-project.ts'
+import {
+  chooseNodeBuild,
+  chooseNodeStart,
+  chooseOutputDirectory,
+  type Folder,
+  findViteBase,
+  scriptOf,
+} from './node-project.ts'
 import { composeProcfileCommand, parseProcfile } from './procfile.ts'
 
 /** Either the command of a server, or the directory of a static site. */
@@ -55,7 +62,10 @@ export function planDeployment(project: Project): Plan {
   if ('static' in start && build === undefined) requireIndex(folder, start.static)
   const isProcfile = source === 'Procfile'
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
+  const base = 'static' in start && file.build === undefined ? findViteBase(folder) : undefined
   const notes = [
+    base !== undefined &&
+      `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
     'cmd' in start &&
       file.build === undefined &&
