@@ -39,6 +39,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_FOREIGN_HOST: '403. The call came to the host of a service. Call one of the host names of Waiter.',
     WTR_WRONG_METHOD: '405. The path does not take this method.',
     WTR_TOKEN_REFUSED: 'The token cannot be written so. The message has the reason.',
+    WTR_DATA_IN_USE: '409. A token uses the [data directory](../guides/data.md), or the leaving host has some.',
+    WTR_NO_SUCH_DATA: '404. The token has no data directory that you may change.',
     WTR_OVERRIDES_REFUSED: '400. The service would not be valid with these overrides.',
     WTR_CONSENT_REFUSED: '400. The consent form is incomplete or belongs to another page.',
     WTR_OWNER_FULL:
@@ -68,6 +70,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
       'The user in `run-as-user` has no account on the host ([security.md](../operations/security.md#accounts-of-services)).',
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
     WTR_NO_HOST: 'No host could start the instance. The message has the reason for each.',
+    WTR_DATA_UNAVAILABLE:
+      "The token's [data directory](../guides/data.md#when-the-directory-is-unavailable) is missing, or belongs to another user.",
     WTR_START_FAILED: 'The system refused to start a process. The message says why.',
     WTR_STATE_NOT_WRITTEN: 'The disk refused the state of an instance. Free space, or replace the disk.',
     WTR_HOST_UNREACHABLE: 'The host of the instance does not answer.',

@@ -8,6 +8,7 @@ import { addDeploy } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
 import { addExamples } from './help/examples.ts'
 import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
+import { addDataCommands } from './data-commands.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
@@ -111,6 +112,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   const syncer = addSyncer(program, add)
   for (const command of [...program.commands, ...maintenance.commands, ...instance.commands, ...syncer])
     addGlobals(command)
+  for (const command of addDataCommands(program, add)) addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)
@@ -164,7 +166,7 @@ function addCluster(program: Command, add: AddCommand): void {
     },
     cluster,
   )
-    .option('-f, --force', 'also if it is unreachable, because its host never comes back')
+    .option('-f, --force', 'also if it is unreachable for good, or its host has data directories')
     .option('-t, --timeout <seconds>', 'how long to wait until it is gone', seconds(), LEAVE_S)
   addDraining(cluster, add)
   add(

@@ -4,7 +4,10 @@
  * `decide/` has the rules, as pure functions. `group/` runs this control node as a member of the Raft group, and
  * handles other members joining, moving and leaving. `leading/` has the components that run on the leader, and drains a
  * host before it stops. `host/` has a host's on-disk membership state, for the launcher (`@waiter/cluster/host`).
+ * `data/` has the records and files of the tokens' data directories.
  */
+export { DataRecords } from './data/data-records.ts'
+export { HostData } from './data/host-data.ts'
 export { stampAddress } from './decide/address-book.ts'
 export { MembershipRequests } from './group/membership-requests.ts'
 export { Announcer } from './group/announcer.ts'

@@ -1,4 +1,5 @@
 import { type Term, WaiterError } from '@waiter/base'
+import type { DataProblem } from '@waiter/services'
 
 /** The errors that a scheduler reports, each with its HTTP status and whether a retry may help. */
 const ERRORS = {
@@ -9,6 +10,7 @@ const ERRORS = {
   WTR_NO_ACCOUNT: { status: 400, retryable: false },
   WTR_BAD_PATH: { status: 400, retryable: false },
   WTR_NO_FREE_PORT: { status: 503, retryable: true },
+  WTR_DATA_UNAVAILABLE: { status: 503, retryable: false },
   WTR_START_FAILED: { status: 503, retryable: true },
   WTR_STATE_NOT_WRITTEN: { status: 503, retryable: true },
   WTR_SCHEDULER_STOPPED: { status: 503, retryable: true },
@@ -26,6 +28,12 @@ export type SchedulerErrorCode = keyof typeof ERRORS
 /** Creates the error for a code. `message` tells users what is wrong, where, and how to fix it. */
 export function schedulerError(code: SchedulerErrorCode, message: string, cause?: unknown): WaiterError {
   return new WaiterError(message, { code, ...ERRORS[code], ...(cause === undefined ? {} : { cause }) })
+}
+
+/** Creates the error for a service that cannot get its data directory. Requests for it fail with the same problem. */
+export function dataUnavailable(problem: DataProblem): WaiterError {
+  const code = 'WTR_DATA_UNAVAILABLE'
+  return new WaiterError(`${problem.message} ${problem.advice}`, { code, ...ERRORS[code], details: { problem } })
 }
 
 export function fencedError(term: Term, highest: Term): WaiterError {

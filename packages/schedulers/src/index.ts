@@ -7,12 +7,13 @@
  * `fleet/` spreads instances over hosts, and `composite/` over platforms. The platforms are in `@waiter/drivers`, and the test
  * suite that each must pass is `@waiter/testkit/scheduler-contract`.
  */
-export { schedulerError } from './errors.ts'
+export { dataUnavailable, schedulerError } from './errors.ts'
 export { EventHub } from './event-hub.ts'
 export type { HostCapacity } from './fleet/choose-hosts.ts'
-export { FleetScheduler, type HostReport } from './fleet/fleet-scheduler.ts'
+export type { DataRecordSource } from './fleet/data-placement.ts'
+export { FleetScheduler } from './fleet/fleet-scheduler.ts'
 export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact.ts'
-export type { FleetHost } from './fleet/host-follower.ts'
+export type { FleetHost, HostReport } from './fleet/host-follower.ts'
 export type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from './output/output.ts'
 export type {
   Fence,

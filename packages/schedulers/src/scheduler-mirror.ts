@@ -1,4 +1,5 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
+import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from './ended-records.ts'
 import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
@@ -26,6 +27,10 @@ export class SchedulerMirror {
 
   has(id: ServiceId): boolean {
     return this.#services.has(id)
+  }
+
+  definition(id: ServiceId): ServiceDefinition | undefined {
+    return this.#services.get(id)?.definition
   }
 
   requested(id: ServiceId): number {

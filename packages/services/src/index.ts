@@ -171,6 +171,17 @@ export {
   STREAM_CLOSE_SECS,
   stopsBeforeStart,
 } from './description/single-instance.ts'
+export { DATA_PROBLEMS, type DataProblem, describeKeptData } from './data/data-problems.ts'
+export {
+  DATA_FOLDER,
+  type DataRecord,
+  dataKeyOf,
+  dataPathOf,
+  nameDataDirectory,
+  parseDataRecord,
+} from './data/data-record.ts'
+export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
+export { listed } from './values/map-checks.ts'
 export { explainOwnHostsOnly } from './description/own-hosts.ts'
 export {
   CONFIG_TOKEN_VARIABLE,

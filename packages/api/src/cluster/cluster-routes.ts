@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, text } from '../contract/query.ts'
+import { requireNoDataOn } from '../data/data-guards.ts'
 
 /** How long to wait for a node's routers to acknowledge a drain. They normally respond immediately. */
 const TELL_TIMEOUT_MS = 2_000
@@ -89,7 +90,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'administrator',
       query: {
         node: text('Name of the node.'),
-        force: flag('Also when it is not heard of: its host never comes back.'),
+        force: flag('Also when it is not heard of: its host never comes back. Also if its host has data directories.'),
       },
       answers: {
         200: { description: 'It leaves.', json: z.strictObject({ node: z.string(), state: z.literal('leaving') }) },
@@ -98,6 +99,7 @@ export function addClusterRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async ({ call, query: { node, force } }) => {
       requireAdministrator(call, parts)
       const name = requireNode(node)
+      if (!force) await requireNoDataOn(parts, name)
       await link().leave(name, force)
       await drainRoutersOf(parts, name)
       return call.json({ node: name, state: 'leaving' })

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
-import { SHARED_PREFIXES } from '@waiter/services'
+import { SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
 import {
   bytesOf,
   divideWrites,
@@ -90,12 +90,12 @@ export class SnapshotRestorer {
     }
     for await (const { key, value } of entries) {
       const there = present.get(key)
-      const isWanted = there === undefined || (force && there.digest !== digestOf(value))
+      const isWanted = there === undefined || (force && !describesFiles(key) && there.digest !== digestOf(value))
       if (isWanted) await this.#change({ key, value, expected: there?.version ?? 0 })
     }
     let removed = 0
     for (const [key, { version }] of force ? present : []) {
-      if (keys.has(key)) continue
+      if (keys.has(key) || describesFiles(key)) continue
       removed += 1
       await this.#change({ key, value: undefined, expected: version })
     }
@@ -169,6 +169,14 @@ export class SnapshotRestorer {
       }
     }
   }
+}
+
+/**
+ * Returns true for the record of a data directory. A restore does not change the files on the hosts, so it only adds
+ * such records. Replacing or deleting one would start its token with an outdated copy or an empty directory.
+ */
+function describesFiles(key: string): boolean {
+  return key.startsWith(STORE_PREFIXES.dataDirectories)
 }
 
 /** Hashes a value. Values with the same digest are treated as equal. */

@@ -2,6 +2,7 @@ import { type CommandContext, type FormatOptions, formatOf, print } from '../con
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { objectOf, textOf } from '../http/waiter-api.ts'
+import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { confirmEach } from './confirm.ts'
 import { type Copy, choosePrimaries, choosePrimary, findCopies, isInUse, OR_ALL_CLUSTERS } from './find.ts'
@@ -20,8 +21,9 @@ export async function deleteToken(context: CommandContext, token: string, option
   const copies = await chooseCopies(context, found, options)
   if (!(options.inUse || (options.force && !isOriginal))) await refuseIfInUse(isOriginal ? found : copies, token)
   const clusters = await tryEach(io, copies, async ({ api, stored }) => {
-    await api.deleteToken(token, stored.etag)
+    const notices = await api.deleteToken(token, stored.etag)
     if (format === 'text') io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
+    for (const notice of notices) io.err(printable(notice))
     return api.cluster.name
   })
   const result = clusters.length > 0 ? 'deleted' : 'kept'

@@ -112,19 +112,22 @@ export class WaiterApi {
       body: JSON.stringify(body),
     }
     const answer = await this.#expect(request)
-    const { warnings } = this.#json(request, answer)
     return {
       etag: answer.header('etag') ?? '',
       result: answer.header('x-waiter-operation-result') ?? '',
-      warnings: Array.isArray(warnings) ? warnings.filter(warning => typeof warning === 'string') : [],
+      warnings: warningsOf(this.#json(request, answer)),
     }
   }
 
-  /** @param how `isHard` also erases the token's history, and is for administrators only */
-  async deleteToken(token: string, etag: string, how: { readonly isHard?: boolean } = {}): Promise<void> {
+  /**
+   * @param how `isHard` also erases the token's history, and is for administrators only
+   * @returns the server's notices, such as where the token's data remains
+   */
+  async deleteToken(token: string, etag: string, how: { readonly isHard?: boolean } = {}): Promise<readonly string[]> {
     const hardDelete = how.isHard === true ? 'true' : undefined
     const path = `/token?${query({ token, 'hard-delete': hardDelete })}`
-    await this.#expect({ method: 'DELETE', path, headers: { 'if-match': etag } })
+    const request: ApiRequest = { method: 'DELETE', path, headers: { 'if-match': etag } }
+    return warningsOf(this.#json(request, await this.#expect(request)))
   }
 
   async listTokens(parameters: Query): Promise<readonly Json[]> {
@@ -391,4 +394,8 @@ export function listOf(object: Json, key: string): readonly Json[] {
 export function numberOf(object: Json, key: string): number {
   const value = object[key]
   return typeof value === 'number' ? value : 0
+}
+
+function warningsOf({ warnings }: Json): readonly string[] {
+  return Array.isArray(warnings) ? warnings.filter(warning => typeof warning === 'string') : []
 }

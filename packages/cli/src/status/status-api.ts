@@ -20,7 +20,21 @@ export interface Overview {
   readonly warnings: readonly string[]
 }
 
+export interface DataDirectory {
+  readonly token: string
+  readonly owner: string
+  readonly 'run-as-user': string
+  readonly state: 'in-use' | 'unused' | 'removing' | 'forgotten'
+  readonly host: string
+  readonly nodes: readonly string[]
+  readonly 'host-contact': 'up' | 'lost' | 'given-up' | 'left' | 'unknown'
+  readonly path: string
+}
+
 interface Answers {
+  'GET /data-directories': readonly DataDirectory[]
+  'POST /data-directories': DataDirectory
+  'DELETE /data-directories': DataDirectory
   'GET /overview': Overview
   'GET /explain': ShownExplanation
   'GET /token-versions': readonly HistoryEntry[]
@@ -41,7 +55,7 @@ export async function ask<Call extends keyof Answers>(
   call: Call,
   query: Readonly<Record<string, string | undefined>>,
 ): Promise<Answers[Call]> {
-  const [method, path] = call.split(' ') as ['GET' | 'POST', string]
+  const [method, path] = call.split(' ') as ['GET' | 'POST' | 'DELETE', string]
   const search = new URLSearchParams(
     Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
   )

@@ -1,6 +1,12 @@
 import type { Logger, Term } from '@waiter/base'
 import type { NodeAuth } from '@waiter/protocol'
-import { type ContactLimits, type FleetHost, FleetScheduler, type HostReport } from '@waiter/schedulers'
+import {
+  type ContactLimits,
+  type DataRecordSource,
+  type FleetHost,
+  FleetScheduler,
+  type HostReport,
+} from '@waiter/schedulers'
 import { RemoteHost } from '../remote/remote-host.ts'
 
 /** The host and address of a control node. */
@@ -25,6 +31,7 @@ export interface ClusterFleetOptions {
   readonly term: Term
   readonly auth: NodeAuth
   readonly limits: ContactLimits
+  readonly dataRecords?: DataRecordSource
   /** Whether this host is draining because it is about to stop. Call `ClusterFleet.review` when the result changes. */
   readonly drains: () => boolean
   /** A leaving host is removed after this time, even if it still runs instances. */
@@ -46,7 +53,7 @@ export class ClusterFleet {
 
   constructor(options: ClusterFleetOptions) {
     this.#options = options
-    this.scheduler = new FleetScheduler({ limits: options.limits, log: options.log })
+    this.scheduler = new FleetScheduler({ limits: options.limits, dataRecords: options.dataRecords, log: options.log })
     this.#unsubscribe = options.source.onMembersChange(() => this.#follow())
     this.#follow()
   }

@@ -137,7 +137,8 @@ export class Launcher {
 
   #onLaunchFailed(service: ServiceState, cause: unknown): void {
     const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
-    const isNews = service.problem?.code !== error.code
+    const keyOf = ({ code, message }: WaiterError): string => (code === 'WTR_DATA_UNAVAILABLE' ? message : code)
+    const isNews = service.problem === null || keyOf(service.problem) !== keyOf(error)
     service.problem = error
     if (this.#hooks.isClosed()) return
     // Log each problem once per service. A thousand services without a port would flood the log every second.

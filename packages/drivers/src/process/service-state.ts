@@ -1,5 +1,5 @@
 import type { CancelTimer, InstanceId, Millis, WaiterError } from '@waiter/base'
-import type { InstanceRecord, NoRoom, ServiceRecord } from '@waiter/schedulers'
+import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   computeBackoffMs,
   countAllowed,
@@ -119,12 +119,15 @@ const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
 /** Describes the requested count, and why instances do not start. */
 export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'instances'> {
   const { definition, requested, problem } = service
-  const lacksPorts = problem?.code === 'WTR_NO_FREE_PORT' && countActive(service) < requested
+  const isBlocked = problem !== null && countActive(service) < requested
+  const lacksPorts = isBlocked && problem.code === 'WTR_NO_FREE_PORT'
+  const lacksData = isBlocked && problem.code === 'WTR_DATA_UNAVAILABLE'
   const stopping = countStopping(service)
   return {
     definition,
     requested,
     startTrouble: problem?.message ?? null,
+    ...(lacksData && { startError: problem.details['problem'] as StartError }),
     ...(lacksPorts && { noRoom: NO_PORTS }),
     ...(stopping > 0 && { stopping }),
   }

@@ -2,6 +2,7 @@ import type { CancelTimer, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { countAllowed } from '../instance-limit.ts'
 import type { Fence } from '../scheduler.ts'
+import { hasData } from './data-placement.ts'
 import type { FleetView } from './fleet-view.ts'
 import type { Placement, PlacementOptions } from './placement.ts'
 
@@ -20,7 +21,7 @@ export interface FleetLimitOptions extends PlacementOptions {
 
 /**
  * Keeps each service within `max-instances` over all hosts. Instances that would exceed it are postponed until stopping
- * ones have ended, or until their host is declared dead.
+ * ones have ended, or until their host is declared dead. Instances that cannot get their data directory are postponed too.
  */
 export class FleetLimit {
   readonly #options: FleetLimitOptions
@@ -35,9 +36,16 @@ export class FleetLimit {
 
   /** Requests `count` more instances, now or when there is room. The caller must have the service's turn. */
   async start(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
-    const { view, placement } = this.#options
+    const { view, placement, data } = this.#options
     if (this.deleting.has(definition.id)) return
+    const isBlocked =
+      hasData(definition) && !(await data.admit(definition, planned => placement.chooseDataHost(definition, planned)))
     const wanted = view.postponed(definition.id) + count
+    if (isBlocked) {
+      view.keep(definition, wanted)
+      if (wanted > 0) this.#retryLater(definition.id)
+      return
+    }
     const startable = this.countStartable(definition, wanted)
     // A service without instances must still be stored on a host.
     if (startable > 0 || wanted === 0) await placement.start(definition, startable, fence)
@@ -65,7 +73,7 @@ export class FleetLimit {
 
   /** Starts the postponed instances of a service if a change has made room for them. */
   noteChange(id: ServiceId): void {
-    const { view, inTurn, clock, log } = this.#options
+    const { view, inTurn, log } = this.#options
     if (view.postponed(id) === 0 || this.#retries.has(id) || this.#isStopped) return
     inTurn(id, async fence => {
       const definition = view.definedAs(id)
@@ -74,12 +82,17 @@ export class FleetLimit {
     }).catch(error => {
       if (this.#isStopped || this.#retries.has(id)) return
       log.warn({ err: error, serviceId: id }, 'cannot start instances that waited for max-instances; retrying')
-      const retry = (): void => {
-        this.#retries.delete(id)
-        this.noteChange(id)
-      }
-      this.#retries.set(id, clock.schedule(RETRY_MS, retry))
+      this.#retryLater(id)
     })
+  }
+
+  #retryLater(id: ServiceId): void {
+    if (this.#isStopped || this.#retries.has(id)) return
+    const retry = (): void => {
+      this.#retries.delete(id)
+      this.noteChange(id)
+    }
+    this.#retries.set(id, this.#options.clock.schedule(RETRY_MS, retry))
   }
 
   stop(): void {

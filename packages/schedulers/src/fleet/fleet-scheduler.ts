@@ -17,11 +17,14 @@ import type {
 import { serviceIdOf } from '../scheduler-mirror.ts'
 import { schedulerClock } from '../clock.ts'
 import { AwaitedReports } from './awaited-reports.ts'
+import { DataPlacement, type DataRecordSource } from './data-placement.ts'
+import { DataReconciler } from './data-reconciler.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
 import { FleetView } from './fleet-view.ts'
-import { type ContactLimits, DEFAULT_CONTACT_LIMITS, type HostContact } from './host-contact.ts'
-import { type FleetHost, HostFollower } from './host-follower.ts'
+import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
+import { type FleetHost, HostFollower, type HostReport } from './host-follower.ts'
+import { judgeDraining } from './judge-draining.ts'
 import { countMissing, Placement } from './placement.ts'
 import { ServiceMover } from './service-mover.ts'
 
@@ -38,18 +41,9 @@ export interface FleetSchedulerOptions {
   readonly limits?: ContactLimits
   /** How long a new leader's first scheduler calls wait for hosts that have not listed their instances yet. */
   readonly firstWordMsMax?: number
+  /** Without these records, no service with a data directory starts. */
+  readonly dataRecords?: DataRecordSource | undefined
   readonly log?: Logger
-}
-
-/** A host, as the leader sees it. */
-export interface HostReport {
-  readonly hostId: string
-  readonly contact: HostContact
-  readonly drains: boolean
-  /** True if the host is draining and other hosts can take its instances. */
-  readonly isEvacuating: boolean
-  /** The number of instances known to run on the host. */
-  readonly instances: number
 }
 
 /**
@@ -72,6 +66,7 @@ export class FleetScheduler implements Scheduler {
   readonly #placement: Placement
   readonly #limit: FleetLimit
   readonly #mover: ServiceMover
+  readonly #dataReconciler: DataReconciler | undefined
   /** Serializes the calls that change a service's count. */
   readonly #turns = new Map<ServiceId, Promise<void>>()
   /** Services that were deleted while their host was unreachable. They are deleted there when it reconnects. */
@@ -89,10 +84,12 @@ export class FleetScheduler implements Scheduler {
     this.#limits = options.limits ?? DEFAULT_CONTACT_LIMITS
     this.#firstWordMsMax = options.firstWordMsMax ?? FIRST_WORD_MS_MAX
     this.#log = options.log ?? silentLogger
-    this.#view = new FleetView(this.#followers)
+    const data = new DataPlacement(options.dataRecords, this.#followers, this.#log)
+    this.#view = new FleetView(this.#followers, data)
     this.#reports = new AwaitedReports(this.#clock)
     const shared = {
       followers: this.#followers,
+      data,
       failedStarts: new FailedStarts(),
       reports: this.#reports,
       clock: this.#clock,
@@ -110,6 +107,13 @@ export class FleetScheduler implements Scheduler {
     }
     this.#limit = new FleetLimit(parts)
     this.#mover = new ServiceMover({ ...parts, limit: this.#limit })
+    const { dataRecords } = options
+    this.#dataReconciler =
+      dataRecords &&
+      new DataReconciler(
+        { ...parts, inTurn: (id, work) => this.#inTurn(id, dataRecords.fence, () => work(dataRecords.fence)) },
+        dataRecords,
+      )
   }
 
   /** Sets the hosts of the cluster. A host that is no longer listed is removed permanently, with its instances. */
@@ -134,15 +138,7 @@ export class FleetScheduler implements Scheduler {
 
   /** Reports the state of each host. */
   describeHosts(): readonly HostReport[] {
-    return [...this.#followers.values()].map(
-      ({ host: { hostId }, contact, isReachable, drains, isEvacuating, mirror }) => ({
-        hostId,
-        contact: isReachable ? 'up' : contact,
-        drains,
-        isEvacuating,
-        instances: mirror.runningCount,
-      }),
-    )
+    return [...this.#followers.values()].map(follower => follower.report())
   }
 
   async *watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
@@ -281,6 +277,7 @@ export class FleetScheduler implements Scheduler {
     this.#cancelFirstWordTimer?.()
     this.#limit.stop()
     this.#mover.stop()
+    this.#dataReconciler?.stop()
     for (const follower of this.#followers.values()) follower.stop()
     this.#reports.close()
     this.#view.close()
@@ -309,6 +306,7 @@ export class FleetScheduler implements Scheduler {
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
     if (this.#isReady) this.#view.hostLeft(follower, this.#clock.wallMs())
+    this.#dataReconciler?.republish()
     this.#reviewLimits()
     this.#reports.wake()
   }
@@ -357,6 +355,7 @@ export class FleetScheduler implements Scheduler {
       if (newest !== undefined && JSON.stringify(newest) !== JSON.stringify(service?.definition))
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
     }
+    this.#dataReconciler?.noteListing(follower)
     if (this.#isReady) this.#view.publishListing()
     else this.#beginIfComplete()
     this.#judgeDraining()
@@ -382,19 +381,8 @@ export class FleetScheduler implements Scheduler {
   }
 
   #judgeDraining(): void {
-    const followers = [...this.#followers.values()]
-    for (const follower of followers) follower.drains = this.#draining.has(follower.host.hostId)
-    const isTaken = followers.some(({ isReachable, drains }) => isReachable && !drains)
-    for (const follower of followers) {
-      const isEvacuating = follower.drains && isTaken
-      if (isEvacuating === follower.isEvacuating) continue
-      follower.isEvacuating = isEvacuating
-      this.#log.info(
-        { hostId: follower.host.hostId, instances: follower.mirror.runningCount },
-        isEvacuating ? 'draining a host; moving its instances to other hosts' : 'stopped moving instances off a host',
-      )
-      if (this.#isReady) this.#view.publishHost(follower)
-    }
+    const changed = judgeDraining([...this.#followers.values()], this.#draining, this.#log)
+    if (this.#isReady) for (const follower of changed) this.#view.publishHost(follower)
   }
 
   #settle(follower: HostFollower, what: string, work: (fence: Fence) => Promise<void>): void {
@@ -409,6 +397,7 @@ export class FleetScheduler implements Scheduler {
 
   #onContact(follower: HostFollower): void {
     if (this.#isReady && follower.contact !== 'up') this.#view.publishHost(follower)
+    this.#dataReconciler?.republish()
     this.#judgeDraining()
     this.#reviewLimits()
     this.#reports.wake()

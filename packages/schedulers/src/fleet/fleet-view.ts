@@ -1,12 +1,14 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { EventHub } from '../event-hub.ts'
-import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
+import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord, StartError } from '../scheduler.ts'
+import { type DataPlacement, hasData } from './data-placement.ts'
 import type { HostFollower } from './host-follower.ts'
 
 /** Merges the state of all hosts into the single view that watchers get. */
 export class FleetView {
   readonly #followers: ReadonlyMap<string, HostFollower>
+  readonly #data: DataPlacement
   readonly #hub = new EventHub(() => this.#list())
   /** The leader's latest definitions. A host that was disconnected may have older ones. */
   readonly #definitions = new Map<ServiceId, ServiceDefinition>()
@@ -26,8 +28,9 @@ export class FleetView {
    */
   readonly #postponed = new Map<ServiceId, number>()
 
-  constructor(followers: ReadonlyMap<string, HostFollower>) {
+  constructor(followers: ReadonlyMap<string, HostFollower>, data: DataPlacement) {
     this.#followers = followers
+    this.#data = data
   }
 
   watch(signal: AbortSignal): AsyncIterable<SchedulerEvent> {
@@ -70,6 +73,13 @@ export class FleetView {
     this.publishService(id)
   }
 
+  /** Lists a service that no host can take at present, with this number of postponed instances. */
+  keep(definition: ServiceDefinition, postponed: number): void {
+    if (!this.#isOnAHost(definition.id)) this.#orphans.set(definition.id, definition)
+    if (postponed === this.postponed(definition.id)) this.publishService(definition.id)
+    else this.setPostponed(definition, postponed)
+  }
+
   /**
    * Handles a host's report that it has removed a service. If an earlier leader deleted it, this leader may have adopted
    * it while its instances were stopping. It then stays listed, so that it can be scaled up again.
@@ -95,6 +105,7 @@ export class FleetView {
     let requested = this.postponed(id)
     let stopping = 0
     let startTrouble: string | null = null
+    let startError: StartError | undefined
     let noRoom: NoRoom | undefined
     const instances: InstanceRecord[] = []
     for (const follower of this.#followers.values()) {
@@ -107,6 +118,7 @@ export class FleetView {
       requested += part.requested
       stopping += follower.mirror.stopping(id)
       startTrouble ??= part.startTrouble ?? null
+      startError ??= part.startError ?? undefined
       noRoom ??= part.noRoom
     }
     if (!isKnown || definition === undefined) return undefined
@@ -114,6 +126,8 @@ export class FleetView {
       definition,
       requested: this.#counts.get(id) ?? requested,
       startTrouble,
+      ...(startError && { startError }),
+      ...(hasData(definition) && this.#data.explain(definition, this.#postponed.has(id))),
       ...(noRoom && { noRoom }),
       ...(stopping > 0 && { stopping }),
       instances,
@@ -136,6 +150,16 @@ export class FleetView {
       if (!this.counts(id)) this.#orphans.set(id, service.definition)
       this.publishService(id)
     }
+  }
+
+  /** Returns the ids of the listed services that match. */
+  findIds(matches: (definition: ServiceDefinition) => boolean): ReadonlySet<ServiceId> {
+    const ids = new Set<ServiceId>()
+    for (const [id, definition] of this.#orphans) if (matches(definition)) ids.add(id)
+    for (const [id, definition] of this.#definitions) if (matches(definition) && this.#isKept(id)) ids.add(id)
+    for (const { mirror } of this.#followers.values())
+      for (const id of mirror.serviceIds) if (matches(mirror.definition(id)!)) ids.add(id)
+    return ids
   }
 
   publishListing(): void {
@@ -206,13 +230,14 @@ export class FleetView {
     return [...ids].flatMap(id => this.describe(id) ?? [])
   }
 
-  #decorate({ host, contact, isEvacuating }: HostFollower, record: InstanceRecord): InstanceRecord {
+  #decorate(follower: HostFollower, record: InstanceRecord): InstanceRecord {
+    const { host, contact } = follower
     const isAway = contact !== 'up' && record.endedAtMs === null
     if (this.#followers.size < 2 && !isAway) return record
     return {
       ...record,
       ...(isAway ? { hostContact: contact } : {}),
-      ...(isEvacuating && record.endedAtMs === null ? { hostDrains: true } : {}),
+      ...(record.endedAtMs === null && follower.isMovingAway(record.serviceId) ? { hostDrains: true } : {}),
       extra: { ...record.extra, 'fleet/host-id': host.hostId },
     }
   }

@@ -19,6 +19,17 @@ export interface FleetHost {
   capacity(): HostCapacity
 }
 
+/** A host, as the leader sees it. */
+export interface HostReport {
+  readonly hostId: string
+  readonly contact: HostContact
+  readonly drains: boolean
+  /** True if the host is draining and other hosts can take its instances. False once only those with data are left. */
+  readonly isEvacuating: boolean
+  /** The number of instances known to run on the host. */
+  readonly instances: number
+}
+
 export interface HostFollowerOptions {
   readonly host: FleetHost
   readonly clock: Clock
@@ -67,6 +78,20 @@ export class HostFollower {
 
   get contact(): HostContact {
     return this.#contact
+  }
+
+  /** Whether the service's instances should move to other hosts. Those with a data directory cannot. */
+  isMovingAway(id: ServiceId): boolean {
+    return this.isEvacuating && this.mirror.definition(id)?.core['data-directory'] !== true
+  }
+
+  /** Describes the host to operators, and to the host itself while it waits for its instances to move. */
+  report(): HostReport {
+    const { host, mirror, drains } = this
+    const instances = mirror.runningCount
+    const canMove = (id: ServiceId): boolean => this.isMovingAway(id) && mirror.running(id).length > 0
+    const isEvacuating = this.isEvacuating && (instances === 0 || [...mirror.serviceIds].some(canMove))
+    return { hostId: host.hostId, contact: this.isReachable ? 'up' : this.#contact, drains, isEvacuating, instances }
   }
 
   /** Describes the host if it is unreachable, or has yet to delete a matching service. */

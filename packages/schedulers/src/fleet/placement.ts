@@ -3,12 +3,14 @@ import { isSingleInstance, type ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import type { Fence } from '../scheduler.ts'
 import { chooseHosts, holdsAnother, type HostLoad } from './choose-hosts.ts'
+import { type DataPlacement, hasData } from './data-placement.ts'
 import type { FailedStarts } from './failed-starts.ts'
 import type { AwaitedReports } from './awaited-reports.ts'
 import type { HostFollower } from './host-follower.ts'
 
 export interface PlacementOptions {
   readonly followers: ReadonlyMap<string, HostFollower>
+  readonly data: DataPlacement
   readonly failedStarts: FailedStarts
   readonly reports: AwaitedReports
   readonly clock: Clock
@@ -29,8 +31,9 @@ export class Placement {
   }
 
   /** Counts the instances of a service that fit into the hosts' memory (see `Scheduler.countFitting`). */
-  countFitting({ id, effective }: ServiceDefinition): number {
-    const candidates = this.#candidates()
+  countFitting(definition: ServiceDefinition): number {
+    const { id, effective } = definition
+    const candidates = this.#candidates(definition)
     let count = 0
     for (const follower of this.#options.followers.values()) {
       const fitting = Math.floor(follower.host.capacity().memMb / effective.mem)
@@ -39,6 +42,16 @@ export class Placement {
       else if (follower.contact !== 'given-up') count += follower.mirror.requested(id)
     }
     return Math.max(1, count)
+  }
+
+  /** Chooses the host of a new data directory. An earlier choice stays, unless that host is unavailable or has failed. */
+  chooseDataHost(definition: ServiceDefinition, planned: string | undefined): string {
+    const followers = this.#available()
+    const earlier = followers.find(({ host }) => host.hostId === planned)
+    const isKept = earlier !== undefined && !this.#isAvoided(definition.id, earlier)
+    const chosen = isKept ? earlier : this.#choose(followers, definition, 1)[0]?.follower
+    if (chosen === undefined) throw noHost()
+    return chosen.host.hostId
   }
 
   /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
@@ -81,6 +94,8 @@ export class Placement {
           { err: outcome.reason, serviceId: definition.id, hostId: place.follower.host.hostId },
           'cannot start a service on a host; trying another host',
         )
+        if (hasData(definition))
+          this.#options.failedStarts.note(definition.id, place.follower.host.hostId, this.#options.clock.nowMs())
         refusal = outcome.reason
         refusing.add(place.follower)
         missing += place.share
@@ -99,11 +114,19 @@ export class Placement {
   /** A `single-instance` service that a host may have started already is requested from that host again. */
   #candidatesFor(definition: ServiceDefinition): readonly HostFollower[] {
     const asked = [...this.#options.followers.values()].find(one => one.isReachable && mayRunSingle(one, definition))
-    return asked === undefined ? this.#candidates() : [asked]
+    const hostId = this.#options.data.hostOf(definition)
+    return asked === undefined || hostId !== undefined ? this.#candidates(definition) : [asked]
+  }
+
+  /** Returns the hosts that may get new instances of a service. The host of a data directory does, even if it drains. */
+  #candidates(definition: ServiceDefinition): readonly HostFollower[] {
+    const hostId = this.#options.data.hostOf(definition)
+    if (hostId === undefined) return this.#available()
+    return [...this.#options.followers.values()].filter(one => one.isReachable && one.host.hostId === hostId)
   }
 
   /** Returns the reachable hosts. Draining hosts are included only if there are no others. */
-  #candidates(): readonly HostFollower[] {
+  #available(): readonly HostFollower[] {
     const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
     const staying = reachable.filter(follower => !follower.drains)
     return staying.length > 0 ? staying : reachable
@@ -138,7 +161,7 @@ export class Placement {
   /** Returns the hosts to which instances may move. One that is too large for its present host may move to any. */
   #alternatives(from: HostFollower, id: ServiceId): readonly HostFollower[] {
     const definition = from.mirror.find(id)?.definition
-    const others = this.#candidates().filter(follower => follower !== from)
+    const others = (definition ? this.#candidates(definition) : this.#available()).filter(follower => follower !== from)
     if (definition === undefined || !this.#mustFit(definition, 0)) return others
     const { mem } = definition.effective
     if (mem > from.host.capacity().memMb) return others

@@ -1,9 +1,12 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
+import { dirname, join } from 'node:path'
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
+  DataRecords,
+  HostData,
   HostDeparture,
   HostKeeper,
   keepMembers,
@@ -32,6 +35,7 @@ import {
   startRpcServer,
 } from '@waiter/protocol'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import { DATA_FOLDER } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -82,7 +86,10 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const drains = (): boolean => departure.drains
   const capacity = readMachineSize()
-  const hostParts: HostParts = { forwarder, startSteps: [] }
+  const dataRecords = new DataRecords(store, log)
+  const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
+  const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
+  const hostParts: HostParts = { forwarder, startSteps: [hostData] }
   const keeper = new HostKeeper({
     hostId,
     capacity,
@@ -92,7 +99,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
-      beginSession({ message, member, store, keeper, capacity, auth, drains, hostParts, log }, term, signal),
+      beginSession(
+        { message, member, store, keeper, capacity, auth, drains, hostParts, dataRecords, log },
+        term,
+        signal,
+      ),
     onChange: session => parent.tell({ kind: 'leadership', leads: session !== undefined }),
     log,
   })
@@ -141,6 +152,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       announcer.stop()
       stopFormatWatch()
       departure.stop()
+      hostData.stop()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
       const session = await leadership.freeze()
       const instanceGraceMs = Math.max(graceMs, STOP_GRACE_MS_MIN)
@@ -155,6 +167,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       await keeper.release()
       session?.halt()
       await session?.ended()
+      dataRecords.stop()
       await tokenStore?.close()
       await member.close()
       calls.close()
@@ -197,6 +210,7 @@ interface SessionParts {
   readonly store: KeyValueStore
   readonly keeper: HostKeeper
   readonly hostParts: HostParts
+  readonly dataRecords: DataRecords
   /** The capacity of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
@@ -215,6 +229,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   // Confirm with a linearizable read that this node is still the leader. If another node has been elected since, this
   // one must not open the scheduler.
   await member.store.node.read({ signal })
+  const dataRecords = await parts.dataRecords.openForLeader(term)
   await keeper.release()
   const hostScheduler = await openHostScheduler(message, log, parts.hostParts, { term })
   const { hostId } = message.host
@@ -224,6 +239,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     term,
     auth,
     limits: toContactLimits(settings),
+    dataRecords,
     drains,
     moveMsMax: settings['scheduler-config'].hosts['move-timeout-ms'],
     log,

@@ -1,0 +1,207 @@
+import { WaiterError } from '@waiter/base'
+import type { MembersView } from '@waiter/protocol'
+import { type DataRecord, dataKeyOf, dataPathOf, findParameter, listed, usesDataOf } from '@waiter/services'
+import { z } from 'zod'
+import { type ApiCall, type ApiParts, mayManage, requireAdministrator } from '../api-context.ts'
+import { clusterOf } from '../cluster/cluster-routes.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, flag, text } from '../contract/query.ts'
+import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
+
+const PATH = '/data-directories'
+const TARGET = {
+  token: text('The token, which may be deleted.'),
+  owner: text('The owner of the directory. It is needed if several owners have had this token name.'),
+}
+
+const directorySchema = z.strictObject({
+  token: z.string(),
+  owner: z.string(),
+  'run-as-user': z.string(),
+  state: z.enum(['in-use', 'unused', 'removing', 'forgotten']),
+  host: z.string(),
+  nodes: z.array(z.string()),
+  'host-contact': z.enum(['up', 'lost', 'given-up', 'left', 'unknown']),
+  path: z.string(),
+  'created-at': z.string(),
+})
+type Directory = z.infer<typeof directorySchema>
+
+/** Registers `/data-directories`. The handlers change only records; hosts and the leader act on those. */
+export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
+  endpoints.add(
+    {
+      method: 'get',
+      path: PATH,
+      summary: 'List data directories, including those of deleted tokens',
+      description: 'Users see their own directories, and administrators see all.',
+      tag: 'tokens',
+      access: 'user',
+      query: { token: text('Only the directories of this token.') },
+      answers: { 200: { description: 'The directories, by token and owner.', json: z.array(directorySchema) } },
+    },
+    async ({ call, query: { token } }) => {
+      const [stored, view] = await Promise.all([listVisible(call, parts, token), clusterOf(parts).members()])
+      const rows = stored.map(({ record }) => render(parts, record, view))
+      return call.json(rows.sort((a, b) => a.token.localeCompare(b.token) || a.owner.localeCompare(b.owner)))
+    },
+  )
+  endpoints.add(
+    {
+      method: 'delete',
+      path: PATH,
+      summary: 'Delete a data directory with its content',
+      description:
+        'The host deletes the files as soon as it can, and the directory is listed as `removing` until then. If the host ' +
+        'is not in the cluster, only the record is deleted, and the state is `forgotten`.',
+      tag: 'tokens',
+      access: 'hand-over',
+      query: {
+        ...TARGET,
+        'in-use': flag('Also if the token uses it. Its instances stop, and the next one starts empty.'),
+      },
+      answers: { 200: { description: 'The removal has begun.', json: directorySchema } },
+    },
+    async ({ call, query }) => call.json(await remove(call, parts, query)),
+  )
+  endpoints.add(
+    {
+      method: 'post',
+      path: PATH,
+      summary: 'Record that a data directory has been copied to another host, or given to another user',
+      description: 'No file is copied or changed. Instances on the former host stop.',
+      tag: 'tokens',
+      access: 'administrator',
+      query: {
+        ...TARGET,
+        node: text('A node or the id of the host that has the directory now.'),
+        'run-as-user': text('The user whose services get the directory from now on.'),
+      },
+      answers: { 200: { description: 'The changed directory.', json: directorySchema } },
+    },
+    async ({ call, query }) => call.json(await assign(call, parts, query)),
+  )
+}
+
+interface Target {
+  readonly token: string | undefined
+  readonly owner: string | undefined
+}
+
+async function remove(
+  call: ApiCall,
+  parts: ApiParts,
+  query: Target & { readonly 'in-use': boolean },
+): Promise<Directory> {
+  const stored = await findOne(call, parts, query)
+  const { record } = stored
+  const { token, owner, host, name } = record
+  if (
+    !query['in-use'] &&
+    record.state !== 'removing' &&
+    usesDataOf((await parts.tokenService.read(token)).record, owner)
+  )
+    throw new WaiterError(
+      `${token} uses its data directory. Delete the token first, or use --in-use (in-use=true) to let it start empty.`,
+      { code: 'WTR_DATA_IN_USE', status: 409, details: { token } },
+    )
+  const view = await clusterOf(parts).members()
+  const hasLeft = contactOf(host, view) === 'left'
+  const removing: DataRecord = { ...record, state: 'removing' }
+  await replace(parts, stored, hasLeft ? undefined : removing)
+  parts.options.log.warn({ token, owner, host, name, user: call.env.requester }, 'a user removes a data directory')
+  return { ...render(parts, removing, view), ...(hasLeft && { state: 'forgotten' }) }
+}
+
+async function assign(
+  call: ApiCall,
+  parts: ApiParts,
+  query: Target & { readonly node: string | undefined; readonly 'run-as-user': string | undefined },
+): Promise<Directory> {
+  requireAdministrator(call, parts)
+  const { node, 'run-as-user': user } = query
+  if (node === undefined && user === undefined)
+    throw badRequest('Name the node that has the directory now (--node), or its new user (--run-as-user).')
+  if (user !== undefined && (user === '*' || findParameter('run-as-user')?.check(user, 'run-as-user') !== undefined))
+    throw badRequest('run-as-user must be the name of one user.')
+  const stored = await findOne(call, parts, query)
+  const { record } = stored
+  if (record.state === 'removing') throw changed(`The data directory of ${record.token} is being removed.`)
+  const view = await clusterOf(parts).members()
+  const host = node === undefined ? record.host : findHost(node, view)
+  const path = host === record.host ? record.path : undefined
+  const assigned: DataRecord = { ...record, host, path, user: user ?? record.user }
+  await replace(parts, stored, assigned)
+  const facts = { token: record.token, host, runAsUser: assigned.user, user: call.env.requester }
+  parts.options.log.warn(facts, 'an administrator assigned a data directory')
+  return render(parts, assigned, view)
+}
+
+async function listVisible(
+  call: ApiCall,
+  parts: ApiParts,
+  token: string | undefined,
+): Promise<readonly StoredDataRecord[]> {
+  const all = await listDataRecords(parts.options.store)
+  return all.filter(({ record }) => (!token || record.token === token) && mayManage(call, parts, record.owner))
+}
+
+async function findOne(call: ApiCall, parts: ApiParts, { token, owner }: Target): Promise<StoredDataRecord> {
+  if (!token) throw badRequest('The query parameter token must name a token')
+  if (owner && !mayManage(call, parts, owner))
+    throw new WaiterError('Only its owner may remove a data directory', { code: 'WTR_FORBIDDEN', status: 403 })
+  const found = (await listVisible(call, parts, token)).filter(({ record }) => !owner || record.owner === owner)
+  const [only] = found
+  if (only === undefined)
+    throw new WaiterError(`${token} has no data directory that you may change. See: waiter data list`, {
+      code: 'WTR_NO_SUCH_DATA',
+      status: 404,
+      details: { token },
+    })
+  if (found.length === 1) return only
+  const owners = listed(found.map(({ record }) => record.owner))
+  throw badRequest(`Several owners have a data directory for ${token}: ${owners}. Choose one with --owner (owner=).`)
+}
+
+async function replace(
+  { options }: ApiParts,
+  { record, version }: StoredDataRecord,
+  next: DataRecord | undefined,
+): Promise<void> {
+  const outcome = await options.store.compareAndSet(dataKeyOf(record), version, next && JSON.stringify(next))
+  if (outcome.kind !== 'written') throw changed(`The data directory of ${record.token} has just changed. Try again.`)
+}
+
+function changed(message: string): WaiterError {
+  return new WaiterError(message, { code: 'WTR_CONTENDED', status: 409 })
+}
+
+function findHost(name: string, { members }: MembersView): string {
+  const hostId = members.find(member => member.nodeId === name || member.hostId === name)?.hostId
+  if (hostId) return hostId
+  throw badRequest(
+    `No control node or host has that name. Choose one of: ${listed(members.map(({ nodeId }) => nodeId))}.`,
+  )
+}
+
+/** A host has left only if the host of every member is known. Only the leader knows the contact of the others. */
+function contactOf(hostId: string, { members, hosts }: MembersView): Directory['host-contact'] {
+  if (members.length > 0 && members.every(member => member.hostId !== '' && member.hostId !== hostId)) return 'left'
+  return (hosts.find(host => host.hostId === hostId)?.contact ?? 'unknown') as Directory['host-contact']
+}
+
+function render({ tokens }: ApiParts, record: DataRecord, view: MembersView): Directory {
+  const { token, owner, host } = record
+  const use = usesDataOf(tokens.find(token)?.record, owner) ? 'in-use' : 'unused'
+  return {
+    token,
+    owner,
+    'run-as-user': record.user,
+    state: record.state === 'removing' ? 'removing' : use,
+    host,
+    nodes: view.members.filter(member => member.hostId === host).map(member => member.nodeId),
+    'host-contact': contactOf(host, view),
+    path: dataPathOf(record),
+    'created-at': new Date(record['created-at']).toISOString(),
+  }
+}

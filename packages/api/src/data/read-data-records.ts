@@ -1,0 +1,25 @@
+import { type DataRecord, dataKeyOf, parseDataRecord, type PrivateIdentity, STORE_PREFIXES } from '@waiter/services'
+import type { KeyValueStore, Version } from '@waiter/store/port'
+
+export interface StoredDataRecord {
+  readonly record: DataRecord
+  readonly version: Version
+}
+
+/** Reads the records of all data directories. */
+export async function listDataRecords(store: KeyValueStore): Promise<readonly StoredDataRecord[]> {
+  const found: StoredDataRecord[] = []
+  for await (const { value, version } of store.list(STORE_PREFIXES.dataDirectories))
+    found.push({ record: parseDataRecord(value), version })
+  return found
+}
+
+/** Reads the record of a token's directory, if that directory may contain data. */
+export async function readCreatedData(
+  store: KeyValueStore,
+  identity: PrivateIdentity,
+): Promise<DataRecord | undefined> {
+  const entry = await store.get(dataKeyOf(identity))
+  const record = entry && parseDataRecord(entry.value)
+  return record?.state === 'created' ? record : undefined
+}

@@ -1,0 +1,114 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { cliError, EXIT } from '../errors.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+import { printable } from '../output/printable.ts'
+import { renderTable } from '../output/table.ts'
+import { ask, type DataDirectory } from '../status/status-api.ts'
+import { onlyCluster } from './cluster.ts'
+import { confirmEach } from './confirm.ts'
+
+/** How often `waiter data remove` checks whether the host has finished. */
+const POLL_MS = 100
+const HEADINGS = ['Cluster', 'Token', 'Owner', 'State', 'Host', 'Path']
+
+/** `waiter data list [TOKEN]` */
+export async function listData(
+  context: CommandContext,
+  token: string | undefined,
+  options: FormatOptions,
+): Promise<number> {
+  const format = formatOf(options)
+  const { io } = context
+  const { answers, hasFailed } = await askAll(context, api => ask(api, 'GET /data-directories', { token }))
+  const rows = answers.flatMap(({ api, value }) =>
+    value.map(one => [api.cluster.name, one.token, one.owner, one.state, describeHost(one), one.path]),
+  )
+  if (format !== 'text')
+    await print(
+      io,
+      { clusters: Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value])) },
+      format,
+    )
+  else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
+  else io.err('There is no data directory. A token with data-directory: true gets one at its first start.')
+  return hasFailed ? EXIT.failed : EXIT.ok
+}
+
+export interface RemoveOptions {
+  readonly owner?: string
+  readonly inUse?: boolean
+  readonly yes?: boolean
+  readonly timeout: number
+}
+
+/** `waiter data remove TOKEN`: deletes a directory, and waits until its host has done so. */
+export async function removeData(context: CommandContext, token: string, options: RemoveOptions): Promise<number> {
+  const { io } = context
+  const api = onlyCluster(context)
+  if (io.isInteractive && options.yes !== true) {
+    const confirmed = await confirmEach(io, [token], () =>
+      printable(`Delete all data of ${token}? This cannot be undone.`),
+    )
+    if (confirmed?.length !== 1) throw cliError('notDone', 'Nothing was removed.')
+  }
+  const query = { token, owner: options.owner, 'in-use': options.inUse ? 'true' : undefined }
+  const directory = await ask(api, 'DELETE /data-directories', query)
+  const { host, path, state } = directory
+  if (state === 'forgotten') {
+    io.out(
+      printable(
+        `Removed the record of ${token}'s data. The host ${host} is not in the cluster, so delete ${path} there yourself.`,
+      ),
+    )
+    return EXIT.ok
+  }
+  if (!(await waitUntilRemoved(api, directory, options.timeout)))
+    throw cliError(
+      'notDone',
+      `${describeHost(directory)} has not deleted ${path} yet, and does so as soon as it can. If that host never comes ` +
+        'back, remove it with waiter cluster leave --force, and repeat this command.',
+    )
+  io.out(printable(`Successfully removed the data of ${token}.`))
+  return EXIT.ok
+}
+
+async function waitUntilRemoved(
+  api: WaiterApi,
+  { token, owner }: DataDirectory,
+  timeoutSecs: number,
+): Promise<boolean> {
+  const giveUpAtMs = performance.now() + timeoutSecs * 1_000
+  for (;;) {
+    const listed = await ask(api, 'GET /data-directories', { token })
+    const pending = listed.find(one => one.owner === owner && one.state === 'removing')
+    if (pending === undefined) return true
+    if (performance.now() >= giveUpAtMs || pending['host-contact'] === 'given-up') return false
+    await delay(POLL_MS)
+  }
+}
+
+export interface AssignOptions {
+  readonly owner?: string
+  readonly node?: string
+  readonly runAsUser?: string
+}
+
+/** `waiter data assign TOKEN`: tells Waiter where a directory is, or whose it is. */
+export async function assignData(context: CommandContext, token: string, options: AssignOptions): Promise<number> {
+  const { owner, node, runAsUser } = options
+  if (node === undefined && runAsUser === undefined)
+    throw cliError('usage', 'give --node NODE, --run-as-user USER, or both')
+  const query = { token, owner, node, 'run-as-user': runAsUser }
+  const directory = await ask(onlyCluster(context), 'POST /data-directories', query)
+  const place = `${directory.path} on ${describeHost(directory)}`
+  context.io.out(printable(`${token} uses ${place}, as ${directory['run-as-user']}. No file was copied or changed.`))
+  return EXIT.ok
+}
+
+/** Names a host by its first node, and says if it is unavailable. */
+function describeHost({ host, nodes, 'host-contact': contact }: DataDirectory): string {
+  const name = nodes[0] ?? host
+  if (contact === 'left') return `${name} (not in the cluster)`
+  return contact === 'lost' || contact === 'given-up' ? `${name} (unreachable)` : name
+}

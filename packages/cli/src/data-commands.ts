@@ -1,0 +1,47 @@
+import type { Command } from 'commander'
+import { type AddCommand, seconds, withFormats } from './add-command.ts'
+import { withExamples } from './help/format-help.ts'
+
+/** The default time that `waiter data remove` waits for the host. */
+const REMOVE_S = 60
+const OWNER = ['--owner <user>', 'the owner of the directory, if the token name has had several'] as const
+
+const load = () => import('./commands/data.ts')
+
+/** Adds `waiter data`. @returns its subcommands */
+export function addDataCommands(program: Command, add: AddCommand): readonly Command[] {
+  const data = withExamples(
+    program.command('data').description('list, remove and move the data directories of tokens'),
+    ['data list', 'show the host and path of each directory'],
+    ['data remove shop', 'delete the data of the deleted token shop'],
+    ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
+  )
+  withFormats(
+    add(
+      'list [token]',
+      'list data directories, including those of deleted tokens',
+      async (context, token, options) => (await load()).listData(context, token, options),
+      data,
+    ),
+  )
+  add(
+    'remove <token>',
+    'delete a data directory with its content',
+    async (context, token, options) => (await load()).removeData(context, token, options),
+    data,
+  )
+    .option(...OWNER)
+    .option('--in-use', 'also if the token uses it: its instances stop, and the next one starts empty')
+    .option('-y, --yes', 'do not ask for confirmation on a terminal')
+    .option('--timeout <seconds>', 'how long to wait until the host has deleted it', seconds(0), REMOVE_S)
+  add(
+    'assign <token>',
+    'record that you have copied a directory to another host, or changed its user',
+    async (context, token, options) => (await load()).assignData(context, token, options),
+    data,
+  )
+    .option(...OWNER)
+    .option('--node <node>', 'a node of the host that has the directory now')
+    .option('--run-as-user <user>', 'the user whose services get the directory from now on')
+  return data.commands
+}

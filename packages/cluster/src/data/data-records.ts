@@ -1,0 +1,122 @@
+import { randomBytes } from 'node:crypto'
+import type { Logger, Term } from '@waiter/base'
+import type { DataRecordSource } from '@waiter/schedulers'
+import {
+  type DataClaim,
+  dataKeyOf,
+  type DataProblem,
+  type DataRecord,
+  decideDataClaim,
+  nameDataDirectory,
+  parseDataRecord,
+  type PrivateIdentity,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
+import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
+
+const PREFIX = STORE_PREFIXES.dataDirectories
+const UNIQUE_BYTES = 6
+
+/** A control process's access to the records of all data directories. It caches them, and writes by compare-and-set. */
+export class DataRecords {
+  readonly #store: KeyValueStore
+  readonly #mirror: StoreMirror<DataRecord>
+  readonly #listeners = new Set<() => void>()
+
+  constructor(store: KeyValueStore, log: Logger) {
+    this.#store = store
+    const onChange = (): void => {
+      for (const listener of this.#listeners) listener()
+    }
+    this.#mirror = new StoreMirror({ store, prefix: PREFIX, parse: parseDataRecord, onChange, log })
+    void this.#mirror.run()
+  }
+
+  stop(): void {
+    this.#mirror.stop()
+  }
+
+  /** Calls the listener after each change of a cached record. @returns a function that unsubscribes */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Returns the cached records, which may be behind the store. */
+  all(): readonly DataRecord[] {
+    return Array.from(this.#mirror.entries(), ([, record]) => record)
+  }
+
+  /** Returns a cached record, which may be behind the store. */
+  find(identity: PrivateIdentity): DataRecord | undefined {
+    return this.#mirror.find(nameOf(identity))
+  }
+
+  /** Reads the current record. This needs a quorum. */
+  async read(identity: PrivateIdentity): Promise<DataRecord | undefined> {
+    const entry = await this.#store.get(dataKeyOf(identity))
+    if (entry === undefined) return undefined
+    this.#mirror.learn(nameOf(identity), entry.value, entry.version)
+    return parseDataRecord(entry.value)
+  }
+
+  /** Replaces or deletes a record. `change` is called again after a conflicting write. @returns the stored result */
+  async update(
+    identity: PrivateIdentity,
+    change: (record: DataRecord | undefined) => DataRecord | undefined,
+  ): Promise<DataRecord | undefined> {
+    let result: DataRecord | undefined
+    await updateRecord({
+      store: this.#store,
+      mirror: this.#mirror,
+      prefix: PREFIX,
+      name: nameOf(identity),
+      update: stored => {
+        result = change(stored === undefined ? undefined : parseDataRecord(stored))
+        return result && JSON.stringify(result)
+      },
+      busy: { code: 'WTR_CONTENDED', message: `The record of the data directory of ${identity.token} keeps changing.` },
+    })
+    return result
+  }
+
+  /** Brings the cache up to date, as a new leader must, and returns the records as its scheduler needs them. */
+  async openForLeader(term: Term): Promise<DataRecordSource> {
+    for await (const { key, value, version } of this.#store.list(PREFIX)) {
+      try {
+        this.#mirror.learn(key.slice(PREFIX.length), value, version)
+      } catch {
+        // The watch logs an unreadable record. It must not keep this node from leading.
+      }
+    }
+    return {
+      fence: { term },
+      find: claim => this.find(claim),
+      claim: (claim, chooseHost) => this.#claim(claim, chooseHost),
+      onChange: listener => this.onChange(listener),
+    }
+  }
+
+  async #claim(
+    claim: DataClaim,
+    chooseHost: (planned: string | undefined) => string,
+  ): Promise<DataProblem | undefined> {
+    const entry = await this.#store.get(STORE_PREFIXES.tokens + claim.token)
+    const token = entry && (JSON.parse(entry.value) as TokenRecord)
+    const countDirectories = (): number => this.all().filter(({ owner }) => owner === claim.owner).length
+    let problem: DataProblem | undefined
+    await this.update(claim, record => {
+      const decision = decideDataClaim({ claim, record, token, countDirectories, chooseHost })
+      problem = decision.kind === 'refused' ? decision.problem : undefined
+      if (decision.kind !== 'plan') return record
+      const name = nameDataDirectory(claim.token, randomBytes(UNIQUE_BYTES).toString('hex'))
+      return { ...claim, state: 'planned', host: decision.host, name, 'created-at': Date.now() }
+    })
+    return problem
+  }
+}
+
+function nameOf(identity: PrivateIdentity): string {
+  return dataKeyOf(identity).slice(PREFIX.length)
+}

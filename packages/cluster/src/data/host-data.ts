@@ -1,0 +1,152 @@
+import { join } from 'node:path'
+import { type CancelTimer, type Clock, type Logger, WaiterError } from '@waiter/base'
+import { dataUnavailable, schedulerError } from '@waiter/schedulers'
+import {
+  DATA_PROBLEMS,
+  type DataClaim,
+  dataClaimOf,
+  type DataRecord,
+  findDataProblem,
+  type ServiceDefinition,
+} from '@waiter/services'
+import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
+import type { DataRecords } from './data-records.ts'
+
+/** The delay before a failed removal is repeated. */
+const RETRY_MS = 5_000
+
+export interface HostDataOptions {
+  readonly hostId: string
+  /** The absolute path of the folder that contains this host's data directories. */
+  readonly folder: string
+  readonly records: DataRecords
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/**
+ * Manages the data directories on this host. As a start step of the process scheduler, it gives a service its directory
+ * only if the record names this host, whatever the leader has ordered. It also carries out removals.
+ */
+export class HostData {
+  readonly #options: HostDataOptions
+  readonly #unsubscribe: () => void
+  #isRemoving = false
+  #isStopped = false
+  #cancelRetry: CancelTimer | undefined
+
+  constructor(options: HostDataOptions) {
+    this.#options = options
+    this.#unsubscribe = options.records.onChange(() => void this.#removeAll())
+    void this.#removeAll()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#unsubscribe()
+    this.#cancelRetry?.()
+  }
+
+  appliesTo({ core }: ServiceDefinition): boolean {
+    return core['data-directory'] === true
+  }
+
+  /** @throws WaiterError WTR_DATA_UNAVAILABLE if somebody must act, or a retryable error */
+  async prepare(start: {
+    readonly definition: ServiceDefinition
+    readonly identity: Account | null
+  }): Promise<{ readonly environment: Readonly<Record<string, string>> }> {
+    const { definition, identity: account } = start
+    const claim = dataClaimOf(definition)
+    if (claim === undefined) throw notAssigned(definition.id)
+    const record = this.#requireOwn(await this.#read(claim), claim)
+    const path = join(this.#options.folder, record.name)
+    try {
+      if (record.state === 'planned') await createDirectory(path, account)
+      else await this.#checkDirectory(record, path, account)
+    } catch (error) {
+      if (error instanceof WaiterError) throw error
+      const problem = `Cannot prepare the data directory ${path}: ${(error as NodeJS.ErrnoException).code}.`
+      throw schedulerError('WTR_START_FAILED', `${problem} Check the free space and permissions of that disk.`, error)
+    }
+    if (record.state === 'planned' || record.path !== path) await this.#confirm(record, claim, path)
+    return { environment: { WAITER_DATA: path } }
+  }
+
+  /** Falls back to the cache without a quorum, so that a crashed instance restarts while the cluster has no leader. */
+  async #read(claim: DataClaim): Promise<DataRecord | undefined> {
+    const { records } = this.#options
+    try {
+      return await records.read(claim)
+    } catch (error) {
+      const cached = records.find(claim)
+      if (cached?.state !== 'created') throw error
+      return cached
+    }
+  }
+
+  #requireOwn(record: DataRecord | undefined, claim: DataClaim): DataRecord {
+    if (record?.host !== this.#options.hostId || record.state === 'removing') throw notAssigned(claim.token)
+    const problem = findDataProblem(record, claim)
+    if (problem !== undefined) throw dataUnavailable(problem)
+    return record
+  }
+
+  async #checkDirectory(record: DataRecord, path: string, account: Account | null): Promise<void> {
+    const uid = await findDirectoryOwner(path)
+    if (uid === undefined) throw dataUnavailable(DATA_PROBLEMS.missing(record, path))
+    if (account === null) return
+    if (uid !== account.uid)
+      throw dataUnavailable(DATA_PROBLEMS.foreignFiles(record, path, `${account.uid}:${account.gid}`))
+    await openFolder(this.#options.folder)
+  }
+
+  /** Records that the directory exists. No instance may write to it before, because the leader could still move it. */
+  async #confirm({ name, host }: DataRecord, claim: DataClaim, path: string): Promise<void> {
+    const isSame = (record: DataRecord | undefined): record is DataRecord =>
+      record?.name === name && record.host === host && record.state !== 'removing'
+    const stored = await this.#options.records.update(claim, record =>
+      isSame(record) ? { ...record, state: 'created', path } : record,
+    )
+    if (!isSame(stored)) throw notAssigned(claim.token)
+  }
+
+  /** Removes this host's directories that are marked for removal, one at a time. */
+  async #removeAll(): Promise<void> {
+    const { records, hostId, clock, log } = this.#options
+    if (this.#isRemoving || this.#isStopped) return
+    this.#isRemoving = true
+    this.#cancelRetry?.()
+    const findDue = (): readonly DataRecord[] =>
+      records.all().filter(({ state, host }) => state === 'removing' && host === hostId)
+    const tried = new Set<string>()
+    const findNext = (): DataRecord | undefined => findDue().find(({ name }) => !tried.has(name))
+    for (let record = findNext(); record !== undefined && !this.#isStopped; record = findNext()) {
+      const { token, name } = record
+      tried.add(name)
+      await this.#remove(record).catch(error =>
+        log.warn({ err: error, token, name }, 'cannot remove a data directory; retrying'),
+      )
+    }
+    this.#isRemoving = false
+    if (!this.#isStopped && findDue().length > 0)
+      this.#cancelRetry = clock.schedule(RETRY_MS, () => void this.#removeAll())
+  }
+
+  async #remove(cached: DataRecord): Promise<void> {
+    const { records, folder, hostId, log } = this.#options
+    const { token, owner, name } = cached
+    const isDue = (record: DataRecord | undefined): boolean =>
+      record?.name === name && record.state === 'removing' && record.host === hostId
+    // The cache of a node that replays its log shows old states, so confirm the order before deleting anything.
+    if (!isDue(await records.read(cached))) return
+    await deleteDirectory(join(folder, name))
+    await records.update(cached, record => (isDue(record) ? undefined : record))
+    log.info({ token, owner, name }, 'removed a data directory')
+  }
+}
+
+/** The leader corrects this state by itself, by stopping the service on this host. */
+function notAssigned(token: string): WaiterError {
+  return schedulerError('WTR_START_FAILED', `The data directory of ${token} is not assigned to this host.`)
+}

@@ -1,0 +1,77 @@
+// The reasons why a service cannot get its data directory, each with the command that resolves it.
+import type { PrivateIdentity } from '../description/private-service.ts'
+import { type DataRecord, dataPathOf } from './data-record.ts'
+
+/** The limit on the data directories of one owner. It is needed because they outlive their tokens. */
+export const DATA_DIRECTORIES_PER_OWNER_MAX = 1_000
+
+export interface DataProblem {
+  /** The code of the deployment error that requests get. */
+  readonly code: 'data-unavailable'
+  readonly message: string
+  readonly advice: string
+  /** Set if the problem ends without anybody's help, so requests should wait. */
+  readonly isPassing?: true
+}
+
+function problem(message: string, advice: string): DataProblem {
+  return { code: 'data-unavailable', message, advice }
+}
+
+function sayHowToMove(token: string): string {
+  return `To use a copy on another host: waiter data assign ${token} --node NODE.`
+}
+
+/** The texts of all problems. */
+export const DATA_PROBLEMS = {
+  hostUnreachable: ({ token, host }: DataRecord): DataProblem =>
+    problem(
+      `The data directory of ${token} is on the host ${host}, which is unreachable, so no instance starts elsewhere.`,
+      `Bring that host back (see: waiter data list). ${sayHowToMove(token)}`,
+    ),
+  hostLeft: ({ token, host }: DataRecord): DataProblem =>
+    problem(
+      `The data directory of ${token} is on the host ${host}, which is not in this cluster, so no instance starts.`,
+      `${sayHowToMove(token)} To start with an empty directory: waiter data remove ${token} --in-use.`,
+    ),
+  missing: (record: DataRecord, path: string): DataProblem =>
+    problem(
+      `The data directory of ${record.token} is missing on the host ${record.host}, so no instance starts.`,
+      `Restore ${path} from a backup. To start with an empty directory: waiter data remove ${record.token} --in-use.`,
+    ),
+  foreignFiles: ({ token, host }: DataRecord, path: string, account: string): DataProblem =>
+    problem(
+      `The data directory of ${token} does not belong to the account that runs the service.`,
+      `On the host ${host}, run: chown -R ${account} ${path}`,
+    ),
+  otherUser: ({ token, user }: DataRecord, wanted: string): DataProblem =>
+    problem(
+      `The data directory of ${token} belongs to the run-as-user ${user}, not to ${wanted}.`,
+      `Keep run-as-user ${user}, or let an administrator run: waiter data assign ${token} --run-as-user ${wanted}. ` +
+        `To delete the data instead: waiter data remove ${token} --in-use.`,
+    ),
+  removing: ({ token, host }: DataRecord): DataProblem => ({
+    isPassing: true,
+    ...problem(
+      `The data directory of ${token} is being removed from the host ${host}.`,
+      'Wait until that is done (see: waiter data list).',
+    ),
+  }),
+  notWanted: ({ token, owner }: PrivateIdentity): DataProblem =>
+    problem(
+      `This version of ${token} gets no data directory, because the token is deleted, does not belong to ${owner}, or asks for none.`,
+      'Use the current version of the token.',
+    ),
+  tooMany: ({ owner }: PrivateIdentity): DataProblem =>
+    problem(
+      `${owner} has ${DATA_DIRECTORIES_PER_OWNER_MAX} data directories, which is the limit.`,
+      'Remove those of deleted tokens: waiter data list, and waiter data remove TOKEN.',
+    ),
+} as const
+
+/** Tells a user that a directory stays although its token has let go of it, and how to remove it. */
+export function describeKeptData(record: DataRecord, asker: string): string {
+  const { token, owner, host } = record
+  const command = `waiter data remove ${token}${asker === owner ? '' : ` --owner ${owner}`}`
+  return `The data of ${token} is kept in ${dataPathOf(record)} on the host ${host}. To delete it: ${command}`
+}
