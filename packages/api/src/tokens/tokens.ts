@@ -18,6 +18,7 @@ import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
+import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
@@ -124,6 +125,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (!token.ok) throw tokenFailure(token.error)
       await requireKnownKeys(parts, token.value, body)
       await requireUsableRelease(parts, { requester: call.env.requester, token: token.value }, body)
+      await requireSameDataUser(call, parts, token.value, body)
+      const before = parts.tokens.find(token.value)?.record
       const decision = await tokenService.post({
         token: token.value,
         body,
@@ -133,7 +136,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
         requester: call.env.requester,
         nowMs: Date.now(),
       })
-      return call.json(decision.body, 200, {
+      const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
+      return call.json(withWarnings(decision.body, notices), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,
       })
@@ -151,25 +155,37 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description: 'It is deleted.',
-          json: z.strictObject({ delete: z.string(), 'hard-delete': z.boolean(), success: z.boolean() }),
+          json: z.strictObject({
+            delete: z.string(),
+            'hard-delete': z.boolean(),
+            success: z.boolean(),
+            warnings: z.array(z.string()).optional(),
+          }),
         },
       },
     },
     async call => {
       const conditions = conditionsOf(call)
+      const token = await requireName(call)
+      const { record: before } = await tokenService.read(token)
       const decision = await tokenService.delete({
-        token: await requireName(call),
+        token,
         isHardDelete: call.req.query('hard-delete') === 'true',
         ...conditions,
         requester: call.env.requester,
         nowMs: Date.now(),
       })
-      return call.json(decision.body, 200, {
+      const notices = await noticeKeptData(call, parts, token, { before, after: undefined })
+      return call.json(withWarnings(decision.body, notices), 200, {
         ...(conditions.ifMatch === undefined ? {} : { etag: decision.etag }),
         'x-waiter-operation-result': decision.operationResult,
       })
     },
   )
+}
+
+function withWarnings(body: object & { readonly warnings?: readonly string[] }, more: readonly string[]): object {
+  return more.length === 0 ? body : { ...body, warnings: [...(body.warnings ?? []), ...more] }
 }
 
 function conditionsOf(call: ApiCall): Preconditions {
