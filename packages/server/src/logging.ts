@@ -19,6 +19,8 @@ const REDACTED = [
   '*.clusterSecret',
   'clusterSecrets',
   '*.clusterSecrets',
+  'storeSecrets',
+  '*.storeSecrets',
   'password',
   '*.password',
   'authorization',

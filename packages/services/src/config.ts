@@ -41,6 +41,10 @@ export interface ServicesConfig {
   readonly defaultPlatform?: string | undefined
   /** The platforms other than Waiter's own hosts. */
   readonly remotePlatforms?: readonly string[]
+  /** The platform of a service that has an image and names no platform. */
+  readonly imagePlatform?: string | undefined
+  /** The platforms that cannot keep secrets. */
+  readonly platformsWithoutSecrets?: readonly string[]
   /** The user of all requests, if this Waiter has only one. */
   readonly oneUser?: string | undefined
 }

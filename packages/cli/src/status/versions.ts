@@ -4,6 +4,7 @@ import { type Copy, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { cliError, EXIT } from '../errors.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { type Change, computeChanges, hideValues, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
@@ -111,7 +112,26 @@ export async function restart(context: CommandContext, token: string, options: W
     return EXIT.ok
   }
   io.out(printable(`Successfully began to restart ${token}.`))
-  if (!wantsWait(options)) return EXIT.ok
+  return wantsWait(options) ? await waitForReplacement(io, { api, token, serviceIds, oldIds }, options) : EXIT.ok
+}
+
+/** The instances of a token that are being replaced. */
+interface Replacement {
+  readonly api: WaiterApi
+  readonly token: string
+  readonly oldIds: readonly string[]
+  /** The services in which the new instances start. Default: those of the old instances. */
+  readonly serviceIds?: readonly string[]
+}
+
+/** Waits until new instances have replaced the old ones. @throws WaiterError if they fail, or after the time-out */
+export async function waitForReplacement(
+  io: Io,
+  { api, token, oldIds, serviceIds }: Replacement,
+  options: WaitOptions,
+): Promise<number> {
+  const isReplacing = (serviceId: string): boolean =>
+    serviceIds?.includes(serviceId) ?? oldIds.some(id => id.startsWith(`${serviceId}.`))
   const tell = progressOf(io, token)
   let idlePolls = 0
   let knownFailures: ReadonlySet<unknown> | undefined
@@ -127,9 +147,7 @@ export async function restart(context: CommandContext, token: string, options: W
       io.out(printable(`${token} ${result}.`))
       return EXIT.ok
     }
-    const failures = events.filter(
-      event => event.kind === 'instance-failed' && serviceIds.includes(event['service-id']),
-    )
+    const failures = events.filter(event => event.kind === 'instance-failed' && isReplacing(event['service-id']))
     knownFailures ??= new Set(failures.map(event => event['instance-id']))
     const [, second] = failures.filter(event => !knownFailures?.has(event['instance-id']))
     if (second !== undefined || (status.state === 'failing' && status.instances === 0))

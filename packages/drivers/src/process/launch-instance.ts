@@ -191,6 +191,6 @@ function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceR
     message: null,
     stderrTail: '',
     logDirectory: allocation.directory,
-    extra: { 'shell-scheduler/working-directory': allocation.directory },
+    extra: { ...launch.additions.extra, 'shell-scheduler/working-directory': allocation.directory },
   }
 }

@@ -1,3 +1,4 @@
+import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from './accounts.ts'
 
@@ -14,6 +15,8 @@ export interface StartAdditions {
   readonly environment?: Readonly<Record<string, string>>
   /** The directory in which `cmd` starts. Default: the instance's own directory, which remains its HOME. */
   readonly workingDirectory?: string
+  /** Fields for the `extra` of the instances' records. Unlike the rest, they are stored and reported. */
+  readonly extra?: InstanceRecord['extra']
 }
 
 /**
@@ -36,7 +39,11 @@ export async function runStartSteps(steps: readonly StartStep[], start: PendingS
   let merged: StartAdditions = {}
   for (const step of steps) {
     const added = await step.prepare(start)
-    merged = { ...merged, ...added, environment: { ...merged.environment, ...added.environment } }
+    const [environment, extra] = [
+      { ...merged.environment, ...added.environment },
+      { ...merged.extra, ...added.extra },
+    ]
+    merged = { ...merged, ...added, environment, extra }
   }
   return merged
 }

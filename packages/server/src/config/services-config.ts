@@ -141,10 +141,23 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     platforms: listPlatforms(settings).map(([name]) => name),
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
     remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
+    imagePlatform: imagePlatformOf(settings),
+    platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
+      kind === 'mesos' || kind === 'marathon' ? [name] : [],
+    ),
     oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
     unsupportedHeaders: properties['unsupported-headers'].map(name => name.toLowerCase().replace(/^x-waiter-/, '')),
   })
+}
+
+/** Returns the platform for images: the configured one, else the default platform if it runs images, else the first that does. */
+function imagePlatformOf(settings: Settings): string | undefined {
+  const { 'image-platform': chosen, 'default-platform': usual } = settings['scheduler-config']
+  const names = listPlatforms(settings).flatMap(([name, { kind }]) =>
+    kind === 'kubernetes' || kind === 'mesos' ? [name] : [],
+  )
+  return chosen ?? names.find(name => name === usual) ?? names[0]
 }
 
 /** The user of all requests in one-user mode. */

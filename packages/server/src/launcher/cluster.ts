@@ -245,7 +245,8 @@ function contextOf(spec: HostSpec, nodeId: string, role: string): ChildContext {
   const { settings, logTarget, data, host } = spec
   const log =
     logTarget.kind === 'stderr' ? logTarget : { ...logTarget, path: join(data.paths.logs, `${nodeId}-${role}.log`) }
-  return { nodeId, host, settings, clusterSecrets: clusterSecretsOf(spec), log }
+  const clusterSecrets = clusterSecretsOf(spec)
+  return { nodeId, host, settings, clusterSecrets, storeSecrets: [...clusterSecrets, data.clusterSecret], log }
 }
 
 function requestLogFileOf({ settings, data }: ClusterSpec, nodeId: string, role: string): string {

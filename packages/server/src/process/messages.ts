@@ -24,6 +24,11 @@ export interface ChildContext {
   readonly settings: Settings
   /** The first secret creates cookies, proofs and passwords. All secrets are accepted. */
   readonly clusterSecrets: ClusterSecrets
+  /**
+   * The secrets that encrypt data in the store: `clusterSecrets`, and then the file `cluster-secret`. So data stays
+   * readable when passwords are configured for the first time.
+   */
+  readonly storeSecrets: ClusterSecrets
   readonly log: LogTarget
 }
 

@@ -11,6 +11,7 @@ import {
   descriptionKey,
   isLatestWithdrawn,
   isSettled,
+  keyWithoutSecrets,
   type RecordedVersion,
   type RolloutRecord,
   splitsTraffic,
@@ -170,6 +171,9 @@ function chooseFallback(record: RolloutRecord, written: RecordedVersion): Rollou
       ? undefined
       : { ...fallback, ...(usesFallback(record) && { supersededAtMs }) }
   if (outgoing.key === written.key || isLatestWithdrawn(record)) return kept
+  // A version that has only gained secrets inherits the role of fallback, so that going back does not lose them.
+  if (outgoing.token['secrets-id'] !== undefined && kept?.key === keyWithoutSecrets(outgoing.token))
+    return { ...outgoing, isGood: outgoing.isGood || kept.isGood, supersededAtMs }
   return outgoing.isGood || kept?.isGood !== true ? { ...outgoing, supersededAtMs } : kept
 }
 

@@ -48,7 +48,13 @@ export const PROBATION_MS = 600_000
 
 /** Hashes the parts of a token on which its service id depends. */
 export function descriptionKey(write: PreviousToken): string {
-  return md5(canonicalJson([pickParameters(write), write['service-mapping'] ?? null]))
+  const secretsId = write['secrets-id'] === undefined ? [] : [write['secrets-id']]
+  return md5(canonicalJson([pickParameters(write), write['service-mapping'] ?? null, ...secretsId]))
+}
+
+/** Returns the `descriptionKey` that a write would have if its token had no secrets. */
+export function keyWithoutSecrets({ 'secrets-id': _, ...write }: PreviousToken): string {
+  return descriptionKey(write)
 }
 
 export function splitsTraffic(write: PreviousToken): boolean {

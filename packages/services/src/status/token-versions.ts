@@ -2,7 +2,7 @@ import { err, ok, type Result, type ServiceId } from '@waiter/base'
 import { mayReadVersion, type TokenViewer } from '../access/version-access.ts'
 import type { Descriptor, DescriptorError } from '../request/descriptor.ts'
 import { type ResolveInput, resolveDescriptor } from '../request/resolve-descriptor.ts'
-import { descriptionKey, type RolloutRecord } from '../rollout/rollout-record.ts'
+import { descriptionKey, keyWithoutSecrets, type RolloutRecord } from '../rollout/rollout-record.ts'
 import type { PreviousToken, TokenError, TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { tokenError } from '../tokens/token-name.ts'
@@ -71,9 +71,13 @@ export function changesOf(record: PreviousToken): readonly string[] {
   if (previous === undefined) return []
   const [before, after] = [editableOf(previous), editableOf(record)]
   const isChanged = (key: string): boolean => canonicalJson(before[key] ?? null) !== canonicalJson(after[key] ?? null)
-  return Object.keys({ ...before, ...after })
-    .filter(isChanged)
-    .sort()
+  const secrets = record['secrets-id'] === previous['secrets-id'] ? [] : ['(secrets)']
+  return [
+    ...Object.keys({ ...before, ...after })
+      .filter(isChanged)
+      .sort(),
+    ...secrets,
+  ]
 }
 
 export interface RollbackInput {
@@ -119,8 +123,10 @@ function findLastGood(
   earlier: readonly PreviousToken[],
   rollout: RolloutRecord | undefined,
 ): PreviousToken | undefined {
-  const unwanted = new Set([descriptionKey(latest), ...(rollout?.withdrawn ?? []).map(({ key }) => key)])
-  return earlier.find(record => !unwanted.has(descriptionKey(record)))
+  // A rollback keeps the secrets, so versions that differ only in having them count as the same.
+  const withdrawn = (rollout?.withdrawn ?? []).map(({ key, write }) => (write ? keyWithoutSecrets(write) : key))
+  const unwanted = new Set([keyWithoutSecrets(latest), ...withdrawn])
+  return earlier.find(record => !unwanted.has(descriptionKey(record)) && !unwanted.has(keyWithoutSecrets(record)))
 }
 
 function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {

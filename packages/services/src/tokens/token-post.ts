@@ -8,6 +8,7 @@ import { PARAMETERS } from '../description/parameters.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
 import { pickParameters } from '../request/discover-service.ts'
+import { findSecretsProblems } from '../secrets/token-with-secrets.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { HostClaim } from './host-claims.ts'
 import { checkHostOwnership } from './host-ownership.ts'
@@ -105,6 +106,10 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ((edited as PreviousToken)['traffic-split']?.percent ?? 100) < 100
   )
     return err(tokenError(400, SPLIT_WITH_SINGLE_INSTANCE, { token: input.token }))
+  // Secrets stay with the token until it changes its owner.
+  const secretsId = owner === live?.owner ? live['secrets-id'] : undefined
+  const secretsProblems = secretsId === undefined ? [] : findSecretsProblems(edited as PreviousToken, config)
+  if (secretsProblems.length > 0) return err(tokenError(400, secretsProblems.join('\n'), { token: input.token }))
   // Check only a new token's name for conflicts with other host names. Writes in admin mode are exempt, because they
   // copy existing tokens.
   const conflict =
@@ -129,6 +134,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     'last-update-user': user,
     root: input.existing?.root ?? config.clusterName,
     ...system.value,
+    ...(secretsId === undefined ? {} : { 'secrets-id': secretsId }),
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))

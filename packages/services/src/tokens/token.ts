@@ -58,6 +58,11 @@ export interface TokenSystemMetadata {
   readonly 'last-update-user': string
   /** The name of the cluster that created the token; never changes. */
   readonly root: string
+  /**
+   * The id of the token's secrets, from its first secret on. Every write keeps it until the token is deleted or changes
+   * its owner. The API neither shows nor accepts it.
+   */
+  readonly 'secrets-id'?: string
 }
 
 /**

@@ -59,6 +59,8 @@ export interface RaftStoreOptions
 /** One member's handle on the replicated store. It also exposes the member's Raft node. */
 export interface RaftStore extends KeyValueStore, WriteSessions {
   readonly node: RaftNode<KeyValueResult>
+  /** Reads a value from this node's copy of the store. That needs no leader, but the value may be outdated. */
+  peek(key: Key): string | undefined
   /** Proposes a command that another member has forwarded. This node must be the leader. */
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   /**
@@ -117,6 +119,10 @@ class Member implements RaftStore {
   async get(key: Key): ReturnType<KeyValueStore['get']> {
     await this.#barrier(this.#parts.patienceMs)
     return this.#parts.machine.state.get(key)
+  }
+
+  peek(key: Key): string | undefined {
+    return this.#parts.machine.state.get(key)?.value
   }
 
   async compareAndSet(key: Key, expected: Version, value: string | undefined): Promise<Outcome> {
