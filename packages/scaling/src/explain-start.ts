@@ -88,9 +88,29 @@ function signalOfCode(instance: InstanceFacts): string | undefined {
   return hasExited(instance) ? SIGNALS[(instance.exitCode ?? 0) - SIGNAL_CODE_BASE] : undefined
 }
 
+/** The advice for a command that exited, by where its files come from. */
+const ADVICE = {
+  image: {
+    notFound: 'Check that the image has the programs that cmd names.',
+    exited: 'Read what it wrote. Check cmd, env and the files that the image expects.',
+  },
+  release: {
+    notFound: 'Check the names and paths in cmd. The program must be in the release, or installed on the host.',
+    exited:
+      'Read what it wrote, or run cmd by hand. If that works, it may miss variables or files: a release has no .env ' +
+      '(use env or waiter secrets), and nothing that .gitignore or .waiterignore lists.',
+  },
+  plain: {
+    notFound: 'Check the names and paths in cmd; its working directory is a new, empty one.',
+    exited:
+      'Read what it wrote, or run cmd by hand. If that works, it may miss files: its working directory is new and empty ' +
+      '(begin cmd with cd DIR), and so is HOME (set it in env).',
+  },
+} as const
+
 /** Explains a command that exited by itself. */
 function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition): StartCause | undefined {
-  const hasImage = effective.image !== undefined
+  const advice = ADVICE[effective.image !== undefined ? 'image' : effective.release !== undefined ? 'release' : 'plain']
   const { exitCode, findings, stderrTail } = instance
   const output = stderrTail || (findings?.stdoutTail ?? '')
   if (!hasExited(instance)) return undefined
@@ -110,9 +130,7 @@ function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition):
   if (exitCode === NOT_FOUND)
     return {
       text: 'The shell did not find the command (exit code 127).',
-      advice: hasImage
-        ? 'Check that the image has the programs that cmd names.'
-        : 'Check the names and paths in cmd; its working directory is a new, empty one.',
+      advice: advice.notFound,
       isCertain: true,
     }
   if (exitCode === NOT_EXECUTABLE)
@@ -130,10 +148,7 @@ function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition):
     }
   return {
     text: `The command exited with code ${exitCode}${durationOf(instance)}.`,
-    advice: hasImage
-      ? 'Read what it wrote. Check cmd, env and the files that the image expects.'
-      : 'Read what it wrote, or run cmd by hand. If that works, it may miss files: its working directory is new and empty ' +
-        '(begin cmd with cd DIR), and so is HOME (set it in env).',
+    advice: advice.exited,
     isCertain: isAtOnce(instance) && output.trim() !== '' && !MAY_PASS.test(output),
   }
 }

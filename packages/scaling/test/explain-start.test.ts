@@ -22,6 +22,14 @@ interface Row {
 
 const ROWS: readonly Row[] = [
   {
+    story: 'a program is missing in a release',
+    instance: { exitCode: 127 },
+    service: { release: `sha256:${'0'.repeat(64)}` },
+    text: 'The shell did not find the command (exit code 127).',
+    advice: /must be in the release/,
+    isCertain: true,
+  },
+  {
     story: 'killed for memory, with the numbers',
     instance: { exitCode: 137, findings: { memory: { usedMb: 511.6, limitMb: 384 } } },
     text: 'It was killed for memory: 512 of 384 MiB.',

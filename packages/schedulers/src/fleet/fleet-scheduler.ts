@@ -26,7 +26,7 @@ import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
 import { type FleetHost, HostFollower, type HostReport } from './host-follower.ts'
 import { judgeDraining } from './judge-draining.ts'
 import { countMissing, Placement } from './placement.ts'
-import { ServiceMover } from './service-mover.ts'
+import { isRefusing, ServiceMover } from './service-mover.ts'
 
 /** A new leader waits this long for the listings of all hosts. Then it proceeds without the missing ones. */
 const FIRST_WORD_MS_MAX = 1_000
@@ -318,7 +318,7 @@ export class FleetScheduler implements Scheduler {
         break
       case 'service':
         this.#view.publishService(event.definition.id)
-        if (event.noRoom !== undefined) this.#mover.noteRefusal(event.definition.id)
+        if (isRefusing(follower, event.definition.id)) this.#mover.noteRefusal(event.definition.id)
         break
       case 'service-removed':
         this.#view.removeFromHost(event.serviceId)
@@ -347,7 +347,7 @@ export class FleetScheduler implements Scheduler {
         continue
       }
       const service = mirror.find(id)
-      if (service?.noRoom !== undefined) this.#mover.noteRefusal(id)
+      if (isRefusing(follower, id)) this.#mover.noteRefusal(id)
       const newest = this.#view.definedAs(id)
       // The host may be deleting this service for an earlier leader (see `FleetView.removeFromHost`).
       if (newest === undefined && service?.requested === 0 && mirror.stopping(id) > 0)

@@ -220,9 +220,9 @@ export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
   return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }
 
-/** Whether another host might succeed. For example, it may have a user account that this host lacks. */
+/** Whether another host might succeed. For example, it may have the user account or the architecture that this host lacks. */
 function mayWorkElsewhere(error: unknown): error is WaiterError {
-  return error instanceof WaiterError && (error.retryable || error.code === 'WTR_NO_ACCOUNT')
+  return error instanceof WaiterError && (error.retryable || ['WTR_NO_ACCOUNT', 'WTR_UNFIT_HOST'].includes(error.code))
 }
 
 /** Whether the host may have started a `single-instance` service without having reported it. */

@@ -16,6 +16,14 @@ export interface ServiceMoverOptions extends FleetLimitOptions {
   readonly limit: FleetLimit
 }
 
+/** Whether a host cannot start instances that another host may: it has no capacity, or cannot get their release. */
+export function isRefusing(follower: HostFollower, id: ServiceId): boolean {
+  const service = follower.mirror.find(id)
+  if (service?.noRoom !== undefined) return true
+  const hasRelease = service?.definition.effective.release !== undefined
+  return hasRelease && service.startTrouble != null && countMissing(follower, id) > 0
+}
+
 /** Moves instances that fail to start on one host to another host. The service's requested count stays the same. */
 export class ServiceMover {
   readonly #options: ServiceMoverOptions
@@ -37,7 +45,7 @@ export class ServiceMover {
     if (failures >= FAILURES_BEFORE_MOVE) void this.#inTurn(serviceId, fence => this.#move(follower, serviceId, fence))
   }
 
-  /** Handles a host's report that it has no capacity for the missing instances of a service. */
+  /** Handles a host's report that it cannot start the missing instances of a service ({@link isRefusing}). */
   noteRefusal(id: ServiceId): void {
     if (this.#options.followers.size < 2 || this.#isStopped || this.#passing.has(id)) return
     const step = async (): Promise<void> => {
@@ -106,9 +114,7 @@ export class ServiceMover {
   }
 
   #findRefusing(id: ServiceId): HostFollower | undefined {
-    return [...this.#options.followers.values()].find(
-      ({ mirror, isReachable }) => isReachable && mirror.find(id)?.noRoom !== undefined,
-    )
+    return [...this.#options.followers.values()].find(follower => follower.isReachable && isRefusing(follower, id))
   }
 
   /** Deletes the service on one host. @returns how many instances had been requested there */

@@ -155,7 +155,7 @@ t.test('a host that joins is listed with what it runs', async test => {
   test.equal(view.listings, 2)
 })
 
-for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
+for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT', 'WTR_UNFIT_HOST'] as const) {
   t.test(`a host that cannot start anything (${code}) is skipped, and then avoided`, async test => {
     const { fleet, view, hosts } = rig(test)
     const [a] = hosts
@@ -167,6 +167,23 @@ for (const code of ['WTR_NO_FREE_PORT', 'WTR_NO_ACCOUNT'] as const) {
     await test.rejects(fleet.scale('s', 4, FENCE), { code }, 'what the last one said')
   })
 }
+
+t.test('an instance moves to another host if its host cannot get the release', async test => {
+  const { fleet, view, clock, hosts } = rig(test)
+  const troubled = new MemoryHost('0')
+  troubled.machine.program.refuses = () => ({ place: 'hosts', resources: ['ports'] })
+  troubled.watch = async function* (signal) {
+    for await (const event of MemoryHost.prototype.watch.call(troubled, signal))
+      yield event.kind === 'service' ? { ...event, noRoom: undefined, startTrouble: 'Its disk is full.' } : event
+  }
+  fleet.setHosts([troubled, ...hosts])
+  await view.until('all hosts', () => view.listings > 0)
+  await fleet.create({ ...SERVICE, effective: { ...SERVICE.effective, release: 'sha256:1' } }, 1, FENCE)
+  test.equal(troubled.requested('s'), 1)
+  clock.fastForward(test, 500)
+  await view.untilHealthy('s', 1)
+  test.equal(troubled.requested('s'), 0)
+})
 
 t.test('instances that full hosts reject move round-robin until a host has capacity', async test => {
   const { fleet, view, clock, hosts } = rig(test)

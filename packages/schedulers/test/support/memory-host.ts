@@ -4,7 +4,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine, type MemoryOrder, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import type { FleetHost } from '../../src/fleet/host-follower.ts'
 import type { Scheduler, SchedulerEvent } from '../../src/scheduler.ts'
-import { schedulerError } from '../../src/errors.ts'
+import { type SchedulerErrorCode, schedulerError } from '../../src/errors.ts'
 
 /** A service is moved to another host after so many failures: more of them show nothing new. */
 const FAILURES_MAX = 2
@@ -16,7 +16,7 @@ export class MemoryHost extends MemoryScheduler implements FleetHost {
   /** The services that were reported to it as used. */
   readonly used: ServiceId[] = []
   /** Every start is refused with this. */
-  refusal: 'WTR_NO_ACCOUNT' | 'WTR_NO_FREE_PORT' | 'WTR_UNSUPPORTED_SERVICE' | undefined
+  refusal: SchedulerErrorCode | undefined
   /** Every instance fails instead of becoming healthy. */
   failsStarts = false
   #failures = 0
