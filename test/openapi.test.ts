@@ -201,6 +201,8 @@ t.test('status and deployments', async t => {
   for (const path of ['/overview', '/explain?name=shown', '/token-versions?token=shown']) await check(t, { path })
   for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
+  const build = { token: 'shown', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: { mem: 64 } }
+  await check(t, { ...post('/builds', build), status: 404 })
   await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })
 })
 

@@ -90,6 +90,7 @@ const QUERIES: Readonly<Record<string, string>> = {
 }
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
+  '/builds': { token: 'hers', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: hers },
   '/eject': { instance: { id: instance.id, 'service-id': serviceId }, 'period-in-ms': 1, reason: 'test' },
   '/metrics/external': {
     cluster: 'waiter',

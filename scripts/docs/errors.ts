@@ -68,6 +68,11 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_UNSUPPORTED_SERVICE: 'The scheduler cannot run this service. The message names the parameter.',
     WTR_NO_ACCOUNT:
       'The user in `run-as-user` has no account on the host ([security.md](../operations/security.md#accounts-of-services)).',
+    WTR_UNFIT_HOST:
+      'The release was [built for another architecture or path](../guides/builds.md#where-a-built-release-runs). Deploy it again.',
+    WTR_BUILD_FAILED: 'The command of a [build](../guides/builds.md#builds) failed or broke a limit. Read its output.',
+    WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
+    WTR_BUILD_INTERRUPTED: '503. The host of a build stopped or is unreachable. Try again.',
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
     WTR_NO_HOST: 'No host could start the instance. The message has the reason for each.',
     WTR_DATA_UNAVAILABLE:

@@ -64,6 +64,7 @@ import {
   REMEMBERED_TOKEN_SETS_MAX,
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
+import { BUILD_SECTION } from './build-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 import {
   bytes,
@@ -354,5 +355,6 @@ export const LIMITS: readonly LimitSection[] = [
       ],
     ],
   },
+  BUILD_SECTION,
   ...DEPLOYMENT_LIMITS,
 ]

@@ -29,6 +29,7 @@ import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
 import { addMetricsRoutes } from './monitoring/metrics.ts'
 import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
+import { addBuildRoutes } from './releases/build-routes.ts'
 import { addReleaseRoutes } from './releases/release-routes.ts'
 import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
@@ -145,6 +146,7 @@ function addEndpoints(
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
+  addBuildRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.
   addInstanceWatchRoutes(endpoints, parts, watch)

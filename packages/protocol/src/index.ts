@@ -80,6 +80,7 @@ export {
   toUse,
 } from './link/wire.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
+export { type BuildCall, callBuild, serveBuilds } from './rpc/build-calls.ts'
 export {
   type ClientCall,
   callUnary,

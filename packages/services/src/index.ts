@@ -249,6 +249,7 @@ export {
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
 export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
+export { planBuild } from './builds/plan-build.ts'
 export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {

@@ -1,4 +1,5 @@
-import type { MembersView } from '@waiter/protocol'
+import type { BuildCall, MembersView } from '@waiter/protocol'
+import type { BuildEvent } from '@waiter/services'
 
 /** The API's interface to the control nodes. */
 export interface ClusterLink {
@@ -6,4 +7,6 @@ export interface ClusterLink {
   transferLeader(nodeId: string): Promise<void>
   /** Asks to remove a node, and resolves once the request is recorded. */
   leave(nodeId: string, force: boolean): Promise<void>
+  /** Starts or joins a build on one of the hosts, and yields its events. */
+  build(call: BuildCall): AsyncGenerator<BuildEvent>
 }

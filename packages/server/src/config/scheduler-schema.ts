@@ -136,6 +136,12 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       16 * 1024 * 1024,
       'Size at which stdout of an instance, and its stderr, is put aside. Two such files are kept.',
     ),
+    'build-timeout-secs': z
+      .int()
+      .min(1)
+      .max(86_400)
+      .default(900)
+      .describe('How long the command of a [build](../guides/builds.md#builds) may run.'),
     'guest-account': z
       .string()
       .min(1)

@@ -15,6 +15,16 @@ export interface HostParts {
   readonly startSteps: readonly StartStep[]
 }
 
+/** Creates the rule that chooses the account of a service's instances and builds. */
+export function createFindIdentity({ settings }: ControlStart): ReturnType<typeof createRunAsUser> {
+  return createRunAsUser({
+    isRoot: process.getuid?.() === 0,
+    guestAccount: settings['scheduler-config'].process['guest-account'],
+    findAccount,
+    nowMs: () => performance.now(),
+  })
+}
+
 /** Opens this host's scheduler as configured, and adopts the instances that are already running. */
 export function openHostScheduler(
   message: ControlStart,
@@ -32,12 +42,7 @@ export function openHostScheduler(
     ...instanceNetworkOf(message.host),
     log,
     passwordFor: createPasswordFor(message.clusterSecrets[0]),
-    findIdentity: createRunAsUser({
-      isRoot: process.getuid?.() === 0,
-      guestAccount: processSettings['guest-account'],
-      findAccount,
-      nowMs: () => performance.now(),
-    }),
+    findIdentity: createFindIdentity(message),
     environmentFor: (definition, allocation) =>
       computeInstanceEnvironment({
         definition,

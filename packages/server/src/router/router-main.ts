@@ -3,6 +3,8 @@ import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
   confirmTerm,
+  type BuildCall,
+  callBuild,
   ControlDirectory,
   createClusterCalls,
   createRemoteStore,
@@ -192,6 +194,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       members: () => calls.members(directory),
       transferLeader: (node: string) => calls.transferLeader(directory, node),
       leave: (node: string, force: boolean) => calls.leave(directory, { nodeIds: [node], force }),
+      build: (call: BuildCall) => callBuild(controls, auth, call),
     },
     // Clusters that share their tokens through Redis would not share the archives that those tokens name.
     releases:

@@ -19,15 +19,23 @@ export function explainOwnHostsOnly(description: ServiceDescription, where: stri
   return found && `${found[0]} is not available ${where}. ${found[1]}`
 }
 
-/** Returns a sentence if the token needs Waiter's own hosts but would run on another platform. */
-export function findPlatformProblems(token: ServiceDescription, config: ServicesConfig): readonly string[] {
+/** Names the platform of a service for a message, such as "on the platform pods". Undefined for Waiter's own hosts. */
+export function findRemotePlace(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const { scheduler, image } = mergeDefaults(token, config)
   const { platforms = [], remotePlatforms = [], defaultPlatform } = config
   const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : undefined)
   const isRemote = name === undefined ? image !== undefined : remotePlatforms.includes(name)
-  const where = name === undefined ? 'with an image' : `on the platform ${name}`
-  const problem = isRemote ? explainOwnHostsOnly(token, where) : undefined
+  if (!isRemote) return undefined
+  return name === undefined ? 'with an image' : `on the platform ${name}`
+}
+
+/** Returns a sentence if the token needs Waiter's own hosts but would run on another platform. */
+export function findPlatformProblems(token: ServiceDescription, config: ServicesConfig): readonly string[] {
+  const where = findRemotePlace(token, config)
+  const problem = where && explainOwnHostsOnly(token, where)
   if (problem === undefined) return []
+  const { image } = mergeDefaults(token, config)
+  const { platforms = [], remotePlatforms = [] } = config
   const own = platforms.find(one => !remotePlatforms.includes(one))
   return [own === undefined || image !== undefined ? problem : `${problem} Set scheduler to ${own}.`]
 }

@@ -89,12 +89,14 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
 
 /**
  * Returns true if the request's tokens get a service of their own, even if other tokens have the same description. That
- * holds for private tokens, for `service-mapping: exclusive`, and for `default` in tokens updated after
+ * holds for private tokens, for those with a release, for `service-mapping: exclusive`, and for `default` in tokens updated after
  * `exclusivePromotionStartTimeMs`.
  */
 export function isExclusive(discovery: Discovery, config: ServicesConfig): boolean {
   if (discovery.records.length === 0 || discovery.hasRawServiceId) return false
   if (discovery.records.some(({ record }) => findPrivateFeature(record) !== undefined)) return true
+  // The instances of a release share a writable directory, which another token must not reach.
+  if (discovery.template.release !== undefined) return true
   const mapping = discovery.metadata['service-mapping']
   if (mapping !== 'default') return mapping === 'exclusive'
   const updatedMs = Math.max(...discovery.records.map(one => one.record['last-update-time']))

@@ -83,7 +83,7 @@ export async function runBuildCommand(host: ReleaseHost, build: BuildCommand): P
  */
 function renderWrapper(openFiles: number | null): string {
   return `read -r _ || exit 1
-{ read -r _; kill -KILL 0; } <&0 >/dev/null &
+( { read -r _; kill -KILL 0; } <&0 >/dev/null & )
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles}`}
 exec "$0" -c "$1" </dev/null 2>&1`
 }

@@ -1,0 +1,29 @@
+import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/releases/build-routes.ts'
+import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-command.ts'
+import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
+import {
+  BUILDS_MAX,
+  BUILDS_PER_OWNER_MAX,
+  BUILDS_RUNNING_MAX,
+} from '../../packages/drivers/src/process/releases/builds.ts'
+import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
+import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/release-step.ts'
+import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
+
+const TIMEOUT = 'scheduler-config.process.build-timeout-secs'
+const FAILS = 'it fails (`WTR_BUILD_FAILED`)'
+const BUSY = '503 `WTR_BUILD_BUSY`'
+
+export const BUILD_SECTION: LimitSection = {
+  title: 'Builds',
+  rows: [
+    ['command of a build', `${count(BUILD_COMMAND_CHARS_MAX)} characters`, '400', FIXED],
+    ['time of a build', duration(numberOf(TIMEOUT) * 1000), FAILS, linkTo(TIMEOUT)],
+    ['output of a build', bytes(BUILD_OUTPUT_BYTES_MAX), FAILS, FIXED],
+    ['time of a build without a client', duration(UNFOLLOWED_MS_MAX), 'it is stopped', FIXED],
+    ['running builds on a host', count(BUILDS_RUNNING_MAX), 'the others wait', FIXED],
+    ['running and waiting builds on a host', `${BUILDS_MAX}; ${BUILDS_PER_OWNER_MAX} per owner`, BUSY, FIXED],
+    ['time to download and unpack a release', duration(FETCH_MS_MAX), 'the host tries again', FIXED],
+    ['time that an unused release stays unpacked', duration(UNUSED_DIRECTORY_KEPT_MS), 'it may be removed', FIXED],
+  ],
+}

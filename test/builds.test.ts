@@ -1,0 +1,107 @@
+import { createHash, randomBytes } from 'node:crypto'
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { userInfo } from 'node:os'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { packFiles, UPLOAD_LIMITS } from '@waiter/releases'
+import { eventually, type StartedWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { createHosts, untilVoters } from './support/several-hosts.ts'
+
+const isRoot = process.getuid?.() === 0
+/** A Waiter that root has started runs this user's services under the account of that name. */
+const USER = isRoot ? 'nobody' : userInfo().username
+const key = randomBytes(24).toString('base64url')
+const headers = { authorization: `Bearer ${key}` }
+const SERVER = `require('node:http').createServer((_, response) => response.end(require('node:fs').readFileSync('built'))).listen(process.env.PORT)`
+const description = { cmd: 'exec "$WAITER_NODE" server.js', cpus: 0.1, mem: 256, version: '1', 'run-as-user': USER }
+
+const hosts = createHosts(t)
+chmodSync(hosts.root, 0o711)
+const config = join(hosts.root, 'config.json')
+const keys = [{ user: USER, sha256: createHash('sha256').update(key).digest('hex') }]
+writeFileSync(
+  config,
+  JSON.stringify({
+    'authenticator-config': { kind: 'api-keys', 'api-keys': { keys } },
+    'entitlement-config': { simple: { administrators: [USER] } },
+  }),
+)
+
+async function start(name: string, seeds: readonly StartedWaiter[]): Promise<StartedWaiter> {
+  const waiter = await hosts.start(name, seeds, ['--config', config], { environment: { DEPLOY_KEY: 'of Waiter' } })
+  return { ...waiter, api: async path => JSON.parse((await waiter.request({ path, headers })).text) }
+}
+
+const a = await start('a', [])
+const [b, c] = [await start('b', [a]), await start('c', [a])]
+await untilVoters(a, ['a-1', 'b-1', 'c-1'])
+
+const archive = new PassThrough()
+const [{ id: source }, body] = await Promise.all([
+  packFiles({ directory: hosts.root, paths: [], extraFiles: { 'server.js': SERVER }, limits: UPLOAD_LIMITS }, archive),
+  buffer(archive),
+])
+t.equal((await a.request({ method: 'PUT', path: `/releases/${source}?token=shop`, headers, body })).status, 201)
+
+const post = (waiter: StartedWaiter, path: string, json: unknown) =>
+  waiter.request({ method: 'POST', path, headers, body: JSON.stringify(json) })
+
+async function build(waiter: StartedWaiter, command: string) {
+  const { status, text } = await post(waiter, '/builds', { token: 'shop', source, command, description })
+  if (status !== 200) throw new Error(text)
+  const events = text
+    .trim()
+    .split('\n')
+    .map(line => JSON.parse(line))
+  return { output: events.map(event => event.text ?? '').join(''), ...events.at(-1) }
+}
+
+t.test('on three hosts the build runs once, and a host that joins later gets the release by itself', async t => {
+  const runs = join(hosts.root, 'runs')
+  writeFileSync(runs, '')
+  chmodSync(runs, 0o666)
+  const command = `echo run >> ${runs}; echo made > built`
+  const results = await Promise.all([a, b, c].map(waiter => build(waiter, command)))
+  const { release } = results[0]
+  for (const result of results) t.match(result, { kind: 'built', release })
+  t.strictSame(await build(c, command), { output: '', kind: 'built', release, cached: true })
+
+  const d = await start('d', [a])
+  await eventually(async () => {
+    const { hosts: states } = await d.api('/cluster/members')
+    return states.filter(({ contact }: { contact: string }) => contact === 'up').length === 4 || undefined
+  }, 'four hosts')
+  const token = { ...description, release, 'min-instances': 4, 'max-instances': 4 }
+  t.equal((await post(d, '/token?token=shop', token)).status, 200)
+  const shop = { ...headers, 'x-waiter-token': 'shop' }
+  t.equal((await d.request({ headers: shop })).text, 'made\n')
+  const serviceId = (await d.request({ path: '/service-id', headers: shop })).text
+  const addresses = await eventually(async () => {
+    const instances: { host: string; 'healthy?': boolean }[] = (await d.api(`/apps/${serviceId}`)).instances[
+      'active-instances'
+    ]
+    const healthy = instances.filter(instance => instance['healthy?'])
+    return healthy.length === 4 ? healthy.map(({ host }) => host).sort() : undefined
+  }, 'four healthy instances')
+  t.strictSame(addresses, ['127.0.0.10', '127.0.0.11', '127.0.0.12', '127.0.0.13'])
+  t.equal(readFileSync(runs, 'utf8'), 'run\n')
+})
+
+t.test("a build never runs with Waiter's rights", { skip: !isRoot && 'needs root' }, async t => {
+  const command = 'id -un; echo "key=$DEPLOY_KEY"; cat ../../../cluster-secret; touch ../beside; exit 7'
+  const { output, ...result } = await build(b, command)
+  t.match(output, /^nobody\nkey=\n.*cluster-secret: Permission denied\n.*beside.*Permission denied\n$/)
+  const message = 'The build exited with code 7.'
+  t.strictSame(result, { kind: 'failed', code: 'WTR_BUILD_FAILED', message, retryable: false })
+  const asRoot = { token: 'shop', source, command, description: { ...description, 'run-as-user': 'root' } }
+  t.equal((await post(b, '/builds', asRoot)).status, 403)
+})
+
+t.test('a build needs an uploaded source and a command', async t => {
+  const request = { token: 'shop', source, command: 'true', description }
+  t.equal((await post(a, '/builds', { ...request, source: `sha256:${'0'.repeat(64)}` })).status, 404)
+  for (const wrong of [{ source: '../a' }, { command: ' ' }, { command: 'a\0' }, { description: [] }, { mem: -1 }])
+    t.equal((await post(a, '/builds', { ...request, ...wrong })).status, 400, JSON.stringify(wrong))
+})
