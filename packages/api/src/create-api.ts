@@ -21,6 +21,7 @@ import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
 import { Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
+import { addDataRoutes } from './data/data-routes.ts'
 import { addBasicRoutes } from './general/basic.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addReadyRoute } from './general/ready.ts'
@@ -145,6 +146,7 @@ function addEndpoints(
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
+  addDataRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
