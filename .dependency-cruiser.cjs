@@ -36,7 +36,7 @@ const FLOORS = {
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
   leader: ['leader', 'routers|versions|scheduler|scaling|status', 'locks', 'state', 'services'],
   protocol: ['link', 'journal|rpc'],
-  cluster: ['group|leading|host|data', 'decide|remote'],
+  cluster: ['group|leading|host|data', 'releases', 'decide|remote'],
   drivers: ['marathon', 'process|kubernetes|mesos'],
   router: [
     'stop-serving',

@@ -4,6 +4,7 @@
  * `decide/` has the rules, as pure functions. `group/` runs this control node as a member of the Raft group, and
  * handles other members joining, moving and leaving. `leading/` has the components that run on the leader, and drains a
  * host before it stops. `host/` has a host's on-disk membership state, for the launcher (`@waiter/cluster/host`).
+ * `releases/` keeps the archives of deployed code on enough hosts, and collects the unused ones.
  * `data/` has the records and files of the tokens' data directories.
  */
 export { DataRecords } from './data/data-records.ts'
@@ -14,9 +15,11 @@ export { Announcer } from './group/announcer.ts'
 export { keepMembers } from './group/keep-members.ts'
 export { RaftMember, type RaftStart } from './group/raft-member.ts'
 export { watchRecordFormat } from './group/record-format.ts'
+export { asReleaseMember } from './group/release-member.ts'
 export { ClusterFleet } from './leading/cluster-fleet.ts'
 export { HostDeparture } from './leading/host-departure.ts'
 export { HostKeeper } from './leading/host-keeper.ts'
 export { Leadership, type LeaderSession } from './leading/leadership.ts'
 export { createHostSchedulerHandlers } from './remote/host-scheduler-service.ts'
 export { RemoteHost } from './remote/remote-host.ts'
+export { openReleases, type Releases } from './releases/open-releases.ts'

@@ -13,6 +13,7 @@ import {
   Leadership,
   RaftMember,
   type LeaderSession,
+  type Releases,
   watchRecordFormat,
 } from '@waiter/cluster'
 import { readMachineSize } from '@waiter/drivers/process'
@@ -24,12 +25,14 @@ import {
   createClusterCalls,
   createClusterHandlers,
   createKeyValueHandlers,
+  createReleaseHandlers,
   HostSchedulerServiceService,
   type HostState,
   KeyValueServiceService,
   type NodeAuth,
   notLeader,
   onlyControl,
+  ReleaseServiceService,
   type RpcServer,
   type RpcService,
   startRpcServer,
@@ -40,6 +43,7 @@ import type { KeyValueStore } from '@waiter/store'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from './group-node.ts'
+import { openHostReleases } from './open-host-releases.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
@@ -77,6 +81,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const store = withTokenStore(member.store, tokenStore, message.raft.group)
   const { hostId } = message.host
+  const releases = await openHostReleases(message, member, auth, log)
   const departure = new HostDeparture({
     hostId,
     ask: async () => leadership.current?.fleet.describeHosts() ?? (await askLeader(member, calls)),
@@ -100,7 +105,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
       beginSession(
-        { message, member, store, keeper, capacity, auth, drains, hostParts, dataRecords, log },
+        { message, member, store, releases, keeper, capacity, auth, drains, hostParts, dataRecords, log },
         term,
         signal,
       ),
@@ -132,6 +137,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           ),
         },
       },
+      { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
     ],
     auth,
@@ -152,6 +158,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       announcer.stop()
       stopFormatWatch()
       departure.stop()
+      releases.stop()
       hostData.stop()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
       const session = await leadership.freeze()
@@ -208,6 +215,7 @@ interface SessionParts {
   readonly message: ControlStart
   readonly member: RaftMember
   readonly store: KeyValueStore
+  readonly releases: Releases
   readonly keeper: HostKeeper
   readonly hostParts: HostParts
   readonly dataRecords: DataRecords
@@ -275,9 +283,10 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     clock: epochClock,
     log,
   })
+  const handover = parts.releases.lead(end.signal)
   const members = keepMembers(member, message.raft.nextId, {
     signal: end.signal,
-    mayLeave: host => fleet.mayLeave(host, performance.now()),
+    mayLeave: host => fleet.mayLeave(host, performance.now()) && handover.mayLeave(host),
     replaceAfterMs: settings['cluster-config']['replace-voter-after-ms'],
     log,
   })

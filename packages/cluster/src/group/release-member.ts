@@ -1,0 +1,33 @@
+import type { ReleaseMember } from '../releases/open-releases.ts'
+import type { RaftMember } from './raft-member.ts'
+
+/** Shows a member of the Raft group to the code that stores releases. */
+export function asReleaseMember(member: RaftMember, hostId: string): ReleaseMember {
+  const { store, book } = member
+  const { node } = store
+  return {
+    id: node.id,
+    hostId,
+    store,
+    holders: () => ({
+      all: book.all
+        .filter(({ grpc }) => grpc !== '')
+        .map(({ id, hostId, grpc }) => ({ id, hostId, address: grpc }))
+        .sort((a, b) => a.id - b.id),
+      voterSets: [node.conf.voters, node.conf.votersOutgoing].filter(voters => voters.length > 0),
+      leavingHosts: member.leavingHosts(),
+    }),
+    onHoldersChange: listener => {
+      const ends = [
+        member.onMembersChange(listener),
+        node.subscribe(({ kind }) => {
+          if (kind === 'confApplied' || kind === 'snapshotReceived') listener()
+        }),
+      ]
+      return () => {
+        for (const end of ends) end()
+      }
+    },
+    revision: () => node.status().applied,
+  }
+}

@@ -1,0 +1,74 @@
+import type { Clocks, Logger } from '@waiter/base'
+import { RELEASE_PREFIX, type ReleaseId } from '@waiter/releases'
+import type { KeyValueStore, Version } from '@waiter/store/port'
+import { listNamedReleases, NAMING_PREFIXES } from '../decide/named-releases.ts'
+import type { ReleaseRecords, StoredRelease } from './release-records.ts'
+
+/** How often the collector looks during one grace period. */
+const LOOKS_PER_GRACE = 4
+
+export interface ReleaseCollectorOptions {
+  readonly store: KeyValueStore
+  readonly records: ReleaseRecords
+  readonly keepUnusedMs: number
+  /** Returns a number that changes with every write to the store. */
+  readonly revision: () => number
+  readonly clock: Clocks
+  readonly log: Logger
+}
+
+/**
+ * Deletes the records of unused releases. The leader runs it.
+ *
+ * A record is deleted when it has been unused and unchanged for the grace period, measured by this process's monotonic
+ * clock. A router renews the record before it writes a token that names it. So either the deletion fails, because the
+ * record has changed, or the renewal fails, and the token is not written.
+ */
+export class ReleaseCollector {
+  readonly #options: ReleaseCollectorOptions
+  #unused = new Map<ReleaseId, { readonly version: Version; readonly sinceMs: number }>()
+  #seenRevision: number | undefined
+
+  constructor(options: ReleaseCollectorOptions) {
+    this.#options = options
+  }
+
+  /** @returns the delay before the next look, or undefined if the cluster has no releases */
+  async look(): Promise<number | undefined> {
+    const { store, keepUnusedMs, clock, log } = this.#options
+    const revision = this.#options.revision()
+    if (revision === this.#seenRevision && this.#unused.size === 0) return keepUnusedMs / LOOKS_PER_GRACE
+    const records = await this.#options.records.list()
+    if (records.size === 0) return undefined
+    const used = await this.#listUsed(records)
+    const nowMs = clock.nowMs()
+    const unused = new Map(
+      [...records]
+        .filter(([id]) => !used.has(id))
+        .map(([id, { version }]) => {
+          const known = this.#unused.get(id)
+          return [id, known?.version === version ? known : { version, sinceMs: nowMs }]
+        }),
+    )
+    this.#unused = unused
+    for (const [id, { version, sinceMs }] of unused) {
+      if (nowMs - sinceMs < keepUnusedMs) continue
+      const outcome = await store.compareAndSet(RELEASE_PREFIX + id, version, undefined)
+      if (outcome.kind === 'written') log.info({ release: id }, 'collected an unused release')
+    }
+    this.#seenRevision = revision
+    return keepUnusedMs / LOOKS_PER_GRACE
+  }
+
+  async #listUsed(records: ReadonlyMap<ReleaseId, StoredRelease>): Promise<ReadonlySet<ReleaseId>> {
+    const used = new Set<ReleaseId>()
+    for (const prefix of NAMING_PREFIXES)
+      for await (const { value } of this.#options.store.list(prefix))
+        for (const id of listNamedReleases(prefix, value)) {
+          used.add(id)
+          // Keep the source of a built release too, so that deploying the same folder again uploads nothing.
+          used.add(records.get(id)?.build?.source ?? id)
+        }
+    return used
+  }
+}

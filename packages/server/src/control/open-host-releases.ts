@@ -1,0 +1,32 @@
+import type { Logger } from '@waiter/base'
+import { systemClock } from '@waiter/base/node'
+import { asReleaseMember, openReleases, type RaftMember, type Releases } from '@waiter/cluster'
+import { type NodeAuth, ReleaseClients } from '@waiter/protocol'
+import { ArchiveDirectory } from '@waiter/releases'
+import type { ControlStart } from '../process/messages.ts'
+
+/** Opens this host's archives as configured, and starts to keep them in step with the cluster. */
+export async function openHostReleases(
+  message: ControlStart,
+  member: RaftMember,
+  auth: NodeAuth,
+  log: Logger,
+): Promise<Releases> {
+  const config = message.settings['release-config']
+  const clients = new ReleaseClients(auth)
+  const releases = openReleases({
+    member: asReleaseMember(member, message.host.hostId),
+    directory: await ArchiveDirectory.open({ path: message.archiveDirectory, writer: message.nodeId }),
+    connect: address => clients.host(address),
+    settings: { ownerBytesMax: config['limit-bytes-per-owner'], keepUnusedMs: config['keep-unused-secs'] * 1000 },
+    clock: systemClock,
+    log,
+  })
+  return {
+    ...releases,
+    stop: () => {
+      releases.stop()
+      clients.close()
+    },
+  }
+}
