@@ -100,16 +100,9 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     isPresent: live !== undefined,
   })
   if (unmet !== undefined) return err(unmet)
-  if (
-    live !== undefined &&
-    isSingleInstance(live) &&
-    ((edited as PreviousToken)['traffic-split']?.percent ?? 100) < 100
-  )
-    return err(tokenError(400, SPLIT_WITH_SINGLE_INSTANCE, { token: input.token }))
-  // Secrets stay with the token until it changes its owner.
-  const secretsId = owner === live?.owner ? live['secrets-id'] : undefined
-  const secretsProblems = secretsId === undefined ? [] : findSecretsProblems(edited as PreviousToken, config)
-  if (secretsProblems.length > 0) return err(tokenError(400, secretsProblems.join('\n'), { token: input.token }))
+  const written: PreviousToken = { ...edited, ...keepSecrets(live, owner) }
+  const changeProblems = findChangeProblems(live, written, config)
+  if (changeProblems.length > 0) return err(tokenError(400, changeProblems.join('\n'), { token: input.token }))
   // Check only a new token's name for conflicts with other host names. Writes in admin mode are exempt, because they
   // copy existing tokens.
   const conflict =
@@ -125,7 +118,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   }
   const history = chooseHistory(input, system.value.previous)
   const record = {
-    ...edited,
+    ...written,
     cluster,
     // Write `deleted: false`, whose absence marks a token of release 0.1.0. A copy from another cluster or a backup
     // keeps the field as it is.
@@ -134,10 +127,26 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     'last-update-user': user,
     root: input.existing?.root ?? config.clusterName,
     ...system.value,
-    ...(secretsId === undefined ? {} : { 'secrets-id': secretsId }),
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))
+}
+
+/** Returns the key that links a token to its secrets. A new owner does not get them. */
+function keepSecrets(live: TokenRecord | undefined, owner: string): Pick<TokenRecord, 'secrets-id'> {
+  const id = live?.owner === owner ? live['secrets-id'] : undefined
+  return id === undefined ? {} : { 'secrets-id': id }
+}
+
+/** Returns a sentence for each reason why a valid body does not suit the token that it would replace. */
+function findChangeProblems(
+  live: TokenRecord | undefined,
+  written: PreviousToken,
+  config: ServicesConfig,
+): readonly string[] {
+  const isSplit = (written['traffic-split']?.percent ?? 100) < 100
+  if (live !== undefined && isSingleInstance(live) && isSplit) return [SPLIT_WITH_SINGLE_INSTANCE]
+  return written['secrets-id'] === undefined ? [] : findSecretsProblems(written, config)
 }
 
 /** @param given the history that an administrator sent */
