@@ -50,6 +50,7 @@ import { FORWARDED_LINES_PER_SECOND_MAX } from '../../packages/server/src/teleme
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
+import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
 import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
@@ -161,6 +162,7 @@ export const LIMITS: readonly LimitSection[] = [
         '403 `WTR_OWNER_FULL` for a write that adds bytes',
         linkTo('token-config.limit-bytes-per-owner'),
       ],
+      ['`hosts`', `${HOSTS_MAX} entries, each with a path of ${HOST_PREFIX_CHARS_MAX} characters`, '400', FIXED],
       ['`cmd`', `${count(constraints.cmd.max)} characters`, '400', CONSTRAINTS],
       ['`cpus`, `mem`', `${count(constraints.cpus.max)}, ${count(constraints.mem.max)} MiB`, '400', CONSTRAINTS],
       ['entries of `env`, `metadata`, `allowed-params`', `${ENTRIES_MAX} each`, '400', FIXED],
