@@ -78,7 +78,11 @@ t.test('open prints the URL, and gives it to the browser', async t => {
     await eventually(() => (existsSync(opened) && readFileSync(opened, 'utf8')) || undefined, 'the browser'),
     `${url}a?b=$c&d\n`,
   )
-  t.match(await run(['open', '--print']), { code: 1, stdout: /no token "waiter-cli-/ }, "the folder's name")
+  t.match(
+    await run(['open', '--print']),
+    { code: 1, stdout: /^$/, stderr: /no token "waiter-cli-/ },
+    "the folder's name",
+  )
   cli.file('waiter-app.yaml', 'token: shop')
   t.equal((await run(['open', '/admin', '--print'])).stdout, `${url}admin\n`)
 })

@@ -123,13 +123,13 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
 
 /**
  * Prints a "not found" error as command output, and returns the failure exit code. The message goes to stdout, or to
- * stderr if stdout carries JSON, YAML or a log.
+ * stderr if stdout carries JSON, YAML, a log or a URL.
  */
 function reportNotFound(io: Io, command: Command, error: unknown): number {
   if (!isNotFound(error)) throw error
   const { json, yaml } = command.opts()
   const line = `No matching data found: ${error.message}`
-  if (json || yaml || command.name() === 'logs') io.err(`waiter: ${line}`)
+  if (json || yaml || ['logs', 'export', 'open'].includes(command.name())) io.err(`waiter: ${line}`)
   else io.out(printable(line))
   return EXIT.failed
 }

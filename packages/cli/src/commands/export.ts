@@ -1,7 +1,7 @@
 import { HIDDEN } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { cliError, EXIT, isNotFound } from '../errors.ts'
+import { EXIT } from '../errors.ts'
 import { type Json, objectOf } from '../http/waiter-api.ts'
 import { renderData, sortKeys } from '../output/format.ts'
 import { findToken } from './find.ts'
@@ -23,10 +23,7 @@ export async function exportTokens(
 }
 
 async function readDocument(context: CommandContext, token: string): Promise<Json> {
-  const { stored } = await findToken(context, token).catch((error: unknown) => {
-    // A "not found" error would go to stdout, and so into the user's file.
-    throw isNotFound(error) ? cliError('notDone', error.message) : error
-  })
+  const { stored } = await findToken(context, token)
   // Maintenance is a passing state, which `apply` leaves as it is.
   const { maintenance: _, ...body } = withoutSystemKeys(stored.body)
   if (Object.values(objectOf(body, 'env')).includes(HIDDEN) || HIDDEN in objectOf(body, 'pod-template'))
