@@ -35,6 +35,7 @@ import {
   ReleaseServiceService,
   type RpcServer,
   type RpcService,
+  serveBuilds,
   startRpcServer,
 } from '@waiter/protocol'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
@@ -44,6 +45,7 @@ import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { asClusterNode, followMembers, selfOf } from './group-node.ts'
 import { openHostReleases } from './open-host-releases.ts'
+import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
@@ -94,7 +96,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const dataRecords = new DataRecords(store, log)
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
   const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
-  const hostParts: HostParts = { forwarder, startSteps: [hostData] }
+  const runner = openHostRunner(message, releases.store, member.store, log)
+  const hostParts: HostParts = { forwarder, startSteps: [runner.startStep, hostData] }
   const keeper = new HostKeeper({
     hostId,
     capacity,
@@ -138,6 +141,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         },
       },
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
+      serveBuilds({ hostId, drains, follow: (order, signal) => runner.builds.follow(order, signal) }),
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
     ],
     auth,
@@ -158,6 +162,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       announcer.stop()
       stopFormatWatch()
       departure.stop()
+      const buildsEnded = runner.close()
       releases.stop()
       hostData.stop()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
@@ -177,6 +182,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       dataRecords.stop()
       await tokenStore?.close()
       await member.close()
+      await buildsEnded
       calls.close()
       await forwarder?.close()
     },
