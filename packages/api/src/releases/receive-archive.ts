@@ -2,6 +2,7 @@ import { PassThrough } from 'node:stream'
 import type { ClusterReleases } from '@waiter/protocol'
 import type { Exchange } from '@waiter/proxy'
 import { archiveTooLarge, formatBytes, limitsOf, type NewRelease, type ReleaseRecord } from '@waiter/releases'
+import { freeingPieces } from './free-pieces.ts'
 
 /**
  * Streams the body of a request to a control process, which checks and stores it. The client is paused while the
@@ -30,7 +31,7 @@ export async function receiveArchive(
     error => body.destroy(error),
   )
   try {
-    return await releases.add({ ...release, ...(contentLength > 0 ? { bytes: contentLength } : {}) }, body)
+    return await releases.add({ ...release, ...(contentLength > 0 ? { bytes: contentLength } : {}) }, freeingPieces(body))
   } finally {
     body.destroy()
     // A destroyed stream does not call back a write that it holds. Fail that write, so that the body is not read on.

@@ -14,6 +14,7 @@ import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 import { sendPieces } from '../send-pieces.ts'
 import { tokenFailure } from '../writers/token-service.ts'
+import { freeingPieces } from './free-pieces.ts'
 import { receiveArchive } from './receive-archive.ts'
 import { ownerForUpload, releasesOf, requireOwnRelease, requireReleases } from './release-access.ts'
 
@@ -85,7 +86,7 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const { exchange, context } = call.env
       if (exchange.head.method === 'HEAD') return call.body(null, 200, { 'content-type': 'application/gzip' })
       const headers = [['content-type', 'application/gzip'] as const, ...parts.ownAnswers.headersOf(context)]
-      void sendPieces(exchange.respondStream({ status: 200, headers }), releases.read(id))
+      void sendPieces(exchange.respondStream({ status: 200, headers }), freeingPieces(releases.read(id)))
         .catch(error => parts.options.log.warn({ err: error, release: id }, 'a release download was interrupted'))
         .then(isSent => isSent === true || exchange.abort())
       return takenOver()

@@ -46,6 +46,8 @@ export const ENGINE_FLAGS: readonly string[] = [
   '--no-allocation-site-pretenuring',
   '--min-semi-space-size=8',
   '--max-semi-space-size=8',
+  // Lets a router free the buffers of a large upload as it goes.
+  '--expose-gc',
   '--single-threaded-gc',
   ...(process.versions.node.startsWith('24.') ? NODE_24_FLAGS : []),
 ]
