@@ -86,6 +86,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',
   '/token-unlock': 'token=hers',
+  '/token-secrets': 'token=hers',
   '/data-directories': 'token=hers&owner=alice',
 }
 const BODIES: Readonly<Record<string, unknown>> = {

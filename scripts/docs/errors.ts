@@ -80,6 +80,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
     WTR_BUILD_INTERRUPTED: '503. The host of a build stopped or is unreachable. Try again.',
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
+    WTR_SECRETS_UNAVAILABLE:
+      "The token's [secrets](../guides/secrets.md#the-key) were removed, cannot be decrypted, or cannot be written to Kubernetes.",
     WTR_NO_HOST: 'No host could start the instance. The message has the reason for each.',
     WTR_DATA_UNAVAILABLE:
       "The token's [data directory](../guides/data.md#when-the-directory-is-unavailable) is missing, or belongs to another user.",

@@ -53,6 +53,7 @@ import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
 import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
+import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/services/src/secrets/change-secrets.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
 import {
   ENTRIES_MAX,
@@ -167,7 +168,8 @@ export const LIMITS: readonly LimitSection[] = [
       ['`cpus`, `mem`', `${count(constraints.cpus.max)}, ${count(constraints.mem.max)} MiB`, '400', CONSTRAINTS],
       ['entries of `env`, `metadata`, `allowed-params`', `${ENTRIES_MAX} each`, '400', FIXED],
       ['key in them', `${KEY_CHARS_MAX} characters`, '400', FIXED],
-      ['value in `env`', `${ENV_VALUE_BYTES_MAX / 1024} KiB`, '400', FIXED],
+      ['value in `env`, or of a secret', `${ENV_VALUE_BYTES_MAX / 1024} KiB`, '400', FIXED],
+      ['secrets of a token', `${SECRETS_PER_TOKEN_MAX}, ${SECRETS_BYTES_MAX / 1024} KiB when encrypted`, '400', FIXED],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],

@@ -15,6 +15,9 @@ rules:
     resources: [replicasets]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
+    resources: [secrets] # for `waiter secrets`; Waiter never reads a Secret
+    verbs: [create, update, delete]
+  - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, patch, delete]
   - apiGroups: [""]

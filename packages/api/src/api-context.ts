@@ -48,6 +48,7 @@ type ApiOptions = Pick<
   | 'services'
   | 'entitlements'
   | 'store'
+  | 'secretSealer'
   | 'spoolDirectory'
   | 'cluster'
   | 'releases'

@@ -32,6 +32,7 @@ import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
 import { addBuildRoutes } from './releases/build-routes.ts'
 import { addReleaseRoutes } from './releases/release-routes.ts'
+import { addSecretRoutes } from './secrets/secret-routes.ts'
 import { addTokenDemandRoute } from './tokens/token-demand.ts'
 import { addTokenListRoutes } from './tokens/token-lists.ts'
 import { addTokenLockRoutes } from './tokens/token-lock.ts'
@@ -146,6 +147,7 @@ function addEndpoints(
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
+  addSecretRoutes(endpoints, parts)
   addDataRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)

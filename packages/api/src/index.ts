@@ -2,6 +2,7 @@
  * The REST API of a router. `create-api.ts` lists the endpoints, and each group of endpoints has a folder.
  *
  * - `contract/` and `schemas/`: how an endpoint declares its input and output, and the OpenAPI document.
+ * - `secrets/`: sets, removes and lists the secrets of tokens.
  * - `status/`: what runs and why; rollbacks and restarts. It is loaded at first use.
  * - `operations/`: snapshots, and the answers to other routers.
  * - `reports/`: renders metrics.

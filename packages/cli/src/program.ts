@@ -12,6 +12,7 @@ import { addDataCommands } from './data-commands.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
+import { addSecretCommands } from './secret-commands.ts'
 import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
 import { addStatusCommands, withWait } from './status-commands.ts'
@@ -113,6 +114,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   for (const command of [...program.commands, ...maintenance.commands, ...instance.commands, ...syncer])
     addGlobals(command)
   for (const command of addDataCommands(program, add)) addGlobals(command)
+  for (const command of addSecretCommands(program, add)) addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)

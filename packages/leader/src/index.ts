@@ -5,6 +5,7 @@
  * - `status/`: tells routers what runs, and why.
  * - `routers/`: tracks the routers, and the services that each of them follows.
  * - `versions/`: decides which version of a token serves.
+ * - `secrets/`: replaces instances after a change of their secrets, and encrypts secrets with the newest key.
  * - `scaling/`: runs the scaling policies, and shares a full cluster.
  * - `scheduler/`: sends commands about single instances to the scheduler.
  * - `state/`: `LeaderState`, which these parts share: services, attached routers, and pending reviews.

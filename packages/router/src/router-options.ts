@@ -2,7 +2,7 @@ import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
 import type { ClusterReleases, ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
-import type { Entitlements, ServicesConfig } from '@waiter/services'
+import type { Entitlements, SecretSealer, ServicesConfig } from '@waiter/services'
 import type { EjectionConfig, FindService } from '@waiter/slots'
 import type { KeyValueStore } from '@waiter/store'
 import type { SiblingMeasures } from './peers/sibling-measures.ts'
@@ -67,6 +67,8 @@ export interface RouterOptions {
   readonly webSocketAgeMsMax: number
   /** Returns the password of the user `waiter`, which the router sends to a service's instances. */
   readonly passwordFor: (serviceId: string) => string
+  /** Encrypts the secrets of tokens. */
+  readonly secretSealer: SecretSealer
   /** The operator's replacements for Waiter's error messages. */
   readonly messages: Messages
   readonly supportInfo: readonly SupportInfo[]

@@ -8,6 +8,7 @@ const ERRORS = {
   WTR_NO_SUCH_INSTANCE: { status: 404, retryable: false },
   WTR_UNSUPPORTED_SERVICE: { status: 400, retryable: false },
   WTR_NO_ACCOUNT: { status: 400, retryable: false },
+  WTR_SECRETS_UNAVAILABLE: { status: 503, retryable: false },
   WTR_UNFIT_HOST: { status: 503, retryable: false },
   WTR_BAD_PATH: { status: 400, retryable: false },
   WTR_NO_FREE_PORT: { status: 503, retryable: true },

@@ -182,6 +182,27 @@ export {
 } from './data/data-record.ts'
 export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
 export { listed } from './values/map-checks.ts'
+export {
+  changeSecrets,
+  isReservedSecretName,
+  SECRETS_BYTES_MAX,
+  SECRETS_PER_TOKEN_MAX,
+  type SecretsChange,
+  type SecretsChanged,
+} from './secrets/change-secrets.ts'
+export {
+  describeUnreadable,
+  type OpenSecrets,
+  openSecrets,
+  renewSecrets,
+  SECRETS_REVISION_FIELD,
+  type SecretSealer,
+  type SecretsRecord,
+  type SecretsRef,
+  secretsIdOf,
+  secretsRefOf,
+} from './secrets/secrets-record.ts'
+export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
 export { explainOwnHostsOnly } from './description/own-hosts.ts'
 export {
   CONFIG_TOKEN_VARIABLE,

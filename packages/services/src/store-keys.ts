@@ -12,6 +12,8 @@ export const STORE_PREFIXES = {
   withdrawals: 'withdrawals/',
   /** Token name → `StatusPageRecord`. */
   statusPages: 'status-pages/',
+  /** Token name → `SecretsRecord`. */
+  secrets: 'secrets/',
   /** Hash of token name and owner → `DataRecord`. */
   dataDirectories: 'data-directories/',
 } as const

@@ -5,6 +5,7 @@ import { type ApiParts, requireAdministrator, takenOver } from '../api-context.t
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag } from '../contract/query.ts'
 import { findGoneReleases } from '../releases/release-access.ts'
+import { findUnreadableSecrets } from '../secrets/unreadable-secrets.ts'
 import { sendPieces } from '../send-pieces.ts'
 
 /** The size limit of a snapshot file. It equals the limit on the state that control nodes send to each other. */
@@ -58,6 +59,10 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
             removed: z.int(),
             pieces: z.int(),
             'tokens-without-release': z.array(z.string()).optional(),
+            'unreadable-secrets': z
+              .record(z.string(), z.array(z.string()))
+              .optional()
+              .describe('By token, the names of the secrets for which this Waiter lacks the cluster secret.'),
           }),
         },
       },
@@ -75,7 +80,12 @@ export function addSnapshotRoutes(endpoints: Endpoints, parts: ApiParts): void {
         const releases = await snapshot.restoreReleases(store)
         const gone = await findGoneReleases(parts, [...releases.values()])
         const tokens = [...releases].flatMap(([token, release]) => (gone.has(release) ? token : []))
-        return call.json({ ...restored, ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}) })
+        const unreadable = await findUnreadableSecrets(store, parts.options.secretSealer)
+        return call.json({
+          ...restored,
+          ...(tokens.length > 0 ? { 'tokens-without-release': tokens } : {}),
+          ...(unreadable.size > 0 ? { 'unreadable-secrets': Object.fromEntries(unreadable) } : {}),
+        })
       } finally {
         await snapshot.close()
       }

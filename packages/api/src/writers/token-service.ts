@@ -13,6 +13,8 @@ import {
   decideTokenDelete,
   decideTokenPost,
   type Entitlements,
+  secretsIdOf,
+  STORE_PREFIXES,
   type ServicesConfig,
   type TokenDeleteDecision,
   type TokenError,
@@ -109,6 +111,22 @@ export class TokenService {
   }
 
   /**
+   * Writes a token that the caller has derived from the stored one, together with another entry.
+   *
+   * @returns false if either has changed since it was read
+   */
+  async replace(
+    name: string,
+    { record, expected }: { record: TokenRecord; expected: Version },
+    other: Write,
+  ): Promise<boolean> {
+    const value = fitLiveToken(this.#fitOf(name, record))
+    const outcome = await this.#put({ key: TOKEN_PREFIX + name, expected, value }, [other], true)
+    if (outcome.kind === 'written') this.#options.replica.learn(name, value, outcome.version)
+    return outcome.kind === 'written'
+  }
+
+  /**
    * Collects the figures for checking the owner's token quota. They come from this router's in-memory copy of the
    * tokens, which is current for this token because it was just read from the store.
    */
@@ -143,20 +161,32 @@ export class TokenService {
       const { result, change } = decide(stored.record)
       if (change === 'none') return result
       const write = { key: TOKEN_PREFIX + name, expected: stored.version, value: change.value }
-      const outcome = await this.#put(write, gates.writes, attempt < FAILURES_MAX)
+      const removal = await this.#findSecretsRemoval(name, stored.record, change.value)
+      // A token in Redis cannot be written atomically with an entry of the cluster's own store.
+      const later = removal.length > 0 && (await store.describeShared?.()) !== undefined ? removal.splice(0) : []
+      const outcome = await this.#put(write, [...gates.writes, ...removal], attempt < FAILURES_MAX)
       if (outcome.kind === 'written') {
         // Update the replica before responding, so that this router's next request sees the write.
         replica.learn(name, change.value, outcome.version)
+        for (const { key, expected } of later) await store.compareAndSet(key, expected, undefined)
         return result
       }
       if (gates.writes.length > 1 && attempt < CONFLICTS_MAX)
         await pause(computeRetryMs(GATE_RETRY, attempt - 1, Math.random))
     }
-    throw new WaiterError(`Token ${name} is being changed by others right now: try again`, {
-      code: 'WTR_TOKEN_BUSY',
-      status: 503,
-      retryable: true,
-    })
+    throw tokenBusy(name)
+  }
+
+  /** Returns the write that removes a token's secrets, if the token is about to be deleted or to change its owner. */
+  async #findSecretsRemoval(
+    name: string,
+    before: TokenRecord | undefined,
+    after: string | undefined,
+  ): Promise<Write[]> {
+    if (secretsIdOf(before) === undefined) return []
+    if (after !== undefined && secretsIdOf(JSON.parse(after) as TokenRecord) !== undefined) return []
+    const entry = await this.#options.store.get(STORE_PREFIXES.secrets + name)
+    return entry === undefined ? [] : [{ key: entry.key, expected: entry.version, value: undefined }]
   }
 
   async #put(write: Write, gates: readonly Write[], mayTryAgain: boolean): Promise<Outcome> {
@@ -176,6 +206,15 @@ export class TokenService {
         : { kind: 'conflict', current }
     }
   }
+}
+
+/** Creates the error for a write that has met too many conflicts. */
+export function tokenBusy(name: string): WaiterError {
+  return new WaiterError(`Token ${name} is being changed by others right now: try again`, {
+    code: 'WTR_TOKEN_BUSY',
+    status: 503,
+    retryable: true,
+  })
 }
 
 /** Converts a token rule's refusal to an error with its HTTP status. */

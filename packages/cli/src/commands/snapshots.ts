@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import { countOf, WaiterError } from '@waiter/base'
 import { FileReplacement } from '@waiter/base/node'
+import { describeUnreadable } from '@waiter/services'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
@@ -68,6 +69,8 @@ export async function restoreSnapshot(
   const tokens = restored['tokens-without-release']
   if (Array.isArray(tokens))
     context.io.err(printable(`The backup lacks the code of these tokens. Deploy them again: ${tokens.join(', ')}`))
+  const unreadable = (restored['unreadable-secrets'] ?? {}) as Readonly<Record<string, readonly string[]>>
+  for (const [token, names] of Object.entries(unreadable)) context.io.err(describeUnreadable(token, names))
   return EXIT.ok
 }
 

@@ -31,6 +31,21 @@ export interface DataDirectory {
   readonly path: string
 }
 
+interface ListedSecret {
+  readonly name: string
+  readonly 'last-update-time': string
+  readonly 'last-update-user': string
+  readonly readable: boolean
+}
+
+interface SecretsChanged {
+  readonly set: readonly string[]
+  readonly unset: readonly string[]
+  readonly etag: string
+  readonly effect: 'none' | 'replace' | 'new-version' | 'retry'
+  readonly 'instance-ids': readonly string[]
+}
+
 interface Answers {
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
@@ -42,11 +57,13 @@ interface Answers {
   'POST /token-rollback': VersionWritten
   'POST /token-retry': VersionWritten
   'POST /token-restart': Restart
+  'GET /token-secrets': { readonly secrets: readonly ListedSecret[] }
+  'POST /token-secrets': SecretsChanged
   'POST /token-unlock': { readonly hosts: readonly string[] }
 }
 
 /** The API calls that need a longer timeout, because they may first stop instances, which can take up to 300 s. */
-const SLOW_CALLS: readonly (keyof Answers)[] = ['POST /token-retry', 'POST /token-restart']
+const SLOW_CALLS: readonly (keyof Answers)[] = ['POST /token-retry', 'POST /token-restart', 'POST /token-secrets']
 const SLOW_CALL_MS = 340_000
 const PASSING_STATUSES = [502, 503, 504]
 
@@ -54,14 +71,16 @@ export async function ask<Call extends keyof Answers>(
   api: WaiterApi,
   call: Call,
   query: Readonly<Record<string, string | undefined>>,
+  json?: object,
 ): Promise<Answers[Call]> {
   const [method, path] = call.split(' ') as ['GET' | 'POST' | 'DELETE', string]
   const search = new URLSearchParams(
     Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined),
   )
   const limit = SLOW_CALLS.includes(call) ? { readTimeoutMs: SLOW_CALL_MS } : {}
+  const body = json && { body: JSON.stringify(json), headers: { 'content-type': 'application/json' } }
   try {
-    return (await api.call({ method, path: `${path}?${search}`, ...limit })) as Answers[Call]
+    return (await api.call({ method, path: `${path}?${search}`, ...limit, ...body })) as Answers[Call]
   } catch (error) {
     if (!(error instanceof WaiterError && error.status === 404 && error.message.endsWith(': Not found'))) throw error
     throw cliError(

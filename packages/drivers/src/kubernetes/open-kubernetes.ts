@@ -13,7 +13,7 @@ import { ClusterWatch } from './state/cluster-watch.ts'
 import { type Times, TIMES } from './times.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
-import { ReplicaSets } from './write/replica-sets.ts'
+import { type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
 import { TermFence } from './write/term-fence.ts'
 import { Upkeep } from './write/upkeep.ts'
 
@@ -36,6 +36,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly log: Logger
   /** The password that authenticated health checks send. */
   passwordFor(id: ServiceId): string
+  /** If absent, pods get no secrets. */
+  readonly readSecrets?: ReadSecrets
   readonly clock?: Clock
   readonly times?: Partial<Times>
 }
@@ -78,7 +80,13 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     onListed: () => inventory.endListing(),
   })
   const pods = new Pods(api, watch)
-  const sets = new ReplicaSets({ ...common, cache, watch, specOptions: { ...options, ...policy } })
+  const sets = new ReplicaSets({
+    ...common,
+    cache,
+    watch,
+    specOptions: { ...options, ...policy },
+    readSecrets: options.readSecrets,
+  })
   const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })
   const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
   const limit = new PodLimit({ ...parts, term: options.term })

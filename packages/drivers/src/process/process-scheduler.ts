@@ -18,7 +18,7 @@ import {
   type ServiceRecord,
 } from '@waiter/schedulers'
 import { computeStopGraceMs, isResting, noteServiceUse } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
+import { type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import type { OutputCollector } from './output/output-collector.ts'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
@@ -215,6 +215,10 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#writeService(service, service.requested)
     for (const instance of service.running.values()) instance.redefine(definition)
     this.#publishService(service)
+    if (secretsRefOf(definition.core) === undefined) return
+    // The leader updates a service when its secrets change. That may repair failing starts, so end their back-off.
+    service.startsFromMs = this.#options.clock.nowMs()
+    this.#launcher.reconcile(service)
   }
 
   /**

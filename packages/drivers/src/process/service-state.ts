@@ -114,6 +114,7 @@ export function describeService(service: ServiceState): ServiceRecord {
   return { ...describeRequest(service), instances }
 }
 
+const SECRETS_ADVICE = 'To see which secrets the token has: waiter secrets list TOKEN'
 const NO_PORTS: NoRoom = { place: 'hosts', resources: ['ports'] }
 
 /** Describes the requested count, and why instances do not start. */
@@ -122,12 +123,16 @@ export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'ins
   const isBlocked = problem !== null && countActive(service) < requested
   const lacksPorts = isBlocked && problem.code === 'WTR_NO_FREE_PORT'
   const lacksData = isBlocked && problem.code === 'WTR_DATA_UNAVAILABLE'
+  const lacksSecrets = isBlocked && problem.code === 'WTR_SECRETS_UNAVAILABLE'
   const stopping = countStopping(service)
   return {
     definition,
     requested,
     startTrouble: problem?.message ?? null,
     ...(lacksData && { startError: problem.details['problem'] as StartError }),
+    ...(lacksSecrets && {
+      startError: { code: 'secrets-unavailable', message: problem.message, advice: SECRETS_ADVICE },
+    }),
     ...(lacksPorts && { noRoom: NO_PORTS }),
     ...(stopping > 0 && { stopping }),
   }

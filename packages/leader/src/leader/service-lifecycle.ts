@@ -14,6 +14,7 @@ import { InstanceLocks } from '../locks/instance-locks.ts'
 import { Autoscaler } from '../scaling/autoscaler.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
 import type { Subscriptions } from '../routers/subscriptions.ts'
+import { SecretsKeeper } from '../secrets/secrets-keeper.ts'
 import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
@@ -34,6 +35,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #versions: ServiceVersions
   readonly #locks: InstanceLocks
   readonly #busy: BusyInstances
+  readonly #secrets: SecretsKeeper
   /**
    * Requests to start a service that arrived before the scheduler first listed the running services. They are handled
    * after that listing.
@@ -69,6 +71,7 @@ export class ServiceLifecycle implements ServiceCommands {
       autoscaler: this.autoscaler,
     })
     this.#busy = new BusyInstances(state.scheduler)
+    this.#secrets = new SecretsKeeper(state)
   }
 
   /** Resolves when the scheduler has listed the running services. */
@@ -84,7 +87,12 @@ export class ServiceLifecycle implements ServiceCommands {
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
     const loaded = Promise.all([this.#versions.tokensLoaded, this.listed.then(() => this.#restored)])
-    const watching = Promise.all([this.#locks.run(loaded), this.#overrides.run(), this.#versions.run()])
+    const watching = Promise.all([
+      this.#locks.run(loaded),
+      this.#overrides.run(),
+      this.#secrets.run(),
+      this.#versions.run(),
+    ])
     // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
     void Promise.all([this.#overrides.ready, this.#versions.ready]).then(() => {
       for (const serviceId of this.#state.services.keys()) this.redefine(serviceId)
@@ -96,6 +104,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#overrides.stop()
     this.#versions.stop()
     this.#locks.stop()
+    this.#secrets.stop()
     this.status.stop()
   }
 
@@ -289,6 +298,7 @@ export class ServiceLifecycle implements ServiceCommands {
     const nextMs = Math.min(
       this.#versions.review(service, nowMs),
       this.#locks.review(service, nowMs),
+      this.#secrets.review(service, nowMs),
       this.reviewer.review(service, nowMs),
     )
     this.status.reviewed(service, nowMs)

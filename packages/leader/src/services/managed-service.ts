@@ -16,6 +16,7 @@ import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/
 import {
   type EffectiveDescription,
   isBypassService,
+  SECRETS_REVISION_FIELD,
   type ServiceDefinition,
   type ServiceOverrides,
   type Staleness,
@@ -87,6 +88,7 @@ export class ManagedService {
   /** Instances that started under this leader, so no earlier leader has assigned them. */
   #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
   #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
+  #secretsRevision: number | undefined
   /** The load reported by each instance of a service whose clients bypass the routers. */
   externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
   readonly references: ServiceReferences = new ServiceReferences()
@@ -206,6 +208,21 @@ export class ManagedService {
   /** Instances that a user wants replaced. */
   get expireRequests(): ReadonlySet<InstanceId> {
     return this.#expireRequests
+  }
+
+  /** The current revision of the service's secrets, if it is known. Instances with another one expire. */
+  get secretsRevision(): number | undefined {
+    return this.#secretsRevision
+  }
+
+  set secretsRevision(revision: number | undefined) {
+    this.#secretsRevision = revision
+    this.#change()
+  }
+
+  #hasOutdatedSecrets({ extra }: InstanceRecord): boolean {
+    const started = extra[SECRETS_REVISION_FIELD]
+    return started !== undefined && this.#secretsRevision !== undefined && started !== this.#secretsRevision
   }
 
   get requested(): number {
@@ -353,12 +370,11 @@ export class ManagedService {
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
     const before = this.#instances.get(record.instanceId)
-    const isReplaced = record.state === 'killed' && this.#expireRequests.has(record.instanceId)
-    this.journal.observe(
-      isReplaced ? { ...record, message: 'A user asked to replace it' } : record,
-      before,
-      this.definition,
-    )
+    const isKilled = record.state === 'killed'
+    let { message } = record
+    if (isKilled && this.#expireRequests.has(record.instanceId)) message = 'A user asked to replace it'
+    else if (isKilled && this.#hasOutdatedSecrets(record)) message = 'Its secrets have changed'
+    this.journal.observe(message === record.message ? record : { ...record, message }, before, this.definition)
     this.journal.observeNow(record, before, clocks)
     const tracked = trackInstance(record, clocks, before)
     if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)
@@ -474,8 +490,9 @@ export class ManagedService {
       suspects: this.loads.suspects(suspectAfterFailures),
     })
     const due = expired.map(entry => entry.instanceId)
-    for (const { instanceId, hostDrains } of this.reachable())
-      if (hostDrains || this.#expireRequests.has(instanceId)) due.push(instanceId)
+    for (const record of this.reachable())
+      if (record.hostDrains || this.#expireRequests.has(record.instanceId) || this.#hasOutdatedSecrets(record))
+        due.push(record.instanceId)
     const ids = due.length === 0 ? NO_MEMBERS : new Set(due)
     this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
     return this.#expiredNow

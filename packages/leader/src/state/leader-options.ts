@@ -1,6 +1,6 @@
 import type { Clock, Logger, Term } from '@waiter/base'
 import type { Scheduler } from '@waiter/schedulers'
-import type { ServicesConfig } from '@waiter/services'
+import type { SecretSealer, ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { LeaderSettings } from './leader-settings.ts'
 
@@ -23,6 +23,8 @@ export interface LeaderOptions {
    * write. Defaults to `store`.
    */
   readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
+  /** Encrypts the secrets of tokens again after the cluster secret has changed. */
+  readonly secretSealer?: SecretSealer
   readonly services: ServicesConfig
   readonly settings: LeaderSettings
   readonly clock: Clock

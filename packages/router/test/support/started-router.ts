@@ -1,3 +1,4 @@
+import { createStoreSealer } from '@waiter/auth'
 import { silentLogger } from '@waiter/base'
 import {
   type AnswerQuestion,
@@ -184,6 +185,7 @@ export async function startTestRouter(
     ejection: DEFAULT_EJECTION,
     connectTimeoutMs: 5_000,
     clientIdleTimeoutMs: 60_000,
+    secretSealer: createStoreSealer(['a secret of the tests'], 'token secrets'),
     passwordFor: () => PASSWORD,
     handshakeTimeoutMs: 10_000,
     handshakesMax: 100,

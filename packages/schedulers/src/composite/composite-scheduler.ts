@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { explainOwnHostsOnly, type ServiceDefinition } from '@waiter/services'
+import { explainNoSecrets, explainOwnHostsOnly, secretsRefOf, type ServiceDefinition } from '@waiter/services'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { readPlatformOutput } from './platform-output.ts'
@@ -74,6 +74,9 @@ export class CompositeScheduler implements Scheduler {
     // The token was accepted when it was written, but the default platform may have changed since.
     const problem = explainOwnHostsOnly(definition.core, `on the platform ${link.platform.name}`)
     if (link.platform.isRemote && problem !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', problem)
+    const { kind, name } = link.platform
+    if (secretsRefOf(definition.core) !== undefined && (kind === 'mesos' || kind === 'marathon'))
+      throw schedulerError('WTR_UNSUPPORTED_SERVICE', explainNoSecrets(name))
     this.#view.expect(link, { definition, requested: count })
     try {
       await (await link.reach()).create(definition, count, fence)

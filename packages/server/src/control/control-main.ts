@@ -49,6 +49,8 @@ import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
+import { SecretsReader } from './secrets-reader.ts'
+import { openSecretSealer } from '../secret-sealer.ts'
 import { openNodeAuth } from '../node-security.ts'
 import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
@@ -97,7 +99,13 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
   const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
   const runner = openHostRunner(message, releases.store, member.store, log)
-  const hostParts: HostParts = { forwarder, startSteps: [runner.startStep, hostData] }
+  const secrets = new SecretsReader({
+    store,
+    peek: key => member.store.peek(key),
+    sealer: openSecretSealer(message),
+    config: toServicesConfig(message.settings),
+  })
+  const hostParts: HostParts = { forwarder, startSteps: [runner.startStep, hostData, secrets.startStep] }
   const keeper = new HostKeeper({
     hostId,
     capacity,
@@ -108,7 +116,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
       beginSession(
-        { message, member, store, releases, keeper, capacity, auth, drains, hostParts, dataRecords, log },
+        { message, member, store, releases, keeper, capacity, auth, drains, hostParts, secrets, dataRecords, log },
         term,
         signal,
       ),
@@ -225,6 +233,7 @@ interface SessionParts {
   readonly keeper: HostKeeper
   readonly hostParts: HostParts
   readonly dataRecords: DataRecords
+  readonly secrets: SecretsReader
   /** The capacity of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
@@ -272,6 +281,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     store: ownStore,
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],
+    readSecrets: definition => parts.secrets.readForPods(definition),
   }).catch(async error => {
     fleet.stop()
     await hostScheduler.stop()
@@ -284,6 +294,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     scheduler,
     store: parts.store,
     ownStore,
+    secretSealer: openSecretSealer(message),
     services: toServicesConfig(settings),
     settings: toLeaderSettings(settings, message.host),
     clock: epochClock,

@@ -1,7 +1,7 @@
 import { type Logger, type Term, WaiterError } from '@waiter/base'
 import type { Scheduler } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
-import { computeInstanceEnvironment } from '@waiter/services'
+import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { listPlatforms } from '../config/platforms.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
@@ -22,6 +22,8 @@ export interface LeaderSchedulerOptions {
   /** The Raft group that elected this leader. */
   readonly group: string
   readonly clusterSecret: string
+  /** Returns the secrets of a service's token, or undefined if it has none. */
+  readonly readSecrets: (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
   /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger

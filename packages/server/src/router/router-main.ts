@@ -41,6 +41,7 @@ import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
+import { openSecretSealer } from '../secret-sealer.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
 import type { RouterStart } from '../process/messages.ts'
@@ -75,6 +76,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     services,
     entitlements: toEntitlements(settings),
     authentication: toAuthentication(settings, clusterSecrets),
+    secretSealer: openSecretSealer(message),
     cors: toCors(settings),
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],

@@ -1,7 +1,7 @@
 import { assert } from '@waiter/base'
 import type { ServiceDefinition } from './description.ts'
 import { ENV_OWNER_VARIABLE } from '../access/env-access.ts'
-import { CONFIG_TOKEN_VARIABLE, PRIVATE_OWNER_VARIABLE } from './private-service.ts'
+import { CONFIG_TOKEN_VARIABLE, PRIVATE_OWNER_VARIABLE, SECRETS_ID_VARIABLE } from './private-service.ts'
 
 export interface InstanceEnvironmentInput {
   readonly definition: ServiceDefinition
@@ -28,6 +28,7 @@ export function computeInstanceEnvironment(input: InstanceEnvironmentInput): Rec
     [CONFIG_TOKEN_VARIABLE]: token,
     [ENV_OWNER_VARIABLE]: _,
     [PRIVATE_OWNER_VARIABLE]: __,
+    [SECRETS_ID_VARIABLE]: ___,
     ...userVariables
   } = effective.env
   const environment: Record<string, string> = {

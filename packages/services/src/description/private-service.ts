@@ -1,7 +1,7 @@
 // A private service belongs to one token and one owner. It holds something that nobody else may reach or duplicate,
 // such as a data directory. It is never shared with another token, and no request can derive another service from it.
 import type { ServicesConfig } from '../config.ts'
-import type { PreviousToken } from '../tokens/token.ts'
+import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import type { ServiceDescription } from './description.ts'
 
 /**
@@ -16,6 +16,9 @@ export const CONFIG_TOKEN_VARIABLE = 'WAITER_CONFIG_TOKEN'
  */
 export const PRIVATE_OWNER_VARIABLE = 'WAITER_PRIVATE_OWNER'
 
+/** The `env` variable that holds the `secrets-id` of a private service's token. It is reserved and added in the same way. */
+export const SECRETS_ID_VARIABLE = 'WAITER_SECRETS_ID'
+
 /** The parameters that make a token private if they are true. Headers, profiles and defaults cannot set them. */
 export const PRIVATE_PARAMETERS = ['single-instance', 'data-directory'] as const
 
@@ -27,7 +30,9 @@ export interface PrivateIdentity {
 
 /** Returns the name of the feature that makes a token private, for messages. Returns undefined for other tokens. */
 export function findPrivateFeature(token: PreviousToken): string | undefined {
-  return PRIVATE_PARAMETERS.find(name => token[name] === true)
+  return (
+    PRIVATE_PARAMETERS.find(name => token[name] === true) ?? (token['secrets-id'] === undefined ? undefined : 'secrets')
+  )
 }
 
 /** Returns the token and owner of a private service, or undefined for other services. Users cannot forge the result. */
@@ -38,8 +43,10 @@ export function privateIdentityOf({ env }: ServiceDescription): PrivateIdentity 
 }
 
 /** Marks a validated description as the private service of a token. */
-export function markPrivate(core: ServiceDescription, { token, owner }: PrivateIdentity): ServiceDescription {
-  return { ...core, env: { ...core.env, [CONFIG_TOKEN_VARIABLE]: token, [PRIVATE_OWNER_VARIABLE]: owner } }
+export function markPrivate(core: ServiceDescription, token: string, record: TokenRecord): ServiceDescription {
+  const { owner, 'secrets-id': secretsId } = record
+  const secrets = secretsId === undefined ? {} : { [SECRETS_ID_VARIABLE]: secretsId }
+  return { ...core, env: { ...core.env, [CONFIG_TOKEN_VARIABLE]: token, [PRIVATE_OWNER_VARIABLE]: owner, ...secrets } }
 }
 
 /**

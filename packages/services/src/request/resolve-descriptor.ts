@@ -81,9 +81,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   const valid = validate(mapped, { discovery, headers, config: input.config })
   if (!valid.ok) return valid
   const core =
-    first === undefined || feature === undefined
-      ? valid.value
-      : markPrivate(valid.value, { token: first.token, owner: first.record.owner })
+    first === undefined || feature === undefined ? valid.value : markPrivate(valid.value, first.token, first.record)
   return ok(assemble({ core, discovery, headers, input, runAsUserSource }))
 }
 

@@ -3,6 +3,7 @@ const GROUPS = {
   leases: '/apis/coordination.k8s.io/v1',
   pods: '/api/v1',
   replicasets: '/apis/apps/v1',
+  secrets: '/api/v1',
 } as const
 
 export type Resource = keyof typeof GROUPS

@@ -9,7 +9,7 @@ import {
   type ServicesConfig,
 } from '@waiter/services'
 import { ALL_NAMESPACES } from '../api/paths.ts'
-import { DNS_LABEL } from './names.ts'
+import { DNS_LABEL, isOwnSecretName } from './names.ts'
 
 /**
  * An access rule for services that run as one of `users`. It applies in `namespaces`, or in the default namespace if
@@ -55,6 +55,8 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
   }
   const { problems, grants } = inspectPodParameters(effective)
   if (problems.length > 0) return problems[0]
+  const own = grants.find(({ kind, name }) => kind === 'secrets' && isOwnSecretName(name))
+  if (own !== undefined) return `The Secret ${own.name} holds the secrets of a token. No pod parameter may name it.`
   const denied = grants.filter(({ kind, name }) => !rules.some(rule => matches(rule[kind] ?? [], name, user)))
   if (denied.length === 0) return undefined
   const names = [...new Set(denied.map(({ kind, name }) => `${kind}/${name}`))].slice(0, DENIALS_SHOWN_MAX)

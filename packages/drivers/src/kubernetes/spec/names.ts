@@ -35,6 +35,8 @@ export const ANNOTATIONS = {
   healthy: 'waiter/healthy',
   /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */
   stopReason: 'waiter/stop-reason',
+  /** The revision of the token's secrets that was current when the pod was created. */
+  secretsRevision: 'waiter/secrets-revision',
   /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const
@@ -50,6 +52,16 @@ export function replicaSetName(id: ServiceId, prefix: string): string {
   if (name.length <= REPLICA_SET_NAME_CHARS_MAX && DNS_LABEL.test(name)) return name
   const hash = ENDS_WITH_HASH.test(name) ? name.slice(-HASH_CHARS) : md5(id)
   return joinName(name.slice(0, REPLICA_SET_NAME_CHARS_MAX - HASH_CHARS - 1).toLowerCase(), hash)
+}
+
+/** Returns the name of the Secret that holds the token's secrets for a ReplicaSet. */
+export function secretName(setName: string): string {
+  return `waiter-secrets-${md5(setName)}`
+}
+
+/** Returns true for every name that `secretName` can return. */
+export function isOwnSecretName(name: string): boolean {
+  return /^waiter-secrets-[0-9a-f]{32}$/.test(name)
 }
 
 function joinName(text: string, hash: string): string {

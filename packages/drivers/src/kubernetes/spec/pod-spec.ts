@@ -18,6 +18,8 @@ const PORT_MAX = 65_535
 const READINESS_PERIOD_SECS = 1
 const MILLICPUS = 1000
 const GPU = 'nvidia.com/gpu'
+/** Marks a variable's value as the name of a key in the token's Secret. No real value contains this character. */
+const FROM_SECRET = '\0'
 
 export interface PodSpecOptions {
   /** The image for services that name none. If undefined, such services are rejected. */
@@ -26,6 +28,12 @@ export interface PodSpecOptions {
   readonly requiresNonRoot: boolean
   /** Returns an instance's environment variables. Never log them, because they contain the service's password. */
   environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
+}
+
+/** The Secret from which a pod gets the secrets of its token. */
+export interface TokenSecret {
+  readonly name: string
+  readonly keys: readonly string[]
 }
 
 /** Returns an instance's ports, starting with `$PORT0`. The service can set the first port with the variable `PORT`. */
@@ -39,7 +47,7 @@ export function portsOf({ effective }: ServiceDefinition): readonly number[] {
 /**
  * Creates the pod spec. Waiter's fields override the user's template, and undefined fields are omitted from the JSON.
  */
-export function createPodSpec(definition: ServiceDefinition, options: PodSpecOptions): object {
+export function createPodSpec(definition: ServiceDefinition, options: PodSpecOptions, secret?: TokenSecret): object {
   const { effective } = definition
   const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
   const data = renderDataSources(effective)
@@ -49,7 +57,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   return {
     ...template,
     containers: [
-      createAppContainer(own, data, definition, options),
+      createAppContainer(own, { ...data, secret }, definition, options),
       ...containers.filter(one => one !== own).map(createOther),
     ],
     initContainers: initContainers?.map(createOther),
@@ -71,25 +79,34 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
 
 function createAppContainer(
   template: TemplateContainer,
-  data: DataFields,
+  data: DataFields & { readonly secret: TokenSecret | undefined },
   definition: ServiceDefinition,
   options: PodSpecOptions,
 ): object {
   const { effective } = definition
   const ports = portsOf(definition)
   const memory = memoryOf(effective)
-  const shell = carryDottedNames({ command: effective.cmd, variables: options.environmentFor(definition, ports) })
-  const variables = Object.entries(shell.variables).map(([name, value]) => ({
-    name,
-    value: escapeDollars(value),
-  }))
+  const { secret } = data
+  const placeholders = Object.fromEntries(secret?.keys.map(key => [key, FROM_SECRET + key]) ?? [])
+  const shell = carryDottedNames({
+    command: effective.cmd,
+    variables: { ...options.environmentFor(definition, ports), ...placeholders },
+  })
+  const variables = Object.entries(shell.variables).map(([name, value]) =>
+    value.startsWith(FROM_SECRET)
+      ? { name, valueFrom: { secretKeyRef: { name: secret?.name, key: value.slice(1), optional: true } } }
+      : { name, value: escapeDollars(value) },
+  )
+  // The keys are optional, so that a container can restart after one was removed. `envFrom` makes it wait for the
+  // Secret itself, and gives it the keys that were added since the pod was created.
+  const wholeSecret = secret === undefined ? [] : [{ secretRef: { name: secret.name } }]
   return {
     ...restrict(template, options),
     image: chooseImage(effective, options),
     ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(shell.command)] }),
     // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
-    envFrom: [...(template.envFrom ?? []), ...data.envFrom],
+    envFrom: [...(template.envFrom ?? []), ...data.envFrom, ...wholeSecret],
     volumeMounts: [...(template.volumeMounts ?? []), ...data.volumeMounts],
     ports: ports.map(containerPort => ({ containerPort })),
     resources: {

@@ -1,8 +1,8 @@
 import { schedulerError } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
 import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf } from './access.ts'
-import { ANNOTATIONS, LABELS, labelValue, replicaSetName } from './names.ts'
+import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 
 /**
@@ -23,7 +23,11 @@ export interface ReplicaSetSpec {
 }
 
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service may not or cannot run as pods */
-export function createReplicaSetSpec(definition: ServiceDefinition, options: ReplicaSetSpecOptions): ReplicaSetSpec {
+export function createReplicaSetSpec(
+  definition: ServiceDefinition,
+  options: ReplicaSetSpecOptions,
+  secrets?: OpenSecrets,
+): ReplicaSetSpec {
   const { id, effective } = definition
   const denial = findDenial(effective, options)
   if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
@@ -36,6 +40,8 @@ export function createReplicaSetSpec(definition: ServiceDefinition, options: Rep
   }
   const annotations = { [ANNOTATIONS.serviceId]: id }
   const added = effective['pod-template']?.metadata
+  const secret = secrets && { name: secretName(name), keys: Object.keys(secrets.values) }
+  const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
   return {
     metadata: {
       name,
@@ -46,8 +52,11 @@ export function createReplicaSetSpec(definition: ServiceDefinition, options: Rep
     spec: {
       selector: { matchLabels },
       template: {
-        metadata: { labels: { ...added?.labels, ...labels }, annotations: { ...added?.annotations, ...annotations } },
-        spec: createPodSpec(definition, options),
+        metadata: {
+          labels: { ...added?.labels, ...labels },
+          annotations: { ...added?.annotations, ...annotations, ...revision },
+        },
+        spec: createPodSpec(definition, options, secret),
       },
     },
   }

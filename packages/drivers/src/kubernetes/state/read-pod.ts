@@ -43,6 +43,8 @@ export interface PodFacts {
   readonly stopReason: string | null
   /** Which instance of this pod passed Waiter's health check, and when. Null if none has been recorded on the pod. */
   readonly healthy: { readonly instanceId: InstanceId; readonly atMs: Millis } | null
+  /** The revision of the token's secrets with which the pod was created. Null if it has none. */
+  readonly secretsRevision: number | null
   /** The current run and the previous one. Empty until the container has started. */
   readonly runs: readonly Run[]
   readonly trouble: Trouble | null
@@ -69,6 +71,7 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
     isNodeLost: isNodeLost(status),
     stopReason: annotations[ANNOTATIONS.stopReason] ?? null,
     healthy: readHealthy(annotations[ANNOTATIONS.healthy]),
+    secretsRevision: Number(annotations[ANNOTATIONS.secretsRevision]) || null,
     runs: container === undefined ? [] : readRuns(container, serviceId, metadata.name),
     trouble: readPodTrouble(status),
   }

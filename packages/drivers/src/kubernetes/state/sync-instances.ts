@@ -5,7 +5,7 @@ import {
   type InstanceHooks,
   type Inventory,
 } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
+import { SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
 import { portsOf } from '../spec/pod-spec.ts'
 import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'
 import type { PodFacts, Run } from './read-pod.ts'
@@ -71,6 +71,7 @@ function describeRun(
       'k8s/pod-name': pod.name,
       'k8s/node-name': pod.node,
       'k8s/restart-count': restarts,
+      ...(pod.secretsRevision !== null && { [SECRETS_REVISION_FIELD]: pod.secretsRevision }),
     },
   }
 }

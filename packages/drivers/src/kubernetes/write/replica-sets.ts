@@ -1,16 +1,17 @@
-import type { Clock } from '@waiter/base'
+import { type Clock, WaiterError } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
 import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
-import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
+import { createReplicaSetSpec, type ReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
 import { renderLeader, type SetFacts } from '../state/read-replica-set.ts'
+import { ServiceSecrets } from './service-secrets.ts'
 
 /**
  * The retry limit for write conflicts. It is high, because the ReplicaSet controller writes the status whenever a pod
@@ -18,11 +19,15 @@ import { renderLeader, type SetFacts } from '../state/read-replica-set.ts'
  */
 const CONFLICTS_MAX = 20
 
+/** Returns the secrets of a service's token, or undefined if it has none. */
+export type ReadSecrets = (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
+
 export interface ReplicaSetsOptions {
   readonly api: ApiClient
   readonly cache: ClusterCache
   readonly watch: ClusterWatch
   readonly specOptions: ReplicaSetSpecOptions
+  readonly readSecrets: ReadSecrets | undefined
   readonly group: string
   readonly clock: Clock
 }
@@ -35,14 +40,35 @@ export interface SetChange {
 /** Writes ReplicaSets. Each change is a compare-and-set on the resource version, and records the leader's term. */
 export class ReplicaSets {
   readonly #options: ReplicaSetsOptions
+  readonly #secrets: ServiceSecrets
 
   constructor(options: ReplicaSetsOptions) {
     this.#options = options
+    this.#secrets = new ServiceSecrets(options.api)
   }
 
   async create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
-    const { api, cache, watch, specOptions } = this.#options
-    const { metadata, spec } = createReplicaSetSpec(definition, specOptions)
+    const { cache, specOptions, readSecrets } = this.#options
+    const secrets = await readSecrets?.(definition)
+    const wanted = createReplicaSetSpec(definition, specOptions, secrets)
+    if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
+    // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
+    await this.#secrets.write(wanted.metadata, secrets)
+    await this.#create(definition, wanted, replicas, fence).catch(async error => {
+      // After a transient error, the ReplicaSet may exist, and the leader tries again.
+      if (error instanceof WaiterError && !error.retryable) await this.#secrets.delete(wanted.metadata)
+      throw error
+    })
+    await this.#secrets.write(wanted.metadata, secrets, cache.services.get(definition.id)?.set?.uid)
+  }
+
+  async #create(
+    definition: ServiceDefinition,
+    { metadata, spec }: ReplicaSetSpec,
+    replicas: number,
+    fence: Fence,
+  ): Promise<void> {
+    const { api, cache, watch } = this.#options
     const annotations = { ...metadata.annotations, ...this.#sign(fence) }
     const object = {
       apiVersion: 'apps/v1',
@@ -83,9 +109,14 @@ export class ReplicaSets {
     })
   }
 
-  /** Updates the service definition and the pod template. Existing pods keep the old template. */
+  /** Updates the service definition, the Secret and the pod template. Existing pods keep the old template. */
   async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
-    const { metadata, spec } = createReplicaSetSpec(definition, this.#options.specOptions)
+    const { specOptions, readSecrets } = this.#options
+    const secrets = await readSecrets?.(definition)
+    const { metadata, spec } = createReplicaSetSpec(definition, specOptions, secrets)
+    // The template names the revision of the secrets, so it must not be ahead of the Secret.
+    if (secrets !== undefined && service.set !== undefined)
+      await this.#secrets.write(metadata, secrets, service.set.uid)
     await this.change(service, fence, () => ({ annotations: metadata.annotations, spec: { template: spec.template } }))
   }
 

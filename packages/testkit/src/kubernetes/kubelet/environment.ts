@@ -18,7 +18,9 @@ export function resolveEnvironment(store: ObjectStore, pod: Pod, container: Cont
   }
   for (const variable of container.env ?? []) {
     const value = resolveValue(store, pod, variable)
-    if (value !== undefined) environment[variable.name] = expand(value, environment)
+    if (value === undefined) continue
+    // The kubelet expands references only in a literal `value`.
+    environment[variable.name] = variable.valueFrom === undefined ? expand(value, environment) : value
   }
   return environment
 }

@@ -1,0 +1,126 @@
+import { randomBytes } from 'node:crypto'
+import type { WaiterError } from '@waiter/base'
+import {
+  addSecretsId,
+  changeSecrets,
+  findSecretsProblems,
+  isPermitted,
+  openSecrets,
+  roleTowardsToken,
+  type SecretsChange,
+  type SecretsChanged,
+  type SecretsRecord,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
+import type { Version, Write } from '@waiter/store/port'
+import type { ApiParts } from '../api-context.ts'
+import { requireUpgradedMembers } from '../tokens/new-keys.ts'
+import { tokenBusy, tokenFailure } from '../writers/token-service.ts'
+
+/** Writes of one token's secrets rarely conflict. After this many conflicts, the client must retry. */
+const CONFLICTS_MAX = 10
+const ID_BYTES = 12
+
+/** A secret as the API shows it, which is without its value. */
+export interface ListedSecret {
+  readonly name: string
+  readonly 'last-update-time': string
+  readonly 'last-update-user': string
+  /** False if the value was encrypted with a cluster secret that this Waiter does not have. */
+  readonly readable: boolean
+}
+
+interface Stored {
+  readonly live: TokenRecord
+  readonly tokenVersion: Version
+  readonly record: SecretsRecord | undefined
+  readonly recordVersion: Version
+}
+
+/** Lists and changes the secrets of one token for one user. */
+export class TokenSecrets {
+  readonly #parts: ApiParts
+  readonly #token: string
+  readonly #requester: string
+
+  constructor(parts: ApiParts, { token, requester }: { readonly token: string; readonly requester: string }) {
+    this.#parts = parts
+    this.#token = token
+    this.#requester = requester
+  }
+
+  async list(): Promise<readonly ListedSecret[]> {
+    const { live, record } = await this.#read()
+    if (record === undefined || record.id !== live['secrets-id']) return []
+    const { unreadable } = openSecrets(this.#token, record, this.#parts.options.secretSealer)
+    return record.secrets.map(({ name, 'last-update-time': time, 'last-update-user': user }) => ({
+      name,
+      'last-update-time': new Date(time).toISOString(),
+      'last-update-user': user,
+      readable: !unreadable.includes(name),
+    }))
+  }
+
+  /** Applies a change with optimistic concurrency, as `TokenService` does for tokens. */
+  async change(change: SecretsChange): Promise<Omit<SecretsChanged, 'record'>> {
+    const { options } = this.#parts
+    const sealer = options.secretSealer
+    const user = options.entitlements.nameOf(this.#requester)
+    for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
+      const stored = await this.#read()
+      const ref = { token: this.#token, id: stored.live['secrets-id'] ?? randomBytes(ID_BYTES).toString('hex') }
+      const changed = changeSecrets({ ...change, ref, stored: stored.record, sealer, user, nowMs: Date.now() })
+      if (!changed.ok) throw tokenFailure(changed.error)
+      const { record, ...names } = changed.value
+      if (record === undefined || (await this.#write(stored, record, user))) return names
+    }
+    throw tokenBusy(this.#token)
+  }
+
+  /** @returns false after a conflict */
+  async #write(stored: Stored, record: SecretsRecord, user: string): Promise<boolean> {
+    const { options, rollouts, tokenService } = this.#parts
+    const { live } = stored
+    const key = STORE_PREFIXES.secrets + this.#token
+    const write: Write = { key, expected: stored.recordVersion, value: JSON.stringify(record) }
+    if (live['secrets-id'] !== undefined)
+      return (await options.store.compareAndSet(key, write.expected, write.value)).kind === 'written'
+    await this.#requireFirstSecretPossible(live)
+    const rollout = rollouts.find(this.#token, live)
+    const token = addSecretsId({ live, rollout, id: record.id, user, nowMs: Date.now(), config: options.services })
+    return await tokenService.replace(this.#token, { record: token, expected: stored.tokenVersion }, write)
+  }
+
+  async #requireFirstSecretPossible(live: TokenRecord): Promise<void> {
+    const { store, services } = this.#parts.options
+    const problems = findSecretsProblems(live, services)
+    if (problems.length > 0) throw this.#refusal(400, problems.join('\n'))
+    if ((await store.describeShared?.()) !== undefined)
+      throw this.#refusal(
+        409,
+        'Secrets are not available while tokens are kept in Redis, because the other clusters that read the token would not have them. Use env instead.',
+      )
+    await requireUpgradedMembers(this.#parts, this.#token, 'secrets')
+  }
+
+  async #read(): Promise<Stored> {
+    const token = this.#token
+    const { tokenService, options } = this.#parts
+    // Read the secrets first. If the token is deleted in between, the write of its secrets then conflicts.
+    const entry = await options.store.get(STORE_PREFIXES.secrets + token)
+    const { record: live, version: tokenVersion } = await tokenService.read(token)
+    if (live === undefined || live.deleted === true) throw this.#refusal(404, `Couldn't find token ${token}`)
+    if (!isPermitted('change-token', roleTowardsToken(this.#requester, live, options.entitlements)))
+      throw this.#refusal(
+        403,
+        `${token} is owned by ${live.owner}; its owner, its editor and administrators may list and change its secrets`,
+      )
+    const record = entry && (JSON.parse(entry.value) as SecretsRecord)
+    return { live, tokenVersion, record, recordVersion: entry?.version ?? 0 }
+  }
+
+  #refusal(status: number, message: string): WaiterError {
+    return tokenFailure({ status, message, details: { token: this.#token } })
+  }
+}

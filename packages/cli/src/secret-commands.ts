@@ -1,0 +1,43 @@
+import type { Command } from 'commander'
+import { type AddCommand, seconds, withFormats } from './add-command.ts'
+import { withExamples } from './help/format-help.ts'
+
+/** Adds `waiter secrets`. @returns its subcommands */
+export function addSecretCommands(program: Command, add: AddCommand): readonly Command[] {
+  const secrets = program.command('secrets').description('give a token variables that nobody can read back')
+  const load = () => import('./secrets/secrets.ts')
+  const addChange = (...[usage, meaning, run]: Parameters<AddCommand>): Command =>
+    add(usage, meaning, run, secrets)
+      .option('--no-wait', 'do not wait until new instances have replaced the old ones')
+      .option('--wait-timeout <seconds>', 'wait with a limit other than 300', seconds())
+  addChange(
+    'set <token> <name> [value...]',
+    'set a secret to the value on standard input',
+    async (context, token, name, more: readonly string[], options) =>
+      (await load()).setSecret(context, { token, name, hasMoreArguments: more.length > 0 }, options),
+  ).usage('[options] <token> <name>')
+  addChange('unset <token> <names...>', 'remove secrets', async (context, token, names, options) =>
+    (await load()).unsetSecrets(context, { token, names }, options),
+  )
+  withFormats(
+    add(
+      'list <token>',
+      'list the names of the secrets',
+      async (context, token, options) => (await load()).listSecrets(context, token, options),
+      secrets,
+    ).alias('ls'),
+  )
+  addChange(
+    'import <token> [file]',
+    'set all variables of a .env file, or of standard input',
+    async (context, token, file, options) => (await load()).importSecrets(context, { token, file }, options),
+  )
+  withExamples(
+    secrets,
+    ['secrets set shop API_KEY', 'ask for the value, without showing it'],
+    ['secrets set shop TLS_KEY < key.pem', 'take the value from a file'],
+    ['secrets import shop .env', 'set all variables of a file at once'],
+    ['secrets unset shop API_KEY', 'remove a secret'],
+  )
+  return secrets.commands
+}

@@ -1,0 +1,129 @@
+import { countOf } from '@waiter/base'
+import { ENV_VALUE_BYTES_MAX, isEnvName } from '@waiter/services'
+import { findToken } from '../commands/find.ts'
+import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { nameOf, readText } from '../documents/read-text.ts'
+import { cliError, EXIT } from '../errors.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { printable } from '../output/printable.ts'
+import { renderTable } from '../output/table.ts'
+import { ask } from '../status/status-api.ts'
+import { renderTime } from '../status/text.ts'
+import { waitForReplacement } from '../status/versions.ts'
+import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
+import { parseEnvFile } from './env-file.ts'
+
+/** The body of `POST /token-secrets`. */
+interface Change {
+  readonly set?: readonly { readonly name: string; readonly value: string }[]
+  readonly unset?: readonly string[]
+}
+
+interface Target {
+  readonly api: WaiterApi
+  readonly token: string
+}
+
+/** `waiter secrets set`: sets one secret to the value on standard input. */
+export async function setSecret(
+  context: CommandContext,
+  { token, name, hasMoreArguments }: { token: string; name: string; hasMoreArguments: boolean },
+  options: WaitOptions,
+): Promise<number> {
+  if (hasMoreArguments || name.includes('=')) {
+    const [bare = ''] = name.split('=')
+    throw cliError(
+      'usage',
+      'The value is read from standard input, because other users and the shell history see arguments. ' +
+        `Type it after: waiter secrets set ${token} ${isEnvName(bare) ? bare : 'NAME'}`,
+    )
+  }
+  const { api } = await findToken(context, token)
+  const value = await readValue(context.io, name)
+  if (value === '') context.io.err(`The value of ${name} is empty.`)
+  return await change(context.io, { api, token }, { set: [{ name, value }] }, options)
+}
+
+/** Reads a value. The line break after a single line is dropped, because `echo` adds one. Other text is kept exactly. */
+async function readValue(io: Io, name: string): Promise<string> {
+  if (io.isInteractive) {
+    const typed = await io.askHidden(`Value of ${name} (one line, not shown):`)
+    if (typed === undefined) throw cliError('notDone', 'No value was given. Nothing was changed.')
+    return typed
+  }
+  try {
+    const bytes = await io.readStdin(ENV_VALUE_BYTES_MAX + '\r\n'.length)
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes).replace(/^([^\n]*?)\r?\n$/, '$1')
+  } catch (error) {
+    const reason =
+      error instanceof TypeError
+        ? 'it is not UTF-8 text. Encode it, for example with base64'
+        : `a secret may have ${ENV_VALUE_BYTES_MAX} bytes at most`
+    throw cliError('document', `cannot read the value of ${name} from standard input: ${reason}.`)
+  }
+}
+
+/** `waiter secrets unset`: removes secrets. */
+export async function unsetSecrets(
+  context: CommandContext,
+  { token, names }: { token: string; names: readonly string[] },
+  options: WaitOptions,
+): Promise<number> {
+  const { api } = await findToken(context, token)
+  return await change(context.io, { api, token }, { unset: names }, options)
+}
+
+/** `waiter secrets import`: sets all variables of a `.env` file in one change. */
+export async function importSecrets(
+  context: CommandContext,
+  { token, file = context.io.isInteractive ? '.env' : '-' }: { token: string; file: string | undefined },
+  options: WaitOptions,
+): Promise<number> {
+  const { io } = context
+  const { api } = await findToken(context, token)
+  const { variables, warnings } = parseEnvFile(await readText(io, file), nameOf(file))
+  for (const warning of warnings) io.err(warning)
+  return await change(io, { api, token }, { set: variables }, options)
+}
+
+/** `waiter secrets list`: lists the names, and says who set each one when. */
+export async function listSecrets(context: CommandContext, token: string, options: FormatOptions): Promise<number> {
+  const { io } = context
+  const format = formatOf(options)
+  const { api } = await findToken(context, token)
+  const { secrets } = await ask(api, 'GET /token-secrets', { token })
+  const rows = secrets.map(secret => [
+    secret.name,
+    renderTime(secret['last-update-time'], Date.now()),
+    secret['last-update-user'],
+    secret.readable ? 'ok' : 'unreadable',
+  ])
+  if (format !== 'text') await print(io, { token, cluster: api.cluster.name, secrets }, format)
+  else if (rows.length === 0) io.out(printable(`${token} has no secrets.`))
+  else io.out(renderTable(['NAME', 'SET', 'BY', 'STATE'], rows))
+  if (secrets.some(({ readable }) => !readable))
+    io.err(
+      `${token} cannot start, because this Waiter lacks the cluster secret that encrypted the unreadable secrets. ` +
+        'Add that cluster secret to the configuration, or set them again.',
+    )
+  return EXIT.ok
+}
+
+async function change(io: Io, { api, token }: Target, body: Change, options: WaitOptions): Promise<number> {
+  const { set, unset, etag, effect, 'instance-ids': oldIds } = await ask(api, 'POST /token-secrets', { token }, body)
+  const absent = body.unset?.filter(name => !unset.includes(name)) ?? []
+  if (absent.length > 0) io.err(`${token} has no secret named ${absent.join(', ')}.`)
+  if (set.length > 0) io.out(printable(`Set ${countOf(set.length, 'secret')} of ${token}: ${set.join(', ')}.`))
+  if (unset.length > 0)
+    io.out(printable(`Removed ${countOf(unset.length, 'secret')} of ${token}: ${unset.join(', ')}.`))
+  if (set.length + unset.length === 0) io.out(printable(`The secrets of ${token} are unchanged.`))
+  if (effect === 'none' || options.wait === false) return EXIT.ok
+  if (effect === 'replace') return await waitForReplacement(io, { api, token, oldIds }, options)
+  const exitCode = await waitIfWanted(io, { api, token, etag }, { ...options, wait: true })
+  if (effect === 'new-version') return exitCode
+  // The version failed before the change. If it still does, the change is not to blame: it may need a further secret.
+  return exitCode === EXIT.ok || oldIds.length === 0
+    ? EXIT.ok
+    : await waitForReplacement(io, { api, token, oldIds }, options)
+}

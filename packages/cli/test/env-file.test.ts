@@ -1,0 +1,27 @@
+import t from 'tap'
+import { parseEnvFile } from '../src/secrets/env-file.ts'
+
+const read = (text: string) => {
+  const { variables, warnings } = parseEnvFile(text, '.env')
+  return { ...Object.fromEntries(variables.map(({ name, value }) => [name, value])), warnings }
+}
+
+t.test('a .env file may have comments, quotes, export and values of several lines', async t => {
+  const cases: [string, object][] = [
+    ['# note\n\nA=1 # note\nexport B = two words \n', { A: '1', B: 'two words' }],
+    ['A="x # y"\r\nB=\'$HOME\\n\'\r\nC=\r\nD=a=b==', { A: 'x # y', B: '$HOME\\n', C: '', D: 'a=b==' }],
+    ['A="one\r\n\r\ntwo" # note\r\nB="one\\ntwo"', { A: 'one\n\ntwo', B: 'one\ntwo' }],
+    ['A=1\nA=2\na.b=3\n_c=4', { A: '2', 'a.b': '3', _c: '4' }],
+    ['A=1\n  # B=2\n  C=3\n   \nD=4\n# E=5', { A: '1', C: '3', D: '4' }],
+  ]
+  for (const [text, variables] of cases) t.strictSame(read(text), { ...variables, warnings: [] }, JSON.stringify(text))
+})
+
+t.test('what is left out is reported by line or name, never with its value', async t => {
+  t.strictSame(read('A=1\nplain-text\nPORT=3000\nUSER=me'), {
+    A: '1',
+    warnings: ['Left out line 2 of .env, which is not NAME=value.', 'Left out what Waiter sets itself: PORT, USER.'],
+  })
+  t.throws(() => read('A=1\nplain text=2'), { message: '.env, line 2: this is not NAME=value. Nothing was changed.' })
+  t.throws(() => read('# nothing'), { message: /has no variable/ })
+})

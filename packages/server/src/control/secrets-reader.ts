@@ -1,0 +1,106 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { StartStep } from '@waiter/drivers/process'
+import { schedulerError } from '@waiter/schedulers'
+import {
+  describeUnreadable,
+  type OpenSecrets,
+  openSecrets,
+  type RolloutRecord,
+  SECRETS_REVISION_FIELD,
+  type SecretSealer,
+  type SecretsRecord,
+  type SecretsRef,
+  type ServiceDefinition,
+  type ServicesConfig,
+  STORE_PREFIXES,
+  secretsRefOf,
+  type TokenRecord,
+} from '@waiter/services'
+import type { KeyValueStore } from '@waiter/store'
+
+/** How long a start waits for the leader to confirm a read, before it uses this node's copy of the store. */
+const CONFIRM_MS = 1_000
+
+export interface SecretsReaderOptions {
+  readonly store: Pick<KeyValueStore, 'get'>
+  /** Reads a value from this node's copy of the store, which may lag behind the leader's. */
+  readonly peek: (key: string) => string | undefined
+  readonly sealer: SecretSealer
+  readonly config: ServicesConfig
+}
+
+/** Reads and decrypts the secrets with which instances start. It keeps no values. */
+export class SecretsReader {
+  readonly #options: SecretsReaderOptions
+
+  constructor(options: SecretsReaderOptions) {
+    this.#options = options
+  }
+
+  /** The step that gives secrets to the processes of this host. */
+  get startStep(): StartStep {
+    return {
+      appliesTo: ({ core }) => secretsRefOf(core) !== undefined,
+      prepare: async ({ definition }) => {
+        const { values, revision } = await this.#read(secretsRefOf(definition.core)!)
+        return { environment: values, extra: { [SECRETS_REVISION_FIELD]: revision } }
+      },
+    }
+  }
+
+  /**
+   * Returns the secrets for a service's pods, or undefined if it has none. The definition may come from a ReplicaSet,
+   * which users with access to its namespace can write. So it gets the secrets only if it is a version of the token.
+   *
+   * @throws WaiterError WTR_SECRETS_UNAVAILABLE
+   */
+  async readForPods({ id, core }: ServiceDefinition): Promise<OpenSecrets | undefined> {
+    const ref = secretsRefOf(core)
+    if (ref === undefined) return undefined
+    if (await this.#isVersion(ref.token, id)) return await this.#read(ref)
+    throw schedulerError('WTR_SECRETS_UNAVAILABLE', `${id} is not a version of ${ref.token}, so it gets no secrets.`)
+  }
+
+  async #isVersion(token: string, serviceId: string): Promise<boolean> {
+    const { store, config } = this.#options
+    const [{ listVersions }, entry, stored] = await Promise.all([
+      import('@waiter/services/status'),
+      store.get(STORE_PREFIXES.tokens + token),
+      store.get(STORE_PREFIXES.rollouts + token),
+    ])
+    if (entry === undefined) return false
+    const rollout = stored && (JSON.parse(stored.value) as RolloutRecord)
+    const context = { token, config, requester: config.oneUser }
+    return listVersions(JSON.parse(entry.value) as TokenRecord, rollout, context).some(
+      version => version.serviceId === serviceId,
+    )
+  }
+
+  /** @throws WaiterError WTR_SECRETS_UNAVAILABLE if the secrets were removed or cannot be decrypted */
+  async #read({ token, id }: SecretsRef): Promise<OpenSecrets> {
+    const { text, isConfirmed } = await this.#get(STORE_PREFIXES.secrets + token)
+    const record = text === undefined ? undefined : (JSON.parse(text) as SecretsRecord)
+    if (record?.id !== id)
+      throw isConfirmed
+        ? schedulerError('WTR_SECRETS_UNAVAILABLE', `The secrets of this version of ${token} were removed.`)
+        : schedulerError('WTR_START_FAILED', `The secrets of ${token} cannot be read while the cluster has no leader.`)
+    const { unreadable, ...secrets } = openSecrets(token, record, this.#options.sealer)
+    if (unreadable.length > 0) throw schedulerError('WTR_SECRETS_UNAVAILABLE', describeUnreadable(token, unreadable))
+    return secrets
+  }
+
+  /**
+   * Hosts restart failed instances even without a leader, so this falls back to the local copy. If that is outdated, the
+   * next leader replaces the instance.
+   */
+  async #get(key: string): Promise<{ readonly text: string | undefined; readonly isConfirmed: boolean }> {
+    const { store, peek } = this.#options
+    const done = new AbortController()
+    const confirmed = await Promise.race([
+      store.get(key).then(entry => ({ text: entry?.value, isConfirmed: true })),
+      delay(CONFIRM_MS, undefined, { signal: done.signal }),
+    ]).catch(() => undefined)
+    done.abort()
+    return confirmed ?? { text: peek(key), isConfirmed: false }
+  }
+}
