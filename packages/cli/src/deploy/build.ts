@@ -48,7 +48,7 @@ async function followBuild(api: WaiterApi, request: BuildRequest, { tell, show }
   const events = splitLines(EVENT_CHARS_MAX, line => {
     const event = parseEvent(line)
     const { kind } = event
-    if (kind === 'started') tell(`Building on ${textOf(event, 'host')}.`)
+    if (kind === 'started') tell('Building.')
     if (kind === 'output') output.write(textOf(event, 'text'))
     if (kind === 'built' || kind === 'failed') last = event
   })

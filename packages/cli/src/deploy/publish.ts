@@ -51,7 +51,7 @@ export async function makeRelease(target: Target, stored: StoredToken | undefine
   if (plan.build === undefined) return { release: archive.id, uploaded, built: false }
   const description = composeFor(target, stored)
   const request = { token, source: archive.id, command: plan.build, description, mem: project.file.buildMem }
-  const { release, isCached } = await runBuild(api, request, { tell, show: line => io.err(`  | ${line}`) })
+  const { release, isCached } = await runBuild(api, request, { tell, show: line => io.err(`  | ${line}`.trimEnd()) })
   tell(isCached ? 'These files are built already.' : 'The build succeeded.')
   return { release, uploaded, built: !isCached }
 }
@@ -75,6 +75,8 @@ export async function writeRelease(target: Target, release: ReleaseId): Promise<
     for (const change of shown)
       if (stored !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
     for (const warning of warnings) tell(warning)
+    if (changes.some(({ path, to }) => path[0] === 'data-directory' && to === true))
+      tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
     return { result: stored === undefined ? 'created' : 'updated', etag, body }
   }
   return await withRetries(tell, write, error => mayPass(error) || isConflict(error))

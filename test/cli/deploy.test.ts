@@ -1,0 +1,164 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, readdirSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { eventually, startWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { BIN, createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { type Files, writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { startLocalRegistry } from '../support/local-registry.ts'
+import { missing } from '../support/programs.ts'
+
+/** Debian's Python finds Debian's Django; the first one on the PATH may be another. */
+const PYTHON = '/usr/bin/python3'
+const withoutDjango =
+  missing('/usr/bin/gunicorn') || (spawnSync(PYTHON, ['-c', 'import django']).status !== 0 && missing('python3-django'))
+
+const registry = await startLocalRegistry()
+t.teardown(registry.close)
+const waiter = await startWaiter({
+  args: ['--nodes', '1', '--workers', '1'],
+  environment: { npm_config_registry: registry.url },
+})
+t.teardown(() => waiter.stop())
+const { runHere: run, run: runBuilt, directory, environment, remove } = createCommandLine(waiter.url)
+t.teardown(remove)
+
+const write = (folder: string, files: Files): string => writeFiles(join(directory, folder), files)
+const copy = (from: string, folder: string): void => cpSync(from, join(directory, folder), { recursive: true })
+const urlOf = (token: string): string => `http://${token}.localhost:${waiter.port}/`
+const get = (token: string, path = '/') => waiter.request({ path, headers: { host: new URL(urlOf(token)).host } })
+const server = (handler: string, before = ''): Files => ({
+  'package.json': { scripts: { start: 'node server.js' } },
+  'server.js': `${before}; require('http').createServer((q, s) => { ${handler} }).listen(process.env.PORT)`,
+})
+
+async function deploy(...args: string[]) {
+  const { code, stdout, stderr } = await run(['deploy', ...args, '--json'])
+  return { code, stderr, ...JSON.parse(stdout) }
+}
+
+t.test('an Express application gets its dependencies, and is built only once', async t => {
+  copy('test/applications/express', 'My Orders')
+  const dependencies = { express: '*', helmet: '*' }
+  write('My Orders', { 'package.json': { type: 'module', scripts: { start: 'node server.js' }, dependencies } })
+  const first = await run(['deploy', 'My Orders'])
+  t.strictSame([first.code, first.stdout], [0, `${urlOf('my-orders')}\n`], 'it prints only the URL', first)
+  t.match(first.stderr, /Found package.json.*build: npm install.*\| added \d+ packages/s)
+  t.match((await get('my-orders')).text, /<title>Orders/)
+  t.match(await waiter.api('/token?token=my-orders'), {
+    'concurrency-level': 80,
+    cpus: 0.5,
+    mem: 512,
+    'termination-grace-period-secs': 30,
+  })
+  t.match(await deploy('My Orders'), { code: 0, uploaded: false, built: false, result: 'unchanged' })
+})
+
+t.test('a Vite site is built with its development dependencies, although it has a start script', async t => {
+  copy('test/applications/vite', 'counter')
+  write('counter', {
+    'package.json': { type: 'module', scripts: { start: 'vite', build: 'vite build' }, devDependencies: { vite: '*' } },
+    'waiter-app.yaml': 'env: { NODE_ENV: production }',
+  })
+  const { code, stderr } = await run(['deploy', 'counter'])
+  t.equal(code, 0, 'it serves', { stderr })
+  const [script = ''] = /\/assets\/[\w-]+\.js/.exec((await get('counter')).text) ?? []
+  t.match(await get('counter', script), { status: 200, headers: { 'content-type': /javascript/ }, text: /count is/ })
+  t.equal((await get('counter', '/package.json')).status, 404)
+})
+
+t.test('a Django project runs the release and web lines of its Procfile', { skip: withoutDjango }, async t => {
+  const Procfile = `release: ${PYTHON} manage.py migrate\r\nweb: /usr/bin/gunicorn mysite.wsgi\r\n`
+  const folder = write('my_site', { Procfile })
+  execFileSync(PYTHON, ['-m', 'django', 'startproject', 'mysite', folder])
+  t.match(await deploy('my_site'), { code: 0, url: urlOf('my-site') })
+  t.match((await get('my-site')).text, /The install worked/)
+  await eventually(async () => /Applying auth/.exec((await run(['logs', 'my-site'])).stdout)?.[0], 'the migration')
+
+  execFileSync('sed', ['-i', 's/^ALLOWED_HOSTS.*/ALLOWED_HOSTS = ["localhost"]/', join(folder, 'mysite/settings.py')])
+  write('my_site', { Procfile: 'web: /usr/bin/gunicorn mysite.wsgi', 'waiter-app.yaml': 'grace-period-secs: 3' })
+  t.match(await deploy('my_site', '--name', 'strict'), { code: 1, stderr: /Add "strict.localhost" to ALLOWED_HOSTS/ })
+})
+
+t.test(
+  'the built command serves a static folder without its dotfiles, and restarts nothing if it is unchanged',
+  async t => {
+    write('site', { 'index.html': 'one', '.env': 'A=b', '.private': 'x', '.well-known/a.txt': 'known' })
+    t.match(await runBuilt(['deploy', 'site']), { code: 0, stdout: urlOf('site'), stderr: /Not uploaded: \.env/ })
+    t.equal((await get('site', '/.well-known/a.txt')).text, 'known')
+    for (const path of ['/.env', '/.private']) t.equal((await get('site', path)).status, 404)
+    const instances = async () =>
+      (await waiter.api('/explain?name=site')).instances.map((one: { 'instance-id': string }) => one['instance-id'])
+    await run(['update', 'site', '--min-instances', '1', '--env.KEPT', 'yes'])
+    write('site', { 'index.html': 'two' })
+    t.match(await deploy('site'), { code: 0, result: 'updated' })
+    t.equal((await get('site')).text, 'two')
+    t.match(await waiter.api('/token?token=site'), { 'min-instances': 1, env: { KEPT: 'yes' } })
+    const before = await instances()
+    t.match(await deploy('site'), { code: 0, uploaded: false, result: 'unchanged' })
+    t.ok((await instances()).every((id: string) => before.includes(id)))
+  },
+)
+
+t.test('the same folder is deployed again after a rollback and after a withdrawal', async t => {
+  const database = join(directory, 'database')
+  write('shop', server("s.end('one')"))
+  t.equal((await deploy('shop')).code, 0)
+  write('shop', server("s.end('two')", `require('fs').readFileSync(${JSON.stringify(database)})`))
+  t.match(await deploy('shop'), { code: 1, deployment: { state: 'withdrawn' }, stderr: /ENOENT/ })
+  t.equal((await get('shop')).text, 'one')
+  write('.', { database: '' })
+  t.match(await deploy('shop'), { code: 0, uploaded: false, stderr: /withdrawn earlier/ })
+  t.equal((await get('shop')).text, 'two')
+  t.equal((await run(['rollback', 'shop', '--wait-timeout', '60'])).code, 0)
+  t.equal((await get('shop')).text, 'one')
+  t.match(await deploy('shop'), { code: 0, uploaded: false, result: 'updated' })
+  t.equal((await get('shop')).text, 'two')
+})
+
+t.test('the exit code says whether the application serves', async t => {
+  const answering = (status: number): Files => server(`s.writeHead(q.url === '/' ? ${status} : 404).end()`)
+  const results = await Promise.all(
+    Object.entries({
+      api: answering(404),
+      login: answering(302),
+      broken: answering(500),
+      deaf: { ...server('', 'process.env.PORT = 0'), 'waiter-app.yaml': 'grace-period-secs: 3' },
+    }).map(([name, files]) => deploy(write(name, files))),
+  )
+  t.match(results, [
+    { code: 0 },
+    { code: 0 },
+    { code: 1, deployment: { state: 'failed', reason: /answers \/ with 500/ } },
+    { code: 1, stderr: /not on \$PORT.*process\.env\.PORT/s },
+  ])
+})
+
+t.test('a failed build, a link to the outside and Ctrl-C leave no token and no temporary file', async t => {
+  write('failing', { 'waiter-app.yaml': "cmd: x\nbuild: printf '\\033[31mno\\033[0m compiler'; exit 3" })
+  t.match(await deploy('failing'), {
+    code: 1,
+    error: { code: 'WTR_BUILD_FAILED' },
+    stderr: /\| no compiler\n.*code 3/s,
+  })
+  symlinkSync('../site', join(write('linked', { 'index.html': '' }), 'outside'))
+  t.match(await deploy('linked'), { code: 1, error: { message: /"outside".*\.waiterignore/ } })
+
+  write('slow', { 'waiter-app.yaml': 'cmd: x\nbuild: echo compiling; sleep 600' })
+  const TMPDIR = join(write('temporary', { kept: '' }))
+  const env = { ...environment, TMPDIR, NODE_DISABLE_COMPILE_CACHE: '1' }
+  const child = spawn(process.execPath, [BIN, '--url', waiter.url, 'deploy', 'slow'], { cwd: directory, env })
+  t.teardown(() => void child.kill())
+  let stderr = ''
+  child.stderr.on('data', piece => {
+    stderr += piece
+  })
+  await eventually(() => stderr.includes('| compiling') || undefined, 'the output of the build')
+  child.kill('SIGINT')
+  t.strictSame(await once(child, 'close'), [130, null])
+  t.match(stderr, /Interrupted\. The token slow is unchanged/)
+  t.strictSame(readdirSync(TMPDIR), ['kept'])
+  for (const token of ['failing', 'linked', 'slow'])
+    t.equal((await waiter.request({ path: `/token?token=${token}` })).status, 404)
+})
