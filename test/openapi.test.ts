@@ -208,6 +208,15 @@ t.test('status and deployments', async t => {
   await check(t, { path: '/token-secrets?token=shown' })
 })
 
+t.test('data directories', async t => {
+  await check(t, post('/token?token=kept', helloService('kept', { 'data-directory': true })))
+  await waiter.request({ headers: { 'x-waiter-token': 'kept' } })
+  await check(t, { method: 'DELETE', path: '/token?token=kept' })
+  await check(t, { path: '/data-directories' })
+  await check(t, { method: 'POST', path: '/data-directories?token=kept&node=node-1' })
+  await check(t, { method: 'DELETE', path: '/data-directories?token=kept' })
+})
+
 t.test('cluster maintenance and draining', async t => {
   await check(t, { method: 'POST', path: '/cluster/transfer-leader?node=node-1' })
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })

@@ -9,6 +9,7 @@ import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
+import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/data/data-problems.ts'
 import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
 import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-counters.ts'
@@ -278,6 +279,7 @@ export const LIMITS: readonly LimitSection[] = [
     rows: [
       ['body, except tokens and snapshots', bytes(BODY_BYTES_MAX), '413', FIXED],
       ['values in a query', `${VALUES_MAX}; of \`/tokens\` ${QUERY_VALUES_MAX}`, '400', FIXED],
+      ['data directories of one owner', count(DATA_DIRECTORIES_PER_OWNER_MAX), 'a further token does not start', FIXED],
       ['events of a service in `/explain`', count(EVENTS_MAX), 'the oldest is dropped', FIXED],
       ['cold starts of a service in `/explain`', count(COLD_STARTS_MAX), 'the same', FIXED],
       ['stopped services in `/explain`', count(STOPPED_HISTORIES_MAX), 'the same', FIXED],

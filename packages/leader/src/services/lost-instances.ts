@@ -93,6 +93,11 @@ export class LostInstances {
     return isOpen ? nowMs + REVIEW_MS : Number.POSITIVE_INFINITY
   }
 
+  /** Returns true if the instance is on a lost host and gets no requests. */
+  isWithdrawn({ instanceId }: InstanceRecord): boolean {
+    return this.#lost.get(instanceId)?.withdrawnAtMs !== undefined
+  }
+
   /** Returns true if the requests on this instance must be aborted. */
   isUnreachable(record: InstanceRecord): boolean {
     return hasEndedOutOfReach(record) || this.#lost.get(record.instanceId)?.isUnreachable === true

@@ -534,13 +534,20 @@ export class ManagedService {
    * @returns how urgently routers must be sent the service's updated state and instance counts (its summary)
    */
   reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
-    if (this.#reviewedRevision === this.#revision && nowMs < this.#nextPublishMs) return 'none'
+    // No other host can replace an instance that has a data directory. So once such instances have stopped answering
+    // on a dead host, requests fail with the scheduler's reason instead of waiting.
+    const isStranded =
+      this.#startError?.code === 'data-unavailable' &&
+      !this.lost.isEmpty &&
+      this.staying().every(record => this.lost.isWithdrawn(record))
+    const isKnown = this.#reviewedRevision === this.#revision && (!isStranded || this.problem !== null)
+    if (isKnown && nowMs < this.#nextPublishMs) return 'none'
     this.#reviewedRevision = this.#revision
     this.#starts = examineStarts({
       definition: this.definition,
       instances: this.instances,
-      staying: this.staying(),
-      healthy: this.healthyCount,
+      staying: isStranded ? [] : this.staying(),
+      healthy: isStranded ? 0 : this.healthyCount,
       hadHealthyAtMs: this.#hadHealthyAtMs,
       refusal: this.refusal,
       startError: this.#isGettingRoom ? null : this.#startError,

@@ -178,7 +178,7 @@ const DECLARATIONS: Declarations = {
   cpus: { check: checkPositive, about: 'Processors that an instance needs. They limit how many may start at once.' },
   'data-directory': {
     check: booleanValue,
-    about: 'Instances get a directory that outlives them, in `$WAITER_DATA`, and stay on its host.',
+    about: 'Instances get a [directory that outlives them](../guides/data.md) in `$WAITER_DATA`, and stay on its host.',
   },
   'distribution-scheme': {
     ...TEXT,
