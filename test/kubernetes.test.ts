@@ -1,10 +1,16 @@
 import { eventually } from '@waiter/testkit'
-import { KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
+import { type FakeClusterOptions, KubernetesClient, startFakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
 import { runOutage } from '../benchmarks/kubernetes/outage.ts'
 import { askPod, callService, IMAGES, startWaiterOn } from '../benchmarks/kubernetes/setup.ts'
 
-const cluster = await startFakeCluster({ images: { ...IMAGES, shell: { command: [] } } })
+const showKey: NonNullable<FakeClusterOptions['images']>[string] = {
+  serve:
+    ({ env }) =>
+    (_, response) =>
+      response.end(env['KEY'] ?? 'none'),
+}
+const cluster = await startFakeCluster({ images: { ...IMAGES, shell: { command: [] }, key: showKey } })
 const admin = new KubernetesClient(cluster.kubeconfigPath)
 cluster.createNamespace('team')
 const access = [{ users: ['*'], namespaces: ['team'], secrets: ['db'] }]
@@ -32,6 +38,23 @@ t.test('a token runs in a granted namespace, and its pod is deleted with its ser
   const [app] = await waiter.api('/apps')
   t.match(await waiter.request({ method: 'DELETE', path: `/apps/${app['service-id']}` }), { status: 200 })
   await cluster.until(() => cluster.pods().length === 0, 'the pod to go')
+})
+
+t.test('a change of secrets replaces the pods, whose specs do not contain the values', async t => {
+  const post = (path: string, body: object) => waiter.request({ method: 'POST', path, body: JSON.stringify(body) })
+  await post('/token?token=keyed', { image: 'key', cpus: 0.1, mem: 64, version: '1' })
+  for (const value of ['plain-text-1', 'plain-text-2']) {
+    t.match(await post('/token-secrets?token=keyed', { set: [{ name: 'KEY', value }] }), { status: 200 })
+    await eventually(async () => {
+      const { status, text } = await waiter.request({ headers: { 'x-waiter-token': 'keyed' } })
+      if (status !== 200) t.fail(`a request failed: ${text}`)
+      return text === value || undefined
+    }, 'a pod with the new value')
+  }
+  t.notMatch(JSON.stringify([cluster.pods(), cluster.replicaSets()]), /plain-text/)
+  await waiter.request({ method: 'DELETE', path: '/token?token=keyed' })
+  const hasSecret = async () => (await admin.call('GET', '/api/v1/namespaces/default/secrets')).body.items.length > 0
+  await eventually(async () => !(await hasSecret()) || undefined, 'the Secret to go')
 })
 
 t.test('a request learns why its service cannot start', async t => {

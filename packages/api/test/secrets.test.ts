@@ -148,6 +148,16 @@ t.test('a bad change is refused as a whole, without quoting a value', async t =>
   t.strictSame(await w.names(), [])
 })
 
+t.test('the secrets of one owner have a limit, and can always be made smaller', async t => {
+  const services = createServicesConfig({ waiterHostnames: ['localhost'] })
+  const w = await begin(t, { services: { ...services, token: { ...services.token, storedBytesPerOwnerMax: 5_000 } } })
+  await w.write({}, 'twin')
+  await w.post('/token-secrets?token=twin', { set: [{ name: 'A', value: 'x'.repeat(2_000) }] })
+  t.match(await w.set({ A: 'x'.repeat(2_000) }), { status: 403, text: /limit for one owner is 5000/ })
+  await w.post('/token-secrets?token=twin', { unset: ['A'] })
+  t.match(await w.set({ A: 'x'.repeat(2_000) }), { status: 200 })
+})
+
 t.test('the first secret is refused with tokens in Redis, and while a member runs an earlier release', async t => {
   const members = async () => ({ members: [{ nodeId: 'node-2', release: '0.2.0' }] })
   const mixed = await begin(t, { cluster: { members } })

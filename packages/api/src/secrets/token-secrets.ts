@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { WaiterError } from '@waiter/base'
+import { WaiterError } from '@waiter/base'
 import {
   addSecretsId,
   changeSecrets,
@@ -84,12 +84,31 @@ export class TokenSecrets {
     const { live } = stored
     const key = STORE_PREFIXES.secrets + this.#token
     const write: Write = { key, expected: stored.recordVersion, value: JSON.stringify(record) }
+    if (JSON.stringify(record).length > JSON.stringify(stored.record ?? {}).length)
+      await this.#requireRoom(live.owner, record)
     if (live['secrets-id'] !== undefined)
       return (await options.store.compareAndSet(key, write.expected, write.value)).kind === 'written'
     await this.#requireFirstSecretPossible(live)
     const rollout = rollouts.find(this.#token, live)
     const token = addSecretsId({ live, rollout, id: record.id, user, nowMs: Date.now(), config: options.services })
     return await tokenService.replace(this.#token, { record: token, expected: stored.tokenVersion }, write)
+  }
+
+  /** The secrets of an owner may take as many bytes as the owner's tokens may. */
+  async #requireRoom(owner: string, record: SecretsRecord): Promise<void> {
+    const { tokens, options } = this.#parts
+    const limit = options.services.token.storedBytesPerOwnerMax
+    let bytes = JSON.stringify(record).length
+    for await (const { key, value } of options.store.list(STORE_PREFIXES.secrets)) {
+      const token = key.slice(STORE_PREFIXES.secrets.length)
+      if (token !== this.#token && tokens.find(token)?.record.owner === owner) bytes += value.length
+    }
+    if (bytes <= limit) return
+    throw new WaiterError(
+      `The secrets of ${owner} would have ${bytes} bytes, and the limit for one owner is ${limit}. Remove some, or ask an ` +
+        'administrator to raise token-config.limit-bytes-per-owner.',
+      { code: 'WTR_OWNER_FULL', status: 403, details: { limit, owner, token: this.#token } },
+    )
   }
 
   async #requireFirstSecretPossible(live: TokenRecord): Promise<void> {

@@ -35,8 +35,8 @@ export interface FirstSecretInput {
 /**
  * Returns the token to store with its first secret. The id makes it a new version, which takes over like any other.
  *
- * If an earlier version gets requests, because of a split or a withdrawal, a copy of that version with the id is written
- * first. The copy becomes the fallback, so that both versions get the secrets.
+ * An earlier version may get requests too: in a split, or if the latest one is withdrawn or has never served. A copy of
+ * that version with the id is then written first. The copy becomes the fallback, so that both versions get the secrets.
  */
 export function addSecretsId({ live, rollout, id, user, nowMs, config }: FirstSecretInput): TokenRecord {
   const writeAfter = (before: TokenRecord, { previous: _, ...version }: PreviousToken): TokenRecord => {
@@ -44,7 +44,11 @@ export function addSecretsId({ live, rollout, id, user, nowMs, config }: FirstSe
     const written = { deleted: false, 'last-update-time': nowMs, 'last-update-user': user, 'secrets-id': id }
     return { ...version, ...written, ...(previous && { previous }) } as TokenRecord
   }
-  const fallback = rollout !== undefined && usesFallback(rollout) ? rollout.fallback?.token : undefined
+  const fallback = rollout !== undefined && needsFallback(rollout) ? rollout.fallback?.token : undefined
   const isCopied = fallback !== undefined && findSecretsProblems(fallback, config).length === 0
   return writeAfter(isCopied ? writeAfter(live, fallback) : live, live)
+}
+
+function needsFallback(rollout: RolloutRecord): boolean {
+  return usesFallback(rollout) || (!rollout.latest.isGood && rollout.fallback?.isGood === true)
 }
