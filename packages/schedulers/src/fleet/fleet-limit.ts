@@ -4,7 +4,7 @@ import { countAllowed } from '../instance-limit.ts'
 import type { Fence } from '../scheduler.ts'
 import { hasData } from './data-placement.ts'
 import type { FleetView } from './fleet-view.ts'
-import type { Placement, PlacementOptions } from './placement.ts'
+import { isUnfit, type Placement, type PlacementOptions } from './placement.ts'
 
 /** The delay before postponed instances are requested again after all hosts have refused them. */
 const RETRY_MS = 1_000
@@ -36,6 +36,17 @@ export class FleetLimit {
 
   /** Requests `count` more instances, now or when there is room. The caller must have the service's turn. */
   async start(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
+    // A data directory that does not exist yet is planned on another host after each refusal.
+    for (let hostsLeft = hasData(definition) ? this.#options.followers.size : 1; ; hostsLeft--) {
+      try {
+        return await this.#tryStart(definition, count, fence)
+      } catch (error) {
+        if (hostsLeft <= 1 || !isUnfit(error)) throw error
+      }
+    }
+  }
+
+  async #tryStart(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const { view, placement, data } = this.#options
     if (this.deleting.has(definition.id)) return
     const isBlocked =

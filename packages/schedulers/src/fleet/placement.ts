@@ -220,9 +220,14 @@ export function countMissing({ mirror }: HostFollower, id: ServiceId): number {
   return Math.max(0, mirror.requested(id) - mirror.running(id).length)
 }
 
-/** Whether another host might succeed. For example, it may have the user account or the architecture that this host lacks. */
+/** Whether another host might succeed. */
 function mayWorkElsewhere(error: unknown): error is WaiterError {
-  return error instanceof WaiterError && (error.retryable || ['WTR_NO_ACCOUNT', 'WTR_UNFIT_HOST'].includes(error.code))
+  return isUnfit(error) || (error instanceof WaiterError && error.retryable)
+}
+
+/** Whether the host lacks the user account or the architecture that the service needs. */
+export function isUnfit(error: unknown): boolean {
+  return error instanceof WaiterError && (error.code === 'WTR_NO_ACCOUNT' || error.code === 'WTR_UNFIT_HOST')
 }
 
 /** Whether the host may have started a `single-instance` service without having reported it. */

@@ -66,11 +66,12 @@ t.test('all instances of all versions go to the host that was chosen first', asy
 })
 
 t.test('a directory that does not exist yet goes elsewhere if its host refuses the service', async t => {
-  const { fleet, a, counts } = await openFleet(t)
-  a.refusal = 'WTR_NO_ACCOUNT'
-  await t.rejects(fleet.create(version('v1'), 1, FENCE), { code: 'WTR_NO_ACCOUNT' })
+  const { fleet, a, b, counts } = await openFleet(t)
+  a.refusal = 'WTR_UNFIT_HOST'
   await fleet.create(version('v1'), 1, FENCE)
   t.strictSame(counts(), [0, 1])
+  a.refusal = b.refusal = 'WTR_NO_ACCOUNT'
+  await t.rejects(fleet.create(version('v2'), 1, FENCE), { code: 'WTR_NO_ACCOUNT' })
 })
 
 t.test('failed starts do not move a service away from its directory', async t => {

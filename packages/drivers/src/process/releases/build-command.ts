@@ -29,6 +29,7 @@ const LAST_OUTPUT_MS_MAX = 1_000
 const NICENESS = 10
 const CPU_WEIGHT = 10
 const EXIT_NOT_FOUND = 127
+const NO_CGROUP = 'a build runs outside of its cgroup'
 
 export interface BuildCommand {
   readonly order: BuildOrder
@@ -119,7 +120,7 @@ interface Started {
 
 /** Applies the limits, lets the command begin, and waits until it exits or breaks a limit. */
 async function supervise(host: ReleaseHost, build: BuildCommand, { child, tree, members }: Started): Promise<void> {
-  const { clock, buildMsMax } = host
+  const { clock, buildMsMax, log } = host
   const { order, signal } = build
   const { cgroup = null } = tree
   const memory = new MemoryUse(cgroup)
@@ -147,7 +148,8 @@ async function supervise(host: ReleaseHost, build: BuildCommand, { child, tree, 
   )
   let usedBytes: number | null = null
   try {
-    if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!)
+    // Outside its cgroup, the build is held to its limit by the measurement below.
+    if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(err => log.warn({ err }, NO_CGROUP))
     lowerPriority(tree.pid!, cgroup)
     child.stdin!.write('\n')
     while (!isEnded && usedBytes === null) {
