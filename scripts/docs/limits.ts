@@ -1,5 +1,6 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
+import { BUILD_LIMITS, DISK_RESERVE_BYTES, UPLOAD_LIMITS } from '@waiter/releases'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
@@ -10,6 +11,10 @@ import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
 import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/data/data-problems.ts'
+import { RELEASES_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-records.ts'
+import { UPLOADS_MAX, UPLOADS_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-store.ts'
+import { TRANSFER_MS_MAX } from '../../packages/protocol/src/rpc/release-client.ts'
+import { NAME_BYTES_MAX, PATH_BYTES_MAX } from '../../packages/releases/src/limits.ts'
 import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
 import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-counters.ts'
@@ -84,6 +89,7 @@ import {
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]
 const constraints = defaultOf('service-description-constraints') as Record<'cmd' | 'cpus' | 'mem', { max: number }>
+const RELEASE_QUOTA = 'release-config.limit-bytes-per-owner'
 const CONSTRAINTS = linkTo('service-description-constraints')
 
 /** Every limit that users and operators may meet, in the order of docs/reference/limits.md. */
@@ -275,9 +281,26 @@ export const LIMITS: readonly LimitSection[] = [
     ],
   },
   {
+    title: 'Releases',
+    rows: [
+      ['upload, compressed', bytes(UPLOAD_LIMITS.bytesMax), '413', FIXED],
+      ['upload, unpacked', bytes(UPLOAD_LIMITS.unpackedBytesMax), '413', FIXED],
+      ['files and directories of an upload', count(UPLOAD_LIMITS.entriesMax), '413', FIXED],
+      ['result of a build, compressed', bytes(BUILD_LIMITS.bytesMax), 'the build fails', FIXED],
+      ['result of a build, unpacked', bytes(BUILD_LIMITS.unpackedBytesMax), 'the build fails', FIXED],
+      ['files and directories of a build', count(BUILD_LIMITS.entriesMax), 'the build fails', FIXED],
+      ['path in a release', `${bytes(PATH_BYTES_MAX)}; each name ${bytes(NAME_BYTES_MAX)}`, '400', FIXED],
+      ['archives of one owner', bytes(defaultOf(RELEASE_QUOTA) as number), '403', linkTo(RELEASE_QUOTA)],
+      ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
+      ['uploads at once', `${UPLOADS_MAX}; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
+      ['time of one upload or copy', duration(TRANSFER_MS_MAX), '503', FIXED],
+      ['disk space that archives leave free', `${bytes(DISK_RESERVE_BYTES)}, at most 5 %`, '507', FIXED],
+    ],
+  },
+  {
     title: 'The API',
     rows: [
-      ['body, except tokens and snapshots', bytes(BODY_BYTES_MAX), '413', FIXED],
+      ['body, except tokens, releases and snapshots', bytes(BODY_BYTES_MAX), '413', FIXED],
       ['values in a query', `${VALUES_MAX}; of \`/tokens\` ${QUERY_VALUES_MAX}`, '400', FIXED],
       ['data directories of one owner', count(DATA_DIRECTORIES_PER_OWNER_MAX), 'a further token does not start', FIXED],
       ['events of a service in `/explain`', count(EVENTS_MAX), 'the oldest is dropped', FIXED],

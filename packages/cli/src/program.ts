@@ -173,13 +173,13 @@ function addCluster(program: Command, add: AddCommand): void {
   addDraining(cluster, add)
   add(
     'snapshot <file>',
-    'write a backup of tokens, overrides and suspensions to a file',
-    async (context, file) => {
+    'write a backup of tokens and their releases to a file',
+    async (context, file, options) => {
       const { takeSnapshot } = await import('./commands/snapshots.ts')
-      return await takeSnapshot(context, file)
+      return await takeSnapshot(context, file, options)
     },
     cluster,
-  )
+  ).option('--releases <dir>', 'keep the code in this directory, shared with other backups')
   add(
     'restore <file>',
     'load a backup into an empty cluster',
@@ -188,7 +188,9 @@ function addCluster(program: Command, add: AddCommand): void {
       return await restoreSnapshot(context, file, options)
     },
     cluster,
-  ).option('-f, --force', 'replace what the cluster has')
+  )
+    .option('-f, --force', 'replace what the cluster has')
+    .option('--releases <dir>', 'the code that the file lacks (default: releases beside the file)')
   add(
     'recover',
     'write the tokens that Redis has lost back from the copy of the cluster',

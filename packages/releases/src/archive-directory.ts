@@ -171,7 +171,8 @@ export class ArchiveDirectory {
     const reserve = Math.min(DISK_RESERVE_BYTES, Math.ceil(blocks * bsize * DISK_RESERVE_SHARE))
     const free = bavail * bsize
     if (free - bytes >= reserve) return
-    throw this.#noSpace(`the disk is full (${formatBytes(free)} are free, and ${formatBytes(reserve)} must stay free)`)
+    const sizes = `${formatBytes(free)} are free, and Waiter needs ${formatBytes(bytes + reserve)} with its reserve`
+    throw this.#noSpace(`the disk is full (${sizes})`)
   }
 
   async #onDisk<T>(step: Promise<T>): Promise<T> {

@@ -29,7 +29,7 @@ t.test('an archive of unknown size is refused when it reaches the reserve of the
   const directory = await ArchiveDirectory.open({ path, writer: 'node-1', measureDisk })
   await t.rejects(directory.stage(inPieces(Buffer.alloc(3 * 2 ** 20), 2 ** 19)), {
     status: 507,
-    message: /the disk is full \(4 MiB are free, and 5 MiB must stay free\)/,
+    message: /the disk is full \(4 MiB are free, and Waiter needs 5.5 MiB with its reserve\)/,
   })
   t.strictSame(readdirSync(path), [])
 })

@@ -52,7 +52,9 @@ export class BackgroundJob {
       this.#backoff.reset()
     } catch (error) {
       delayMs = this.#backoff.nextMs()
-      if (!this.#isStopped) log.warn({ err: error, retryMs: delayMs }, failure)
+      // One failure needs no warning, because every election makes the store unavailable for a moment.
+      const level = this.#backoff.retries === 1 ? 'info' : 'warn'
+      if (!this.#isStopped) log[level]({ err: error, retryMs: delayMs }, failure)
     }
     this.#isRunning = false
     this.request(delayMs ?? Number.POSITIVE_INFINITY)
