@@ -393,3 +393,27 @@ t.test('a write that returns to a version which still fails to start leaves requ
     'the leader learns of the write',
   )
 })
+
+t.test('a retry leaves requests at the good version while the leader still reports the old withdrawal', async t => {
+  const w = world(t, [{}, {}])
+  const problem = { key: 'bad-startup-command', message: 'It exits', details: {} }
+  const summary = { ...summaryOf(0, [{ ...w.state(1, 'withdrawn'), version: 'E-before-the-retry' }]), problem }
+  const { definition } = w.descriptors[1]!
+  w.table.applyAssignment({ isFull: false, upserts: [{ definition, leases: [], summary }], removals: [] })
+  t.equal(w.versionOf(w.choose()), '1')
+})
+
+t.test('a queued request fails if it may not follow an update, and its version cannot start again', async t => {
+  for (const [keys, expected] of [
+    [{ 'single-instance': true }, 'replaced'],
+    [{}, undefined],
+  ] as const) {
+    const w = world(t, [keys])
+    w.choose()
+    const paused = { ...w.records[0]!, maintenance: { message: 'Back soon' }, previous: w.records[0]! }
+    w.tokens.set('app', paused)
+    t.equal(w.versions.findReplacement(w.descriptors[0]!), undefined, 'its version is still the latest')
+    w.tokens.set('app', { ...paused, version: '2' })
+    t.equal(w.versions.findReplacement(w.descriptors[0]!), expected)
+  }
+})

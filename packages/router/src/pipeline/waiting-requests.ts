@@ -6,10 +6,18 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 
-const TOKEN_DELETED = {
-  code: 'token-deleted',
-  message: 'The token was deleted while the request waited for an instance',
-  details: {},
+/** The errors for requests that would wait in vain. */
+const FAILURES = {
+  deleted: {
+    code: 'token-deleted',
+    message: 'The token was deleted while the request waited for an instance',
+    details: {},
+  },
+  replaced: {
+    code: 'token-changed',
+    message: 'The token was changed while the request waited for an instance. Send the request again',
+    details: {},
+  },
 }
 
 export interface WaitingRequestsOptions {
@@ -73,8 +81,8 @@ export class WaitingRequests {
       if (token !== undefined && !from.tokens.some(source => source.token === token)) continue
       if (!replacements.has(from)) replacements.set(from, this.#options.versions.findReplacement(from))
       const to = replacements.get(from)
-      if (to === 'deleted') {
-        if (runtime.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: TOKEN_DELETED })
+      if (typeof to === 'string') {
+        if (runtime.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: FAILURES[to] })
         runtime.armTimer()
       } else if (to !== undefined) {
         const parts = request.leaveQueue()

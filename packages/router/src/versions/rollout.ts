@@ -88,7 +88,8 @@ export class Rollout {
       const record = facts.findRollout(token)
       return record !== undefined && mayGoBack(record, input.config, nowMs)
     }
-    const isPassedOver = (): boolean => facts.isFailingUnjudged(latest.serviceId) && latest.tokens.some(hasWayBack)
+    const isPassedOver = (): boolean =>
+      facts.isFailingUnjudged(latest.serviceId) && !facts.isWithdrawn(latest) && latest.tokens.some(hasWayBack)
     if (nowMs >= untilMs && !facts.isWithdrawn(latest) && !isPassedOver()) return undefined
     const history = [...formerVersions(latest, input)]
     const former = new Map<Descriptor, Role>()

@@ -9,6 +9,7 @@ import {
   findWithdrawal,
   type ResolveInput,
   resolveDescriptor,
+  stopsBeforeStart,
 } from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -111,9 +112,10 @@ export class VersionChooser implements VersionFacts {
 
   /**
    * Returns the version that should get a request which is queued for `from`, or undefined if it should stay there.
-   * Returns `deleted` if it would wait in vain, because the leader starts nothing for a deleted token.
+   * Returns `deleted` if it would wait in vain, because the leader starts nothing for a deleted token. Returns
+   * `replaced` if its version gets no instance any more, and the request may not go to the new one.
    */
-  findReplacement(from: Descriptor): Descriptor | 'deleted' | undefined {
+  findReplacement(from: Descriptor): Descriptor | 'deleted' | 'replaced' | undefined {
     const origin = this.#origins.get(from)
     if (origin === undefined || (this.isHealthy(from.serviceId) && !this.isWithdrawn(from))) return undefined
     const { input } = origin
@@ -124,9 +126,17 @@ export class VersionChooser implements VersionFacts {
     const latest = records.every(({ record }, index) => record === current[index])
       ? origin.latest
       : this.#resolveAgain(origin)
-    if (latest === undefined) return undefined
+    if (latest === undefined) return this.#isLockedOut(from, input) ? 'replaced' : undefined
     const { resolution } = this.choose(latest, input, { isRemembered: false, isLatest: false })
     return resolution.ok && resolution.value.serviceId !== from.serviceId ? resolution.value : undefined
+  }
+
+  /** Returns true if the version has no instance, and may not run beside the one that has replaced it. */
+  #isLockedOut({ serviceId }: Descriptor, input: ResolveInput): boolean {
+    const resolved = resolveDescriptor(input)
+    if (!resolved.ok || resolved.value.serviceId === serviceId || this.isWithdrawn(resolved.value)) return false
+    const isExclusive = resolved.value.discovery.records.some(({ record }) => stopsBeforeStart(record, input.config))
+    return isExclusive && !this.isHealthy(serviceId)
   }
 
   /** Resolves a request after a write of its tokens. Returns undefined if its admission does not cover the result. */
@@ -165,7 +175,11 @@ export class VersionChooser implements VersionFacts {
 
   isFailingUnjudged(serviceId: ServiceId): boolean {
     const summary = this.#summaryOf(serviceId)
-    return Boolean(summary?.problem) && summary?.healthy === 0 && summary.successions.length === 0
+    return (
+      Boolean(summary?.problem) &&
+      summary?.healthy === 0 &&
+      summary.successions.every(({ kind }) => kind === 'withdrawn')
+    )
   }
 
   isResting(version: Descriptor): boolean {
