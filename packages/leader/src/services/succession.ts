@@ -38,6 +38,8 @@ export class Succession {
   readonly predecessor: ManagedService | undefined
   /** True if the rollout record allows a withdrawal. Requests then wait for the verdict, instead of failing. */
   isWithdrawable = false
+  /** When the leader saw a write that has ended the chance of a withdrawal, while requests waited for it. */
+  outdatedAtMs: Millis | undefined
   /** Since when no instance of the successor can start, or null. */
   #problemSinceMs: Millis | null = null
   #kind: SuccessionState['kind'] = 'pending'

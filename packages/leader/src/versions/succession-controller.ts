@@ -11,6 +11,8 @@ import type { TokenKnowledge } from './token-knowledge.ts'
  * different services are all updated to the same description.
  */
 const SUCCESSIONS_MAX = 16
+/** Routers may see a write this much later than the leader. */
+const WRITE_DELAY_MS = 1_000
 
 /** Scales the services of new versions up, judges them, and reports the results to the rollout records. */
 export class SuccessionController {
@@ -87,6 +89,11 @@ export class SuccessionController {
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, succession] of service.successions) {
       if (succession.isWithdrawn) continue
+      const keptUntilMs = this.#keepsUntilMs(succession, nowMs)
+      if (nowMs < keptUntilMs) {
+        nextMs = Math.min(nextMs, keptUntilMs)
+        continue
+      }
       if (service.staleness !== undefined || succession.isOver(settings, nowMs)) {
         this.#remove(service, key)
         continue
@@ -104,6 +111,17 @@ export class SuccessionController {
       }
     }
     return { floor, nextMs }
+  }
+
+  /**
+   * Returns until when the succession of a failing version must stay as it is after a newer write. Routers that learnt
+   * of the failure before the write would fail their queued requests, instead of moving them to the newer version.
+   */
+  #keepsUntilMs(succession: Succession, nowMs: Millis): Millis {
+    const { isWithdrawable, successor, request } = succession
+    if (!isWithdrawable || successor.problem === null || this.#mayWithdraw(request)) return 0
+    succession.outdatedAtMs ??= nowMs
+    return succession.outdatedAtMs + WRITE_DELAY_MS
   }
 
   #create(request: SuccessionRequest, successor: ManagedService): Succession {
