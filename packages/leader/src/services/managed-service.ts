@@ -566,6 +566,11 @@ export class ManagedService {
     return this.#starts.problem
   }
 
+  /** True if the platform is full or the data directory is unavailable. Neither is a reason to withdraw the version. */
+  get isBlockedByPlatform(): boolean {
+    return this.noRoom !== undefined || this.#startError?.code === 'data-unavailable'
+  }
+
   /** The reason why the first or further instances fail to start, or null. */
   get startFailure(): string | null {
     const { problem, failing } = this.#starts

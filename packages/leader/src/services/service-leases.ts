@@ -32,8 +32,8 @@ export function leasesOf(
  * Returns true if a version that cannot start is about to be withdrawn. Routers are not told of the problem yet, because
  * they would fail the requests that the previous version can still get.
  */
-function awaitsVerdict({ problem, noRoom, successions }: ManagedService): boolean {
-  if (problem === null || noRoom !== undefined) return false
+function awaitsVerdict({ problem, isBlockedByPlatform, successions }: ManagedService): boolean {
+  if (problem === null || isBlockedByPlatform) return false
   return [...successions.values()].some(({ isWithdrawable, isWithdrawn }) => isWithdrawable && !isWithdrawn)
 }
 

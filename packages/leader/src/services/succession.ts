@@ -141,8 +141,8 @@ export class Succession {
 
   judge(settings: SuccessionSettings, nowMs: Millis): VersionVerdict {
     const { successor, predecessor } = this
-    // A full platform is not the version's fault. An instance that is still starting has its whole grace period.
-    const isWaiting = successor.noRoom !== undefined || (successor.refusal === null && successor.staying().length > 0)
+    // An instance that is still starting has its whole grace period.
+    const isWaiting = successor.isBlockedByPlatform || (successor.refusal === null && successor.staying().length > 0)
     const isBlocked = successor.problem !== null && successor.healthyCount === 0 && !isWaiting
     this.#problemSinceMs = isBlocked ? (this.#problemSinceMs ?? nowMs) : null
     if (this.#problemSinceMs !== null && (successor.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX))
