@@ -64,6 +64,11 @@ t.test('changes reach the instances without a failed request, and a rollback kee
   t.match(await succeed(t, 'secrets list shop'), /^NAME.*\nKEY .*\nPEM .*\n$/)
 })
 
+t.test('a value in the arguments is refused, and not repeated', async t => {
+  for (const words of ['KEY=plain-text', 'KEY plain-text'])
+    t.match(await run(`secrets set shop ${words}`), { code: 2, stderr: /standard input.*secrets set shop KEY\n$/ })
+})
+
 t.test('no response, file or log has a value', async t => {
   const paths = ['/token?token=shop&include=metadata', '/token-history?token=shop', '/token-secrets?token=shop']
   const apps = (await waiter.api('/apps')).map((app: { 'service-id': string }) => `/apps/${app['service-id']}`)

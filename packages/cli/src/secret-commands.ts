@@ -10,12 +10,13 @@ export function addSecretCommands(program: Command, add: AddCommand): readonly C
     add(usage, meaning, run, secrets)
       .option('--no-wait', 'do not wait until new instances have replaced the old ones')
       .option('--wait-timeout <seconds>', 'wait with a limit other than 300', seconds())
-  addChange(
-    'set <token> <name> [value...]',
+  // Further arguments are allowed so that the command can explain where the value goes, without repeating it.
+  const set: Command = addChange(
+    'set <token> <name>',
     'set a secret to the value on standard input',
-    async (context, token, name, more: readonly string[], options) =>
-      (await load()).setSecret(context, { token, name, hasMoreArguments: more.length > 0 }, options),
-  ).usage('[options] <token> <name>')
+    async (context, token, name, options) =>
+      (await load()).setSecret(context, { token, name, hasMoreArguments: set.args.length > 2 }, options),
+  ).allowExcessArguments()
   addChange('unset <token> <names...>', 'remove secrets', async (context, token, names, options) =>
     (await load()).unsetSecrets(context, { token, names }, options),
   )
