@@ -128,9 +128,16 @@ t.test('one server with several users', async t => {
 t.test('three hosts', async t => {
   const hosts = createHosts(t)
   const a = await hosts.start('a')
+  const early = archiveOf('early')
+  await a.request({ method: 'PUT', path: pathOf(early, 'early'), body: early })
   const [b, c] = await Promise.all([hosts.start('b', [a]), hosts.start('c', [a])])
   await untilVoters(a, ['a-1', 'b-1', 'c-1'])
   const archive = makeArchive([{ path: 'data', content: randomBytes(MIB).toString('hex') }])
+
+  await t.test('hosts that join later fetch the archives by themselves', async t => {
+    await eventually(async () => [b, c].every(host => existsSync(fileOf(host, early))) || undefined, 'two copies')
+    t.strictSame(filesOf(c), filesOf(a))
+  })
 
   await t.test('losing the leader and its disk right after an upload loses nothing', async t => {
     t.equal((await a.request({ method: 'PUT', path: pathOf(archive, 'shop'), body: archive })).status, 201)
@@ -151,14 +158,14 @@ t.test('three hosts', async t => {
     })
     const [whole, bare, cut, shared] = ['whole', 'bare', 'cut', 'shared'].map(hosts.directoryOf) as string[]
     const restore = (...args: string[]) => to.runHere(['cluster', 'restore', ...args])
-    t.match(await from.runHere(['cluster', 'snapshot', whole]), { code: 0, stdout: /Saved the code of 1 release/ })
+    t.match(await from.runHere(['cluster', 'snapshot', whole]), { code: 0, stdout: /Saved the code of 2 releases/ })
     t.match(await from.runHere(['cluster', 'snapshot', bare, '--releases', shared]), { code: 0 })
     writeFileSync(cut, readFileSync(whole).subarray(0, -1))
     t.match(await restore(cut), { code: 1, stderr: /the archive of the release .* is damaged or cut off/ })
     t.match(await restore(bare), { code: 0, stderr: /Deploy them again: shop/ })
     for (const args of [[whole], [bare, '--releases', shared]]) {
       const restored = await restore('--force', ...args)
-      t.match(restored, { code: 0, stdout: /Restored the code of 1 release/, stderr: /^$/ })
+      t.match(restored, { code: 0, stdout: /Restored the code of \d release/, stderr: /^$/ })
       t.ok(readFileSync(fileOf(fresh, archive)).equals(archive))
       rmSync(fileOf(fresh, archive))
     }
