@@ -1,7 +1,7 @@
 import type { Clocks, Logger } from '@waiter/base'
 import { RELEASE_PREFIX, type ReleaseId } from '@waiter/releases'
 import type { KeyValueStore, Version } from '@waiter/store/port'
-import { listNamedReleases, NAMING_PREFIXES } from '../decide/named-releases.ts'
+import { listNamedReleases, NAMING_PREFIXES } from './named-releases.ts'
 import type { ReleaseRecords, StoredRelease } from './release-records.ts'
 
 /** How often the collector looks during one grace period. */
