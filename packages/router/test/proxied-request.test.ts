@@ -755,3 +755,15 @@ t.test('a queued request whose instance is taken away asks for the service with 
     'without it, the leader would keep the service after the token is changed or deleted',
   )
 })
+
+t.test('a request that is queued again is checked against its token, which may have changed', async t => {
+  const w = world(t)
+  let count = 0
+  w.onRequeued = () => void count++
+  const fake = w.request()
+  w.assign({ a: 1 })
+  w.assign({})
+  t.equal(count, 0)
+  fake.end({ kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' })
+  t.equal(count, 1)
+})

@@ -112,6 +112,7 @@ export class Pipeline {
         this.waiting.add(runtime)
         table.need(runtime, descriptor.reference)
       },
+      onRequeued: request => this.waiting.requeued(request),
       answerError: (request, error) => this.#answerProxied(request, error),
     }
   }

@@ -45,6 +45,11 @@ export class WaitingRequests {
     this.#starved.add(runtime)
   }
 
+  /** Handles a request that is queued again after a failed attempt. Its token may have changed in the meantime. */
+  requeued(request: ProxiedRequest): void {
+    this.#apply(request, this.#options.versions.findReplacement(request.parts.descriptor))
+  }
+
   /** Handles a change of a token or of its rollout record. */
   tokenChanged(token: string): void {
     for (const runtime of this.#findStarved()) this.#move(runtime, token)
@@ -80,14 +85,18 @@ export class WaitingRequests {
       const from = request.parts.descriptor
       if (token !== undefined && !from.tokens.some(source => source.token === token)) continue
       if (!replacements.has(from)) replacements.set(from, this.#options.versions.findReplacement(from))
-      const to = replacements.get(from)
-      if (typeof to === 'string') {
-        if (runtime.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: FAILURES[to] })
-        runtime.armTimer()
-      } else if (to !== undefined) {
-        const parts = request.leaveQueue()
-        if (parts !== undefined) this.#options.resend(parts, to)
-      }
+      this.#apply(request, replacements.get(from))
+    }
+  }
+
+  #apply(request: ProxiedRequest, to: ReturnType<VersionChooser['findReplacement']>): void {
+    const { runtime } = request.parts
+    if (typeof to === 'string') {
+      if (runtime.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: FAILURES[to] })
+      runtime.armTimer()
+    } else if (to !== undefined) {
+      const parts = request.leaveQueue()
+      if (parts !== undefined) this.#options.resend(parts, to)
     }
   }
 }

@@ -189,6 +189,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     if (runtime.leases.size === 0) this.environment.needService(runtime, descriptor)
     // If the instances are taken away, the router asks for the service again, and must then name the request's tokens.
     else runtime.sourceTokens = descriptor.reference
+    if (priority === RETRY_PRIORITY) this.environment.onRequeued(this)
   }
 
   onResponseTrailers(get: HeaderGetter): void {

@@ -27,6 +27,8 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   /** Detects work that continues after a response, and holds its slot. */
   readonly asyncRequests: Pick<AsyncRequests, 'accept'>
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
+  /** Called when a request waits for an instance again after a failed attempt. */
+  onRequeued(request: ProxiedRequest): void
   answerError(request: ProxiedRequest, error: RequestError): void
 }
 

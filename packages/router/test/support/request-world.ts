@@ -41,6 +41,7 @@ export class World {
   /** What waits for its time, by callback. */
   readonly timers = new Map<() => void, number>()
   readonly needs: string[] = []
+  onRequeued: (request: ProxiedRequest) => void = () => undefined
   /** How often the leader was told that there is something new. */
   loadNotes = 0
   readonly errors: { request: ProxiedRequest; error: RequestError }[] = []
@@ -106,6 +107,7 @@ export class World {
       responseLinesOf: () => 'via: 1.1 router-1\r\n',
       requestLinesOf: () => 'authorization: Basic x\r\n',
       needService: (runtime, descriptor) => this.table.need(runtime, descriptor.tokens),
+      onRequeued: request => this.onRequeued(request),
       answerError: (request, error) => {
         this.errors.push({ request, error })
         request.parts.exchange.respond({ status: error.status, headers: [] })
