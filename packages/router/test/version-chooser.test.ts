@@ -394,13 +394,21 @@ t.test('a write that returns to a version which still fails to start leaves requ
   )
 })
 
-t.test('a retry leaves requests at the good version while the leader still reports the old withdrawal', async t => {
+for (const kind of ['withdrawn', 'pending'] as const)
+  t.test(`a failing version is passed over while the leader reports an earlier write of it as ${kind}`, async t => {
+    const w = world(t, [{}, {}])
+    const problem = { key: 'bad-startup-command', message: 'It exits', details: {} }
+    const summary = { ...summaryOf(0, [{ ...w.state(1, kind), version: 'E-earlier' }]), problem }
+    const { definition } = w.descriptors[1]!
+    w.table.applyAssignment({ isFull: false, upserts: [{ definition, leases: [], summary }], removals: [] })
+    t.equal(w.versionOf(w.choose()), '1')
+  })
+
+t.test('a new leader is told the token of a version that is starting but has had no request', async t => {
   const w = world(t, [{}, {}])
-  const problem = { key: 'bad-startup-command', message: 'It exits', details: {} }
-  const summary = { ...summaryOf(0, [{ ...w.state(1, 'withdrawn'), version: 'E-before-the-retry' }]), problem }
-  const { definition } = w.descriptors[1]!
-  w.table.applyAssignment({ isFull: false, upserts: [{ definition, leases: [], summary }], removals: [] })
-  t.equal(w.versionOf(w.choose()), '1')
+  w.tell(1, 1)
+  w.choose()
+  t.ok(w.references.collect(true).some(row => row.serviceId === w.descriptors[1]!.serviceId))
 })
 
 t.test('a queued request fails if it may not follow an update, and its version cannot start again', async t => {

@@ -27,8 +27,8 @@ export interface VersionFacts {
   isScaledToZero(serviceId: ServiceId): boolean
   /** Checks whether a version has taken over, and lacks a healthy instance only because it was idle or stopped. */
   isResting(version: Descriptor): boolean
-  /** Checks whether a service cannot start, and the leader is not judging it. */
-  isFailingUnjudged(serviceId: ServiceId): boolean
+  /** Checks whether a version cannot start, and the leader is not judging this write of it. */
+  isFailingUnjudged(version: Descriptor): boolean
   isWithdrawn(version: Descriptor): boolean
   /** Checks whether the newest version is still scaling up to take over from its predecessor. */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
@@ -89,7 +89,7 @@ export class Rollout {
       return record !== undefined && mayGoBack(record, input.config, nowMs)
     }
     const isPassedOver = (): boolean =>
-      facts.isFailingUnjudged(latest.serviceId) && !facts.isWithdrawn(latest) && latest.tokens.some(hasWayBack)
+      facts.isFailingUnjudged(latest) && !facts.isWithdrawn(latest) && latest.tokens.some(hasWayBack)
     if (nowMs >= untilMs && !facts.isWithdrawn(latest) && !isPassedOver()) return undefined
     const history = [...formerVersions(latest, input)]
     const former = new Map<Descriptor, Role>()

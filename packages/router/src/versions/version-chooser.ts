@@ -173,13 +173,9 @@ export class VersionChooser implements VersionFacts {
     return summary?.requested === 0 && summary.problem === null
   }
 
-  isFailingUnjudged(serviceId: ServiceId): boolean {
-    const summary = this.#summaryOf(serviceId)
-    return (
-      Boolean(summary?.problem) &&
-      summary?.healthy === 0 &&
-      summary.successions.every(({ kind }) => kind === 'withdrawn')
-    )
+  isFailingUnjudged(version: Descriptor): boolean {
+    const summary = this.#summaryOf(version.serviceId)
+    return Boolean(summary?.problem) && summary?.healthy === 0 && !summary.successions.some(isAbout(version))
   }
 
   isResting(version: Descriptor): boolean {
@@ -196,7 +192,8 @@ export class VersionChooser implements VersionFacts {
   isWithdrawn(version: Descriptor): boolean {
     if (findWithdrawal(version, this.findRollout) !== undefined) return true
     // Also check the leader's summary, which shows a withdrawal (rollback) a few milliseconds before the store does.
-    return this.#summaryOf(version.serviceId)?.successions.some(isWithdrawalOf(version)) ?? false
+    const successions = this.#summaryOf(version.serviceId)?.successions ?? []
+    return successions.some(state => state.kind === 'withdrawn' && isAbout(version)(state))
   }
 
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean {
@@ -269,6 +266,8 @@ export class VersionChooser implements VersionFacts {
     const { newestChange } = rollout
     if (predecessor === undefined || newestChange === undefined) return
     if (!authorizeRequest(newest, requester, this.#options.entitlements).ok) return
+    // A later leader learns the service's tokens from this reference, if the present one fails before it stores them.
+    this.#options.references.note(newest)
     const request: SuccessionRequest = {
       definition: newest.definition,
       sourceTokens: newest.reference,
@@ -311,8 +310,8 @@ export class VersionChooser implements VersionFacts {
 
 const NO_HEADERS: Selected['answerHeaders'] = []
 
-function isWithdrawalOf({ tokens }: Descriptor) {
-  return (state: { readonly kind: string; readonly token: string; readonly version: string }): boolean =>
-    state.kind === 'withdrawn' &&
+/** Returns a test for the successions of the version's own write, as opposed to earlier writes of its description. */
+function isAbout({ tokens }: Descriptor) {
+  return (state: SuccessionState): boolean =>
     tokens.some(({ token, version }) => token === state.token && version === state.version)
 }
