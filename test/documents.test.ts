@@ -4,12 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
-
-/** A command of a document and what it is said to print. */
-interface Example {
-  readonly command: string
-  readonly output: readonly string[]
-}
+import { missingLines, readExamples } from './support/console-examples.ts'
 
 /** Longer than any example takes; a hanging one fails the test instead of stopping it. */
 const EXAMPLE_TIMEOUT_MS = 90_000
@@ -19,7 +14,7 @@ const IS_RUN = /^(?:curl|waiter) /
 /** `waiter` as it is after `npm link`. */
 const BIN = resolve('packages/cli/bin/waiter.mjs')
 
-for (const file of ['README.md', 'docs/guides/services.md', 'docs/reference/api.md', 'docs/reference/cli.md']) {
+for (const file of ['docs/guides/services.md', 'docs/reference/api.md', 'docs/reference/cli.md']) {
   t.test(`the examples of ${file} work as documented`, async t => {
     const examples = readExamples(readFileSync(file, 'utf8')).filter(example => IS_RUN.test(example.command))
     t.ok(examples.length > 0, 'there are examples')
@@ -53,7 +48,14 @@ t.test('all links in the documents resolve', t => {
   t.end()
 })
 
-/** As GitHub makes them of headings. */
+t.test('no table row of the manual is longer than 220 characters', async t => {
+  const rows = globSync(['*.md', 'docs/**/*.md']).flatMap(page =>
+    [...readFileSync(page, 'utf8').matchAll(/^\|.{220,}/gm)].map(([row]) => `${page}: ${row.slice(0, 60)}`),
+  )
+  t.strictSame(rows, [])
+})
+
+/** Returns the anchors that GitHub generates for the headings of a page. */
 function anchorsOf(file: string): readonly string[] {
   const headings = readFileSync(file, 'utf8').matchAll(/^#+ (.*)$/gm)
   return [...headings].map(([, text = '']) =>
@@ -62,42 +64,4 @@ function anchorsOf(file: string): readonly string[] {
       .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
       .replaceAll(' ', '-'),
   )
-}
-
-/** The `$ ` lines of console blocks; a command goes on while a quote is open or a line ends with a backslash. */
-function readExamples(markdown: string): Example[] {
-  const examples: Example[] = []
-  for (const [, block] of markdown.matchAll(/```console\n(.*?)```/gs)) {
-    for (const text of (block as string).split(/^\$ /m).slice(1)) {
-      const lines = text.trimEnd().split('\n')
-      let length = 1
-      while (length < lines.length && isOpen(lines.slice(0, length).join('\n'))) length += 1
-      examples.push({ command: lines.slice(0, length).join('\n'), output: lines.slice(length) })
-    }
-  }
-  return examples
-}
-
-function isOpen(command: string): boolean {
-  return command.endsWith('\\') || (command.split("'").length - 1) % 2 === 1
-}
-
-/** Documented lines that were not printed, in this order; numbers and blanks may differ, and `…` stands for anything. */
-function missingLines(documented: readonly string[], printed: string): string[] {
-  const lines = printed.split('\n').map(normalise)
-  let at = 0
-  return documented.filter(line => {
-    if (line.trim() === '…') return false
-    const found = lines.indexOf(normalise(line), at)
-    if (found < 0) return true
-    at = found + 1
-    return false
-  })
-}
-
-function normalise(line: string): string {
-  return line
-    .trim()
-    .replace(/ +/g, ' ')
-    .replace(/\d+(?:\.\d+)?/g, 'N')
 }

@@ -1,8 +1,9 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { styleText } from 'node:util'
-import { localAddress } from '@waiter/services'
 import type { RunningCluster } from './cluster.ts'
 import type { DataPaths } from './data-directory.ts'
+import { EXAMPLE, suggestFirstStep } from './first-step.ts'
 import type { OpenAccess } from './open-access.ts'
 
 /** Prints that Waiter is ready, as one line of JSON or as text. */
@@ -24,8 +25,11 @@ export function announceReady(
     process.stdout.write(`${JSON.stringify({ ready: true, routers, pid: process.pid, nodes })}\n`)
     return
   }
-  const url = routers[0]
-  const address = localAddress('hello', url ?? '')
+  const url = routers[0] ?? ''
+  const firstStep = suggestFirstStep(url, {
+    isTerminal: process.stdout.isTTY === true,
+    isCheckout: process.env['npm_lifecycle_event'] === 'start' && existsSync(EXAMPLE),
+  })
   const secure = cluster.nodes.flatMap(node => node.https ?? [])
   process.stdout.write(`
 Waiter is ready.
@@ -37,14 +41,7 @@ Waiter is ready.
   logs       ${join(options.data.logs, '*.log')}
   instances  ${join(options.data.scheduler, 'work')}  (stdout and stderr of each)
 
-Register a service, then call it; the first request starts it:
-
-  curl -X POST '${url}/token?token=hello' -H 'content-type: application/json' -d '
-    {"cmd": "python3 -m http.server $PORT0", "cpus": 0.1, "mem": 256, "version": "1",
-     "health-check-url": "/"}'
-
-  curl -H 'x-waiter-token: hello' ${url}/
-${address === undefined ? '' : `\nIn a browser on this machine it is at ${address}\n`}
+${firstStep}
 Ctrl-C stops everything.
 `)
 }

@@ -1,0 +1,74 @@
+/** Runs the commands of the README and of the tutorial in one shell, and compares their output with the pages. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { startWaiter, within } from '@waiter/testkit'
+import t from 'tap'
+import { maskNumbers, missingLines, readExamples } from './support/console-examples.ts'
+
+const TEST_MS_MAX = 300_000
+const COMMAND_MS_MAX = 90_000
+/** The shell prints this and the exit code after each command. */
+const END_MARK = '@@exit '
+
+t.setTimeout(TEST_MS_MAX)
+const waiter = await startWaiter({ viaNpm: true, hasDefaultNodes: true })
+// The only differences from a user's terminal are the home directory and Waiter's port.
+const home = t.testdir({ '.waiter.json': JSON.stringify({ clusters: [{ name: 'local', url: waiter.url }] }) })
+const shell = spawn('bash', {
+  env: { ...process.env, HOME: home, WAITER_URL: undefined, npm_config_update_notifier: 'false' },
+  stdio: ['pipe', 'pipe', 'inherit'],
+})
+const printedLines = createInterface({ input: shell.stdout })[Symbol.asyncIterator]()
+t.teardown(async () => {
+  const closed = once(shell, 'exit')
+  shell.kill()
+  await Promise.all([closed, waiter.stop()])
+})
+
+t.test('the README deploys the example, and traffic scales it', async t => {
+  const [first, ...examples] = readExamples(readFileSync('README.md', 'utf8'))
+  t.equal(first?.command, 'npm start')
+  await follow(t, examples)
+})
+
+t.test('the tutorial works as it is written', async t => {
+  await follow(t, readExamples(readFileSync('docs/guides/tutorial.md', 'utf8')))
+})
+
+async function follow(test: typeof t, examples: ReturnType<typeof readExamples>): Promise<void> {
+  test.setTimeout(TEST_MS_MAX)
+  test.ok(examples.length > 0, 'the page has commands')
+  for (const [index, { command, output }] of examples.entries()) {
+    const { code, printed } = await within(run(command), command, { timeoutMs: COMMAND_MS_MAX })
+    const title = `${command.split('\n', 1)[0]} prints:\n${printed}`
+    // A page shows an intended failure with `echo $?`.
+    if (code !== 0 && examples[index + 1]?.command !== 'echo $?') throw new Error(`exit code ${code}: ${title}`)
+    const mask = /^(?:curl|echo) [^|]*$/.test(command) ? maskProcessId : maskMeasurements
+    // A list with one line for each instance varies in length. Two lines show that the service has scaled.
+    const required = output.filter((line, at) => at < 2 || mask(line) !== mask(output[at - 2] as string))
+    test.strictSame(missingLines(required, printed, mask), [], title)
+  }
+}
+
+/** Runs one command with stderr merged into stdout, and keeps its exit code in `$?` for the next one. */
+async function run(command: string): Promise<{ code: number; printed: string }> {
+  const local = command.replaceAll(':9091', `:${waiter.port}`)
+  shell.stdin.write(`{ ${local}\n} </dev/null 2>&1; code=$?; printf '\\n${END_MARK}%s\\n' $code; (exit $code)\n`)
+  let printed = ''
+  for (let line = await printedLines.next(); line.done !== true; line = await printedLines.next()) {
+    if (line.value.startsWith(END_MARK)) return { code: Number(line.value.slice(END_MARK.length)), printed }
+    printed += `${line.value.replaceAll(`:${waiter.port}`, ':9091')}\n`
+  }
+  throw new Error(`the shell ended during ${command}:\n${printed}`)
+}
+
+function maskProcessId(line: string): string {
+  return line.replace(/process \d+/, 'process N')
+}
+
+/** Masks hashes, numbers and units of time, which differ between runs. */
+function maskMeasurements(line: string): string {
+  return maskNumbers(line.replace(/\b[0-9a-f]{8,}\b/g, 'HASH')).replace(/N ?m?s\b/g, 'TIME')
+}
