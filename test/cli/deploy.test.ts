@@ -85,7 +85,7 @@ t.test(
   'the built command serves a static folder without its dotfiles, and restarts nothing if it is unchanged',
   async t => {
     write('site', { 'index.html': 'one', '.env': 'A=b', '.private': 'x', '.well-known/a.txt': 'known' })
-    t.match(await runBuilt(['deploy', 'site']), { code: 0, stdout: urlOf('site'), stderr: /Not uploaded: \.env/ })
+    t.match(await runBuilt(['deploy', 'site']), { code: 0, stdout: urlOf('site'), stderr: /Not uploaded: site\/\.env/ })
     t.equal((await get('site', '/.well-known/a.txt')).text, 'known')
     for (const path of ['/.env', '/.private']) t.equal((await get('site', path)).status, 404)
     const instances = async () =>

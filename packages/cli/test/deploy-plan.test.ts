@@ -118,8 +118,12 @@ t.test('notes name the parts of a folder that will not work', async t => {
   const notesOf = async (files: Files): Promise<string> => (await planOf(t, files)).notes.join('\n')
   const site = scripts({ build: 'vite build' })
   t.match(await notesOf({ ...site, 'vite.config.js': "  base: '/repo/'," }), /loads its files from \/repo\//)
+  t.match(await notesOf({ 'index.html': '', 'app.py': '' }), /Visitors can download app.py/)
   t.equal(await notesOf({ ...site, 'vite.config.js': "  base: '/'," }), '')
-  t.match(await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }), /not: worker.*build: python3 -m venv/s)
+  t.match(
+    await notesOf({ Procfile: 'web: a\nworker: b', 'requirements.txt': '' }),
+    /not: worker.*build: python3 -m venv/s,
+  )
 })
 
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {

@@ -15,6 +15,7 @@ import { type Plan, planDeployment } from './plan.ts'
 import { makeRelease, type Target, writeRelease } from './publish.ts'
 import { type ReadProject, readProject } from './read-project.ts'
 import { rollOut } from './roll-out.ts'
+import { quoteWord } from './shell.ts'
 import { listUrls } from './token-body.ts'
 import { deriveTokenName } from './token-name.ts'
 
@@ -62,7 +63,7 @@ async function run(context: CommandContext, folder: string, options: DeployOptio
     )
   const plan = planDeployment(project)
   Object.assign(report, { token, source: plan.source, build: plan.build ?? null, ...plan.start })
-  io.err(describePlan(token, project, plan))
+  io.err(describePlan(token, folder, project, plan))
   if (options.init === true) {
     const file = join(folder, APP_FILE)
     const settings = { token, ...(plan.build !== undefined && { build: plan.build }), ...plan.start, ...plan.defaults }
@@ -113,8 +114,13 @@ function chooseName({ file, folderName }: ReadProject, given: string | undefined
   return given
 }
 
-function describePlan(token: string, { chosen }: ReadProject, { source, start, build, notes }: Plan): string {
-  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX)
+function describePlan(
+  token: string,
+  folder: string,
+  { chosen }: ReadProject,
+  { source, start, build, notes }: Plan,
+): string {
+  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => quoteWord(join(folder, path)))
   return [
     `${token}: Found ${source}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
@@ -134,6 +140,8 @@ function listHints(plan: Plan, body: JsonObject, { reason, advice }: Outcome): r
   const text = `${reason} ${advice}`
   if (plan.checksHostName && /answered 400/.test(text))
     return [`Django answers 400 to unknown host names. Add "${body['health-check-host']}" to ALLOWED_HOSTS.`]
+  if (/answered 404.* is the default of health-check-url/.test(text))
+    return [`An earlier version answered /status, so this one must, too. Or write in ${APP_FILE}: health-check-url: /`]
   if (/not on \$PORT/.test(text))
     return [
       `In Node: listen(process.env.PORT). For a server with an option, add it to cmd in ${APP_FILE}: --port $PORT`,

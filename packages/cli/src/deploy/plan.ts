@@ -36,6 +36,8 @@ export interface Project {
 }
 
 const PYTHON_BUILD = 'python3 -m venv .venv && .venv/bin/pip install -r requirements.txt'
+/** Files that suggest that a folder with an `index.html` is not a static site. */
+const SERVER_FILES = ['server.js', 'server.mjs', 'server.py', 'app.py', 'main.py', 'manage.py', 'main.go', 'index.php']
 /** Lines to suggest for folders that are not recognised, by a file that is typical of them. */
 const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
   ['manage.py', 'cmd: gunicorn PROJECT.wsgi'],
@@ -63,7 +65,9 @@ export function planDeployment(project: Project): Plan {
   const isProcfile = source === 'Procfile'
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
   const base = 'static' in start && file.build === undefined ? findViteBase(folder) : undefined
+  const server = source === 'index.html' ? SERVER_FILES.find(name => folder.has(name)) : undefined
   const notes = [
+    server !== undefined && `Visitors can download ${server}. If it is a server, write its cmd in ${APP_FILE}.`,
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
