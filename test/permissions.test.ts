@@ -87,7 +87,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-restart': 'token=failing',
   '/token-unlock': 'token=hers',
   '/token-secrets': 'token=hers',
-  '/data-directories': 'token=hers&owner=alice',
+  '/data-directories': 'token=hers',
 }
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },

@@ -148,10 +148,11 @@ async function listVisible(
 
 async function findOne(call: ApiCall, parts: ApiParts, { token, owner }: Target): Promise<StoredDataRecord> {
   if (!token) throw badRequest('The query parameter token must name a token')
-  if (owner && !mayManage(call, parts, owner))
-    throw new WaiterError('Only its owner may remove a data directory', { code: 'WTR_FORBIDDEN', status: 403 })
   const found = (await listVisible(call, parts, token)).filter(({ record }) => !owner || record.owner === owner)
   const [only] = found
+  const meant = owner || parts.tokens.find(token)?.record.owner
+  if (only === undefined && meant !== undefined && !mayManage(call, parts, meant))
+    throw new WaiterError('Only its owner may remove a data directory', { code: 'WTR_FORBIDDEN', status: 403 })
   if (only === undefined)
     throw new WaiterError(`${token} has no data directory that you may change. See: waiter data list`, {
       code: 'WTR_NO_SUCH_DATA',
