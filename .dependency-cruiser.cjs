@@ -37,7 +37,7 @@ const FLOORS = {
   leader: ['leader', 'routers|versions|scheduler|scaling|secrets|status', 'locks', 'state', 'services'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host|data', 'releases', 'decide|remote'],
-  drivers: ['marathon', 'process|kubernetes|mesos'],
+  drivers: ['marathon', 'process|kubernetes|mesos', 'release-download'],
   router: [
     'stop-serving',
     'pipeline',

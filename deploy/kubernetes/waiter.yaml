@@ -19,6 +19,8 @@ scheduler-config:
   kind: kubernetes
   kubernetes:
     namespace: waiter-services
+    # Pods download the code of `waiter deploy` from the routers.
+    release-url: http://waiter.waiter.svc
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

@@ -23,6 +23,8 @@ scheduler-config:
   kind: mesos
   mesos:
     masters: [http://mesos.example.com:5050]
+    # Agents download the code of `waiter deploy` from this URL of Waiter.
+    release-url: https://waiter.example.com
 
 # taskKillGracePeriodSeconds must be longer than both together.
 shutdown-notice-ms: 10000

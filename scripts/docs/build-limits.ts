@@ -1,4 +1,9 @@
 import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/releases/build-routes.ts'
+import { DOWNLOADS_MAX } from '../../packages/api/src/releases/platform-release-routes.ts'
+import {
+  DOWNLOAD_ATTEMPTS_MAX,
+  DOWNLOAD_SILENCE_SECS,
+} from '../../packages/drivers/src/kubernetes/spec/download-script.ts'
 import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-command.ts'
 import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
 import {
@@ -24,6 +29,14 @@ export const BUILD_SECTION: LimitSection = {
     ['running builds on a host', count(BUILDS_RUNNING_MAX), 'the others wait', FIXED],
     ['running and waiting builds on a host', `${BUILDS_MAX}; ${BUILDS_PER_OWNER_MAX} per owner`, BUSY, FIXED],
     ['time to download and unpack a release', duration(FETCH_MS_MAX), 'the host tries again', FIXED],
+    ['downloads by pods and tasks, per router process', count(DOWNLOADS_MAX), '503 `WTR_TOO_MANY_DOWNLOADS`', FIXED],
+    ["silence in a pod's download", duration(DOWNLOAD_SILENCE_SECS * 1000), 'the pod tries again', FIXED],
+    [
+      "attempts at a pod's download",
+      count(DOWNLOAD_ATTEMPTS_MAX),
+      '`release-download-failed`; the container restarts',
+      FIXED,
+    ],
     ['time that an unused release stays unpacked', duration(UNUSED_DIRECTORY_KEPT_MS), 'it may be removed', FIXED],
   ],
 }

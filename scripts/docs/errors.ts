@@ -51,12 +51,17 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_RECORD_BUSY: '503. Others write the same record. Try again.',
     WTR_TOO_MANY_WATCHERS: '503. There are too many watches ([limits.md](limits.md#the-api)).',
     WTR_TOO_MANY_QUESTIONS: '503. Routers are being asked too much. Try again.',
-    WTR_NO_SUCH_RELEASE: '404. The cluster does not have the release, or you have not uploaded it. Run `waiter deploy`.',
-    WTR_RELEASE_INVALID: '400. The upload is not a tar.gz archive, has another hash, or has an entry that is not allowed.',
-    WTR_RELEASE_TOO_LARGE: '413. The release has too many bytes or files. List what it does not need in `.waiterignore`.',
-    WTR_RELEASE_QUOTA: '403. The releases of the owner have reached `release-config.limit-bytes-per-owner`, or their number.',
+    WTR_NO_SUCH_RELEASE:
+      '404. The cluster does not have the release, or you have not uploaded it. Run `waiter deploy`.',
+    WTR_RELEASE_INVALID:
+      '400. The upload is not a tar.gz archive, has another hash, or has an entry that is not allowed.',
+    WTR_RELEASE_TOO_LARGE:
+      '413. The release has too many bytes or files. List what it does not need in `.waiterignore`.',
+    WTR_RELEASE_QUOTA:
+      '403. The releases of the owner have reached `release-config.limit-bytes-per-owner`, or their number.',
     WTR_RELEASE_UNAVAILABLE: '503. Too few hosts could store the archive, or no reachable host has it. Try again.',
     WTR_TOO_MANY_UPLOADS: '503. Too many releases are being uploaded at once. Try again.',
+    WTR_TOO_MANY_DOWNLOADS: '503. Too many pods and tasks are downloading releases from one router. Try again.',
     WTR_NO_SUCH_TOKEN: '404. There is no such token.',
     WTR_NO_SUCH_SERVICE: '404. There is no such service.',
     WTR_NO_SUCH_INSTANCE: '404. There is no such instance.',

@@ -1,5 +1,6 @@
 import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
+import { DOWNLOAD_PATH } from '@waiter/releases'
 import { FOREIGN_ORIGIN, isCorsByToken } from '@waiter/router'
 import type { WaiterHeaders } from '@waiter/services'
 import type { ApiParts } from './api-context.ts'
@@ -47,7 +48,8 @@ const BY_TICKET = /^\/waiter-async\/v2\//
 export function accessOf(path: string): Access {
   if (BY_TOKEN.has(path)) return 'token'
   if (BY_TICKET.test(path)) return 'ticket'
-  return OPEN.test(path) ? 'open' : 'user'
+  // The handler of a download checks its signature, which takes the place of a login.
+  return OPEN.test(path) || path.startsWith(DOWNLOAD_PATH) ? 'open' : 'user'
 }
 
 export type Entry =

@@ -1,3 +1,4 @@
+import { createServicesConfig } from '@waiter/services'
 import t from 'tap'
 import { requireReleases, requireUsableRelease } from '../src/releases/release-access.ts'
 import { requireKnownKeys } from '../src/tokens/new-keys.ts'
@@ -7,7 +8,11 @@ const writer = { requester: 'ann', token: 'shop' }
 const partsOf = (version: string, releases: object | undefined, stored?: object) => ({
   tokens: { find: () => undefined },
   tokenService: { read: async () => ({ record: stored }) },
-  options: { releases, cluster: { members: async () => ({ members: [{ nodeId: 'node-2', release: version }] }) } },
+  options: {
+    releases,
+    services: createServicesConfig(),
+    cluster: { members: async () => ({ members: [{ nodeId: 'node-2', release: version }] }) },
+  },
 })
 
 t.test('uploads and the key are refused while a member runs an earlier release', async t => {

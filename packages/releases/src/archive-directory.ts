@@ -8,6 +8,7 @@ import { WaiterError } from '@waiter/base'
 import { releaseUnavailable } from './errors.ts'
 import { formatBytes } from './limits.ts'
 import type { Bytes } from './read-archive.ts'
+import { signArchive } from './download.ts'
 import { hashOf, type ReleaseId, toReleaseId } from './release-id.ts'
 
 const MIB = 1024 * 1024
@@ -28,6 +29,8 @@ const ARCHIVE_NAME = /^([0-9a-f]{64})\.tar\.gz$/
 export interface StagedArchive extends AsyncDisposable {
   readonly id: ReleaseId
   readonly bytes: number
+  /** The signature that allows its download. */
+  readonly signature: string
   read(): Bytes
   /** Gives the file its final name, durably. */
   commit(): Promise<void>
@@ -108,7 +111,7 @@ export class ArchiveDirectory {
     await this.#requireRoom(expectedBytes)
     try {
       await using file = await this.#onDisk(open(path, 'wx', 0o600))
-      const { id, bytes } = await this.#write(file, archive)
+      const { id, bytes, signature } = await this.#write(file, archive)
       const commit = async (): Promise<void> => {
         await utimes(path, new Date(), new Date())
         await rename(path, this.pathOf(id))
@@ -118,6 +121,7 @@ export class ArchiveDirectory {
       return {
         id,
         bytes,
+        signature,
         read: () => readFile(path),
         commit: () => this.#onDisk(commit()),
         [Symbol.asyncDispose]: remove,
@@ -149,7 +153,7 @@ export class ArchiveDirectory {
     return young
   }
 
-  async #write(file: FileHandle, archive: Bytes): Promise<{ readonly id: ReleaseId; readonly bytes: number }> {
+  async #write(file: FileHandle, archive: Bytes): Promise<Pick<StagedArchive, 'id' | 'bytes' | 'signature'>> {
     const hash = createHash('sha256')
     let bytes = 0
     for await (const piece of archive) {
@@ -162,7 +166,8 @@ export class ArchiveDirectory {
       bytes += piece.length
     }
     await this.#onDisk(file.sync())
-    return { id: toReleaseId(hash), bytes }
+    const signature = signArchive(hash)
+    return { id: toReleaseId(hash), bytes, signature }
   }
 
   async #requireRoom(bytes: number): Promise<void> {

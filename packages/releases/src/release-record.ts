@@ -24,6 +24,8 @@ export interface ReleaseRecord extends ArchiveContent {
   /** The wall-clock time at which it was last uploaded, asked for, or written into a token. */
   readonly renewedMs: number
   readonly build?: BuildFacts
+  /** Allows pods and tasks to download the archive. Never log it, or show it to users. */
+  readonly signature?: string
 }
 
 /** Returns the limits with which a release is checked and unpacked. */

@@ -43,6 +43,8 @@ export interface ServicesConfig {
   readonly remotePlatforms?: readonly string[]
   /** The platform of a service that has an image and names no platform. */
   readonly imagePlatform?: string | undefined
+  /** The remote platforms that have a `release-url`, from which their pods or tasks download releases. */
+  readonly platformsWithReleases?: readonly string[]
   /** The platforms that cannot keep secrets. */
   readonly platformsWithoutSecrets?: readonly string[]
   /** The user of all requests, if this Waiter has only one. */

@@ -203,7 +203,8 @@ export {
   secretsRefOf,
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
-export { explainOwnHostsOnly } from './description/own-hosts.ts'
+export { explainNoBuild, explainNoDownload, explainOwnHostsOnly } from './description/own-hosts.ts'
+export { findDeployProblem } from './builds/deploy-problem.ts'
 export {
   CONFIG_TOKEN_VARIABLE,
   findPrivateProblems,

@@ -34,7 +34,7 @@ for (const [title, requester, description, more, status, message] of [
   ['with more memory than a service may have', 'alice', complete, { mem: 1e9 }, 400, /mem/],
   ["beyond the user's quota", 'alice', complete, { mem: 2048, config: limited }, 400, /quota of alice/],
   ['without a memory limit', 'alice', {}, {}, 400, /Set mem/],
-  ['for another platform', 'alice', complete, { config: pods }, 400, /only for its own hosts/],
+  ['for another platform', 'alice', complete, { config: pods }, 400, /cannot use a build/],
   ['for an invalid name', 'alice', complete, { token: 'a b' }, 400, /oken/],
 ] as const) {
   t.test(`a build is refused ${title}`, async t => {

@@ -2,6 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
 import { isReleaseId, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
 import {
+  findDeployProblem,
   isPermitted,
   type JsonObject,
   roleTowards,
@@ -18,7 +19,7 @@ const IDS_PER_CALL = 100
 
 /** The parts of the router that the checks of this file use. */
 interface ReleaseParts extends Pick<ApiParts, 'tokenService' | 'rollouts'> {
-  readonly options: Pick<ApiParts['options'], 'entitlements' | 'releases'>
+  readonly options: Pick<ApiParts['options'], 'entitlements' | 'releases' | 'services'>
 }
 
 /** @throws WaiterError 409 if this cluster keeps its tokens in Redis */
@@ -84,10 +85,12 @@ interface Writer {
 export async function requireUsableRelease(
   parts: ReleaseParts,
   { requester, token }: Writer,
-  { release, deleted }: JsonObject,
+  body: JsonObject,
 ): Promise<void> {
+  const { release, deleted } = body
   // The validation of the token refuses a malformed id. A deleted token, which an administrator may copy, runs nothing.
   if (!isReleaseId(release) || deleted === true) return
+  await refuseMisplacedBuild(parts, release, body)
   const live = await readLive(parts, token)
   if (live?.release === release) return
   if ((await claimRelease(parts, { requester, token, live }, release)) !== undefined) return
@@ -96,6 +99,13 @@ export async function requireUsableRelease(
     throw tokenFailure({ status: 409, message: `This version of ${token} cannot run. ${RELEASE_GONE}`, details })
   const message = `You have not uploaded the release ${release} to this cluster. Upload the folder with waiter deploy.`
   throw tokenFailure({ status: 400, message, details })
+}
+
+/** @throws WaiterError WTR_TOKEN_REFUSED if the release is the result of a build, and the token runs as pods or tasks */
+async function refuseMisplacedBuild(parts: ReleaseParts, id: ReleaseId, body: JsonObject): Promise<void> {
+  const problem = findDeployProblem(body, true, parts.options.services)
+  if (problem !== undefined && (await releasesOf(parts).find([id])).get(id)?.build !== undefined)
+    throw tokenFailure(problem)
 }
 
 /** Explains a version whose archive no host has. */

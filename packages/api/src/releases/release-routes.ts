@@ -9,14 +9,14 @@ import {
 } from '@waiter/releases'
 import { chooseTokenNameForPost } from '@waiter/services'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, requireAdministrator, takenOver } from '../api-context.ts'
+import { type ApiCall, type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
-import { sendPieces } from '../send-pieces.ts'
 import { tokenFailure } from '../writers/token-service.ts'
-import { freeingPieces } from './free-pieces.ts'
+import { addPlatformReleaseRoutes } from './platform-release-routes.ts'
 import { receiveArchive } from './receive-archive.ts'
 import { ownerForUpload, releasesOf, requireOwnRelease, requireReleases } from './release-access.ts'
+import { sendArchive } from './send-archive.ts'
 
 const releaseSchema = z.strictObject({
   release: z.string(),
@@ -67,6 +67,7 @@ export function addReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
   )
   addBackupRoutes(endpoints, parts)
+  addPlatformReleaseRoutes(endpoints, parts)
 }
 
 function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
@@ -83,13 +84,7 @@ function addBackupRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const id = readId(call)
       const releases = releasesOf(parts)
       if (!(await releases.find([id])).has(id)) throw releaseNotFound(id)
-      const { exchange, context } = call.env
-      if (exchange.head.method === 'HEAD') return call.body(null, 200, { 'content-type': 'application/gzip' })
-      const headers = [['content-type', 'application/gzip'] as const, ...parts.ownAnswers.headersOf(context)]
-      void sendPieces(exchange.respondStream({ status: 200, headers }), freeingPieces(releases.read(id)))
-        .catch(error => parts.options.log.warn({ err: error, release: id }, 'a release download was interrupted'))
-        .then(isSent => isSent === true || exchange.abort())
-      return takenOver()
+      return await sendArchive(call, parts, id)
     },
   )
   endpoints.add(

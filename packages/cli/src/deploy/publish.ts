@@ -2,6 +2,7 @@ import { countOf, WaiterError } from '@waiter/base'
 import { formatBytes, type ReleaseId, shortReleaseId } from '@waiter/releases'
 import type { JsonObject } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
+import { refusal } from '../http/problems.ts'
 import type { StoredToken, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
@@ -37,11 +38,14 @@ export interface WrittenRelease {
   readonly body: JsonObject
 }
 
+const BAD_REQUEST = 400
 const PRECONDITION_FAILED = 412
 
 /** Packs, uploads and builds the folder. The token is not changed. */
 export async function makeRelease(target: Target, stored: StoredToken | undefined): Promise<MadeRelease> {
   const { io, api, token, project, plan, tell } = target
+  const description = composeFor(target, stored)
+  await checkPlatform(target, description)
   const extraFiles =
     'static' in plan.start ? { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT } : {}
   const archive = await packArchive({ directory: project.directory, paths: project.chosen.paths, extraFiles })
@@ -49,11 +53,18 @@ export async function makeRelease(target: Target, stored: StoredToken | undefine
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
   if (plan.build === undefined) return { release: archive.id, uploaded, built: false }
-  const description = composeFor(target, stored)
   const request = { token, source: archive.id, command: plan.build, description, mem: project.file.buildMem }
   const { release, isCached } = await runBuild(api, request, { tell, show: line => io.err(`  | ${line}`.trimEnd()) })
   tell(isCached ? 'These files are built already.' : 'The build succeeded.')
   return { release, uploaded, built: !isCached }
+}
+
+/** Throws if the token's platform cannot run the release. The upload reports every other problem with the cluster. */
+async function checkPlatform({ api, plan, tell }: Target, description: JsonObject): Promise<void> {
+  const body = JSON.stringify({ description, build: plan.build !== undefined })
+  const request = { method: 'POST', path: '/release-check', body } as const
+  const answer = await withRetries(tell, () => api.send(request))
+  if (answer.status === BAD_REQUEST) throw refusal(api.cluster, request, answer)
 }
 
 /** Makes the token name the release. It reads the token again, because somebody may have changed it during the build. */

@@ -69,7 +69,7 @@ export class ReleaseRecords {
   }
 
   /** Writes the record of a stored archive, or adds the owner to its record. */
-  add({ id, ...sizes }: ArchiveFacts, release: NewRelease): Promise<ReleaseRecord> {
+  add({ id, ...sizes }: ArchiveFacts & Pick<ReleaseRecord, 'signature'>, release: NewRelease): Promise<ReleaseRecord> {
     const { owner, build } = release
     const added = this.#additions.then(async () => {
       await this.requireQuota({ ...release, id, bytes: sizes.bytes })

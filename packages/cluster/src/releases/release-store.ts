@@ -111,13 +111,13 @@ export class ReleaseStore implements ClusterReleases, HostReleases {
     const limits = limitsOf(release)
     await records.requireQuota(release)
     await using staged = await directory.stage(limitBytes(archive, limits.bytesMax), release.bytes)
-    const { id, bytes } = staged
+    const { id, bytes, signature } = staged
     if (release.id !== undefined && release.id !== id)
       throw invalidArchive(`The uploaded bytes have the hash ${id}, not ${release.id}.`)
     const content = await checkArchive(staged.read(), limits)
     await records.requireQuota({ ...release, id, bytes })
     await archives.publish(staged, address())
-    return { id, record: await records.add({ id, bytes, ...content }, release) }
+    return { id, record: await records.add({ id, bytes, signature, ...content }, release) }
   }
 }
 

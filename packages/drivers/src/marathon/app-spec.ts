@@ -2,6 +2,8 @@ import type { InstanceId, ServiceId } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { computeInstanceEnvironment, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { planFetch } from '../mesos/tasks/fetch-release.ts'
+import { assertDownloadable, type ReleaseSource } from '../release-download.ts'
 import type { App } from './messages.ts'
 
 export const CLUSTER_LABEL = 'waiter-cluster'
@@ -20,6 +22,8 @@ export interface AppSettings {
   readonly clusterName: string
   /** The account that all tasks run as. Defaults to the `run-as-user` of each service. */
   readonly user?: string | undefined
+  /** If absent, services with a release are rejected. */
+  readonly releases?: ReleaseSource | undefined
   passwordFor(id: ServiceId): string
 }
 
@@ -53,12 +57,14 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
   )
   const env = Object.fromEntries(variables.filter(([name, value]) => !(/^PORT\d*$/.test(name) && value === '0')))
   const home = 'HOME' in env ? '' : ' HOME="$MESOS_SANDBOX"'
-  const script = `unset ${DEFINITION_VARIABLE}; export WAITER_SANDBOX="$MESOS_SANDBOX"${home}; exec /bin/bash -c "$1"`
+  const fetch = effective.release === undefined ? undefined : planFetch(effective.release, settings.releases)
+  const script = `unset ${DEFINITION_VARIABLE}; export WAITER_SANDBOX="$MESOS_SANDBOX"${home};${fetch?.script ?? ''} exec /bin/bash -c "$1"`
   return {
     id: appIdOf(definition.id),
     instances,
     // `/bin/sh` may drop variables with a dot in their name. With `--posix`, only the second Bash reads `BASH_ENV`.
     args: ['/bin/bash', '--posix', '-c', script, 'sh', effective.cmd],
+    ...(fetch && { fetch: [{ uri: fetch.uri, extract: false, destPath: fetch.file }] }),
     user: settings.user ?? effective['run-as-user'],
     cpus: effective.cpus,
     mem: effective.mem,
@@ -106,6 +112,7 @@ function assertSupported(definition: ServiceDefinition, settings: AppSettings): 
       'WTR_UNSUPPORTED_SERVICE',
       `On Marathon, Waiter runs only shell commands. Remove ${names.join(', ')}, or choose another platform with scheduler.`,
     )
+  assertDownloadable(effective, settings.releases)
   if (Buffer.byteLength(JSON.stringify(definition)) > DEFINITION_BYTES_MAX)
     throw schedulerError(
       'WTR_UNSUPPORTED_SERVICE',

@@ -1,4 +1,5 @@
 import type { Clock, InstanceId, Millis, ServiceId } from '@waiter/base'
+import type { StartError } from '@waiter/schedulers'
 import {
   countAllowed,
   type InstanceFacts,
@@ -8,6 +9,7 @@ import {
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { describeEnd } from '../mesos/tasks/describe-end.ts'
+import { findFetchError } from '../mesos/tasks/fetch-release.ts'
 import { appIdOf, instanceIdOf } from './app-spec.ts'
 import { describeDeclines } from './declined-offers.ts'
 import { type App, hasEnded, type Task, type TaskEnd } from './messages.ts'
@@ -62,6 +64,8 @@ export class MarathonApp {
   #placed = 0
   #declineReasons: readonly string[] = []
   #lastFailureId: string | undefined
+  /** Set from a failed download of the release until the next task runs. */
+  #fetchError: StartError | undefined
 
   constructor(definition: ServiceDefinition, context: AppContext) {
     this.id = appIdOf(definition.id)
@@ -152,6 +156,7 @@ export class MarathonApp {
       // The task has failed its health checks. Kill it again, because the first kill may have been lost.
       if (!isUnreachable) replace(this.id, task.id)
     } else if (task.state === 'TASK_RUNNING' || (isUnreachable && task.startedAt)) {
+      if (tracked.instance === undefined) this.#fetchError = undefined
       tracked.instance ??= inventory.addRunning(this.#factsOf(task), { onGivenUp: () => replace(this.id, task.id) })
       tracked.instance.setHostContact(isUnreachable ? 'lost' : undefined)
     }
@@ -172,10 +177,15 @@ export class MarathonApp {
     const facts = instance?.record ?? this.#factsOf({ ...end, id: end.taskId, startedAt: end.timestamp })
     const ending = describeEnd(end, typeof facts.healthyAtMs === 'number')
     instance?.detach()
-    const stderrTail = ending.exitCode === undefined ? '' : await readStderrTail(facts)
+    const fetchError = findFetchError(ending.message)
+    const stderrTail = ending.exitCode === undefined && fetchError === undefined ? '' : await readStderrTail(facts)
     if (instance !== undefined) instance.end({ ...ending, stderrTail })
     else if (inventory.services.has(this.serviceId))
       inventory.addEnded(facts, { ...ending, stderrTail, atMs: facts.startedAtMs })
+    if (fetchError === undefined || !inventory.services.has(this.serviceId)) return
+    if ([...this.tasks.values()].some(task => task.instance !== undefined)) return
+    this.#fetchError = fetchError
+    this.publish()
   }
 
   #factsOf({ id, host, ports = [], startedAt }: Task): InstanceFacts {
@@ -203,6 +213,7 @@ export class MarathonApp {
       placed: this.#placed,
       ...(stopping > 0 && { stopping }),
       ...describeDeclines(this.#declineReasons),
+      ...(this.#fetchError && { startError: this.#fetchError }),
     })
   }
 }

@@ -21,6 +21,7 @@ export interface MesosSettings {
 
 export interface MesosContext extends Omit<MesosSchedulerOptions, 'masters' | 'framework' | 'taskSettings'> {
   readonly clusterName: string
+  readonly releases?: TaskSettings['releases']
 }
 
 /** @throws WaiterError `WTR_CONFIG` if the settings are invalid */
@@ -49,6 +50,7 @@ export function openMesosScheduler(settings: MesosSettings, context: MesosContex
     taskSettings: {
       containerizer,
       user,
+      releases: context.releases,
       imageEnv: settings['image-env'],
       environmentFor: (definition, ports) =>
         computeInstanceEnvironment({

@@ -4,6 +4,7 @@ import { excerptOutput } from '@waiter/base'
 import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
 import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
 import { describeAnswer, type HttpClient } from './api/http-client.ts'
+import { hideSignatures, SIGNED_URL_BYTES } from './tasks/fetch-release.ts'
 
 export const ENTRIES_MAX = 1_000
 const TAIL_LIMITS = { linesMax: 100, bytesMax: 4_096 }
@@ -45,8 +46,19 @@ export class SandboxFiles {
     })
   }
 
+  /** Reads a piece of a file. In stderr, it hides the signature of a release's download. */
   async read(sandbox: Sandbox, path: string, range: LogRange, signal?: AbortSignal): Promise<LogPiece> {
-    const end = range.offset + Math.min(range.length, LOG_PIECE_BYTES_MAX)
+    const length = Math.min(range.length, LOG_PIECE_BYTES_MAX)
+    if (posix.basename(path) !== 'stderr') return await this.#read(sandbox, path, { ...range, length }, signal)
+    const before = Math.min(range.offset, SIGNED_URL_BYTES)
+    const wider = { offset: range.offset - before, length: before + length + SIGNED_URL_BYTES }
+    const { content, size } = await this.#read(sandbox, path, wider, signal)
+    const hidden = Buffer.from(hideSignatures(Buffer.from(content).toString('latin1')), 'latin1')
+    return { content: hidden.subarray(before, before + length), size }
+  }
+
+  async #read(sandbox: Sandbox, path: string, range: LogRange, signal?: AbortSignal): Promise<LogPiece> {
+    const end = range.offset + range.length
     const pieces: Buffer[] = []
     // Read in a loop, because an agent returns at most 16 memory pages of data per call.
     for (let { offset } = range; ; ) {

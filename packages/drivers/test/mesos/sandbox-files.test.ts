@@ -28,7 +28,17 @@ t.test('directories are listed, and binary files are read beyond the limit of on
 
 t.test('the tail of stderr has the last lines of the task, and none of the executor', async t => {
   t.equal(await files.readStderrTail(await run('short', 'echo no such flag >&2')), 'no such flag')
-  t.match(await files.readStderrTail(await run('long', 'seq 9999 >&2')), /^[\d\n]{4000,4096}\n9999$/)
+  t.match(await files.readStderrTail(await run('long', 'seq 9999 >&2')), /^9900\n(?:\d{4}\n){98}9999$/)
+})
+
+t.test("no piece of stderr shows the signature of a release's download", async t => {
+  const sandbox = await run('fetched', `echo 'http://release:${'ab'.repeat(32)}@waiter/' >&2`)
+  const { content, size } = await files.read(sandbox, 'stderr', { offset: 0, length: 1_000 })
+  t.match(Buffer.from(content).toString(), /release:\*{64}@waiter/)
+  for (let offset = 0; offset < size; offset += 20) {
+    const piece = await files.read(sandbox, './stderr', { offset, length: 20 })
+    t.strictSame(piece.content, content.subarray(offset, offset + 20))
+  }
 })
 
 t.test('errors say what is wrong', async t => {

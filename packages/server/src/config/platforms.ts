@@ -6,6 +6,11 @@ interface Problem {
   readonly message: string
 }
 
+/** Returns the URL from which a platform's pods or tasks download releases, if it has one. */
+export function releaseUrlOf(platform: PlatformSettings): string | undefined {
+  return platform.kind === 'process' ? undefined : platform[platform.kind]['release-url']
+}
+
 /** The configured platforms by name. Without `platforms` there is one, named after its kind. */
 export function listPlatforms({ 'scheduler-config': config }: Settings): readonly [string, PlatformSettings][] {
   const named = Object.entries(config.platforms)

@@ -12,6 +12,13 @@ const kubernetesName = z
   .string()
   .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')
 
+const releaseUrl = httpUrl('http://waiter.example.com:9091')
+  .refine(text => /^https?:\/\/[^/@?#]+\/?$/.test(text), 'only a scheme, a host and a port')
+  .optional()
+  .describe(
+    'The URL of Waiter from which instances [download releases](../operations/releases-on-platforms.md). Without it, releases are refused.',
+  )
+
 const kubernetes = section('Instances as pods.', {
   kubeconfig: z
     .string()
@@ -30,6 +37,13 @@ const kubernetes = section('Instances as pods.', {
     .max(1_024)
     .optional()
     .describe('Image of services that name none. Without it such services are refused.'),
+  'release-url': releaseUrl,
+  'release-image': z
+    .string()
+    .min(1)
+    .max(1_024)
+    .default('node:24.21.0-trixie-slim')
+    .describe('An image with Node and tar. It downloads releases, and runs those that have no other image.'),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'capacity-wait-secs': z
@@ -60,6 +74,7 @@ const mesos = section('Instances as tasks of [Mesos](../operations/mesos.md).', 
     .min(1)
     .optional()
     .describe('Certificate (PEM) of the authority that signs the certificates of masters and agents.'),
+  'release-url': releaseUrl,
   'failover-timeout-secs': z
     .int()
     .min(60)
@@ -90,7 +105,7 @@ const marathon = section('Services as apps of [Marathon](../operations/marathon.
   'agent-url': httpUrl('http://{host}:5051')
     .default('http://{host}:5051')
     .describe('The URL of a Mesos agent, to read logs. `{host}` is the host of the task.'),
-  ...mesos.unwrap().pick({ 'agent-credentials': true, 'ca-file': true, user: true }).shape,
+  ...mesos.unwrap().pick({ 'agent-credentials': true, 'ca-file': true, 'release-url': true, user: true }).shape,
 })
 
 /** Which driver runs a platform, and the settings of each driver. */

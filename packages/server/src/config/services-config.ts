@@ -4,7 +4,7 @@ import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
-import { listPlatforms } from './platforms.ts'
+import { listPlatforms, releaseUrlOf } from './platforms.ts'
 import type { Settings } from './schema.ts'
 import { ownUserName } from '../own-user.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
@@ -108,7 +108,11 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
   const base = createServicesConfig()
   const hostnames = typeof settings.hostname === 'string' ? [settings.hostname] : settings.hostname
   const properties = settings['instance-request-properties']
-  const waiterHostnames = [...hostnames, ...LOOPBACK_NAMES, ...ownAddresses(settings)].map(name => name.toLowerCase())
+  // Downloads carry a signature, so no token may have the host name to which they go.
+  const releaseHosts = listPlatforms(settings).flatMap(([, one]) => URL.parse(releaseUrlOf(one) ?? '')?.hostname ?? [])
+  const waiterHostnames = [...hostnames, ...LOOPBACK_NAMES, ...ownAddresses(settings), ...releaseHosts].map(name =>
+    name.toLowerCase(),
+  )
   const machine = machineHostname().toLowerCase()
   return createServicesConfig({
     clusterName: settings['cluster-config'].name,
@@ -142,6 +146,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
     remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
     imagePlatform: imagePlatformOf(settings),
+    platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
     platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
       kind === 'mesos' || kind === 'marathon' ? [name] : [],
     ),

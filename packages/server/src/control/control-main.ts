@@ -38,6 +38,7 @@ import {
   serveBuilds,
   startRpcServer,
 } from '@waiter/protocol'
+import { RELEASE_PREFIX } from '@waiter/releases'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DATA_FOLDER } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -282,6 +283,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),
+    findRelease: id => JSON.parse(parts.member.store.peek(RELEASE_PREFIX + id) ?? 'null') ?? undefined,
   }).catch(async error => {
     fleet.stop()
     await hostScheduler.stop()

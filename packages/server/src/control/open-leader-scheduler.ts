@@ -1,9 +1,10 @@
 import { type Logger, type Term, WaiterError } from '@waiter/base'
+import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { Scheduler } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
 import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
-import { listPlatforms } from '../config/platforms.ts'
+import { listPlatforms, releaseUrlOf } from '../config/platforms.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -24,6 +25,8 @@ export interface LeaderSchedulerOptions {
   readonly clusterSecret: string
   /** Returns the secrets of a service's token, or undefined if it has none. */
   readonly readSecrets: (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
+  /** Reads a release's record from this node's copy of the store. */
+  readonly findRelease: (id: ReleaseId) => ReleaseRecord | undefined
   /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger
@@ -34,6 +37,12 @@ export interface DriverOptions extends LeaderSchedulerOptions {
   /** The name of the platform. */
   readonly platform: string
   readonly healthySince: HealthySince
+  /** The place from which the platform's pods or tasks download releases. */
+  readonly releases: {
+    readonly url: string | undefined
+    readonly platform: string
+    readonly findRecord: LeaderSchedulerOptions['findRelease']
+  }
 }
 
 interface Driver {
@@ -93,6 +102,7 @@ export async function openLeaderScheduler(options: LeaderSchedulerOptions): Prom
     const own = {
       ...options,
       platform: name,
+      releases: { url: releaseUrlOf(platform), platform: name, findRecord: options.findRelease },
       settings: { ...settings, 'scheduler-config': { ...config, ...platform } },
     }
     return {
@@ -130,6 +140,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     context: kubernetes.context,
     namespace: kubernetes.namespace,
     defaultImage: kubernetes['default-image'],
+    releases: { ...options.releases, image: kubernetes['release-image'] },
     requiresNonRoot: kubernetes['require-non-root'],
     servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,

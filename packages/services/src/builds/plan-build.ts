@@ -4,7 +4,7 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
-import { findRemotePlace } from '../description/own-hosts.ts'
+import { explainNoBuild, findRemotePlace } from '../description/own-hosts.ts'
 import type { TokenError, TokenRecord } from '../tokens/token.ts'
 import { authorizeTokenPost } from '../tokens/token-authorization.ts'
 import { checkTokenName, tokenError } from '../tokens/token-name.ts'
@@ -60,8 +60,7 @@ export function planBuild(request: BuildRequest, context: BuildContext): Result<
   const refuse = (message: string) => err(tokenError(400, message, { token }))
   if (mem === undefined) return refuse('A build needs a memory limit. Set mem.')
   const where = findRemotePlace(description, config)
-  if (where !== undefined)
-    return refuse(`Waiter builds only for its own hosts, not for a service ${where}. Build it before you deploy.`)
+  if (where !== undefined) return refuse(explainNoBuild(where))
   const oversize = describeOversize({ cpus, mem }, user, config.resourceLimits)
   if (oversize !== undefined) return refuse(`The build is too large. ${oversize}`)
   return ok({ token, owner, user, source, command, env, memMb: mem })

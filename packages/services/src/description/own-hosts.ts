@@ -6,7 +6,6 @@ import { mergeDefaults } from './effective-description.ts'
 const OWN_HOSTS_ONLY = [
   ['single-instance', 'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.'],
   ['data-directory', "It is a directory on one of Waiter's own hosts, which pods and tasks cannot reach."],
-  ['release', "Only Waiter's own hosts can fetch uploaded code."],
 ] as const
 
 /**
@@ -19,6 +18,20 @@ export function explainOwnHostsOnly(description: ServiceDescription, where: stri
   return found && `${found[0]} is not available ${where}. ${found[1]}`
 }
 
+/** Explains that a platform has no URL from which its instances could download a release. */
+export function explainNoDownload(where: string): string {
+  return `release is not available ${where}. An administrator must set that platform's release-url in scheduler-config, so that its instances can download uploaded code.`
+}
+
+/** Explains that a build and its result are of no use on Kubernetes, Mesos or Marathon, and what to do instead. */
+export function explainNoBuild(where: string): string {
+  return (
+    `A service ${where} cannot use a build: builds run on Waiter's own hosts, and their results may not work elsewhere. ` +
+    'Put the code into an image, or build the folder yourself and write build: false in waiter-app.yaml. ' +
+    'To upload files that .gitignore leaves out, write lines such as !dist in .waiterignore.'
+  )
+}
+
 /** Names the platform of a service for a message, such as "on the platform pods". Undefined for Waiter's own hosts. */
 export function findRemotePlace(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const { scheduler, image } = mergeDefaults(token, config)
@@ -29,10 +42,19 @@ export function findRemotePlace(token: ServiceDescription, config: ServicesConfi
   return name === undefined ? 'with an image' : `on the platform ${name}`
 }
 
+function findDownloadProblem(token: ServiceDescription, where: string, config: ServicesConfig): string | undefined {
+  if (token.release === undefined) return undefined
+  const { scheduler, image } = mergeDefaults(token, config)
+  const { platforms = [], platformsWithReleases = [], defaultPlatform, imagePlatform } = config
+  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : imagePlatform)
+  if (name === undefined) return `release is not available ${where}, because no platform of this cluster runs images.`
+  return platformsWithReleases.includes(name) ? undefined : explainNoDownload(`on the platform ${name}`)
+}
+
 /** Returns a sentence if the token needs Waiter's own hosts but would run on another platform. */
 export function findPlatformProblems(token: ServiceDescription, config: ServicesConfig): readonly string[] {
   const where = findRemotePlace(token, config)
-  const problem = where && explainOwnHostsOnly(token, where)
+  const problem = where && (explainOwnHostsOnly(token, where) ?? findDownloadProblem(token, where, config))
   if (problem === undefined) return []
   const { image } = mergeDefaults(token, config)
   const { platforms = [], remotePlatforms = [] } = config

@@ -74,6 +74,7 @@ export interface Pod extends KubeObject {
 
 export interface PodSpec {
   readonly containers: readonly Container[]
+  readonly initContainers?: readonly (Container & { readonly restartPolicy?: 'Always' })[]
   readonly nodeName?: string
   readonly nodeSelector?: Labels
   readonly tolerations?: readonly { readonly key?: string }[]
@@ -140,6 +141,7 @@ export interface Probe {
 export interface PodStatus {
   readonly phase: 'Pending' | 'Running' | 'Succeeded' | 'Failed' | 'Unknown'
   readonly conditions?: readonly Condition[]
+  readonly initContainerStatuses?: readonly ContainerStatus[]
   readonly containerStatuses?: readonly ContainerStatus[]
   readonly reason?: string
   readonly message?: string

@@ -13,6 +13,7 @@ const DEFAULTS = {
   cpus: 1,
   mem: 128,
   env: {} as Readonly<Record<string, string>>,
+  fetch: [] as readonly { readonly uri: string; readonly extract?: boolean; readonly destPath?: string }[],
   labels: {} as Readonly<Record<string, string>>,
   portDefinitions: [{ port: 0 }] as readonly { readonly port: number }[],
   backoffSeconds: 1,

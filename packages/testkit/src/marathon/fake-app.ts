@@ -123,7 +123,7 @@ export class FakeApp {
 
   #launch(): void {
     const { agent } = this.#context
-    const { id: appId, cmd = '', args, env, portDefinitions, taskKillGracePeriodSeconds } = this.definition
+    const { id: appId, cmd = '', args, env, fetch, portDefinitions, taskKillGracePeriodSeconds } = this.definition
     const id = `${appId.slice(1).replaceAll('/', '_')}.instance-${randomUUID()}._app.1`
     const ports = this.#context.ports.splice(0, portDefinitions.length)
     const portVariables = Object.fromEntries(ports.map((port, index) => [`PORT${index}`, port]))
@@ -138,6 +138,7 @@ export class FakeApp {
         shell: args === undefined,
         value: args?.[0] ?? cmd,
         arguments: args ?? [],
+        uris: fetch.map(({ uri, extract, destPath }) => ({ value: uri, extract, output_file: destPath })),
         environment: { variables },
       },
       kill_policy: { grace_period: { nanoseconds: taskKillGracePeriodSeconds * 1e9 } },

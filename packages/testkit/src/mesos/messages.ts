@@ -24,6 +24,7 @@ export interface TaskInfo {
     readonly value?: string
     readonly arguments?: readonly string[]
     readonly user?: string
+    readonly uris?: readonly FetchUri[]
     readonly environment?: { readonly variables: readonly { readonly name: string; readonly value: string }[] }
   }
   readonly container?: {
@@ -87,4 +88,11 @@ export interface Call {
 
 export function isTerminal(state: string): boolean {
   return /^TASK_(?:FINISHED|FAILED|KILLED|ERROR|DROPPED|GONE)$/.test(state)
+}
+
+/** A file that the agent downloads before it starts a task. */
+export interface FetchUri {
+  readonly value: string
+  readonly extract?: boolean | undefined
+  readonly output_file?: string | undefined
 }

@@ -7,6 +7,13 @@ import {
   type TemplateContainer,
 } from '@waiter/services'
 import { type DataFields, renderDataSources } from './data-sources.ts'
+import {
+  createDownloadContainer,
+  type PodReleaseSource,
+  RELEASE_DIRECTORY,
+  RELEASE_MOUNT,
+  RELEASE_VOLUME,
+} from './release-fields.ts'
 
 /** Each pod has its own address, so all instances can use the same `$PORT0`. */
 const DEFAULT_PORT = 8080
@@ -24,6 +31,8 @@ const FROM_SECRET = '\0'
 export interface PodSpecOptions {
   /** The image for services that name none. If undefined, such services are rejected. */
   readonly defaultImage: string | undefined
+  /** If absent, services with a release are rejected. */
+  readonly releases?: PodReleaseSource | undefined
   /** If true, pods meet the `restricted` Pod Security Standard instead of `baseline`. */
   readonly requiresNonRoot: boolean
   /** Returns an instance's environment variables. Never log them, because they contain the service's password. */
@@ -53,6 +62,11 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const data = renderDataSources(effective)
   const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
   const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
+  const { release, mem } = effective
+  const download =
+    release && options.releases && createDownloadContainer({ release, mem }, options.releases, requestsOf(effective))
+  // The download comes first, so that the user's init containers can mount the release.
+  const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
   const gpuTolerations = effective.gpus ? [{ key: GPU, operator: 'Exists', effect: 'NoSchedule' }] : []
   return {
     ...template,
@@ -60,8 +74,8 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
       createAppContainer(own, { ...data, secret }, definition, options),
       ...containers.filter(one => one !== own).map(createOther),
     ],
-    initContainers: initContainers?.map(createOther),
-    volumes: [...volumes, ...data.volumes],
+    initContainers: init.length > 0 ? init : undefined,
+    volumes: [...volumes, ...data.volumes, ...(download ? [RELEASE_VOLUME] : [])],
     nodeSelector: effective['node-selector'],
     tolerations: [...(effective.tolerations ?? []), ...gpuTolerations],
     serviceAccountName: effective['service-account'],
@@ -87,10 +101,15 @@ function createAppContainer(
   const ports = portsOf(definition)
   const memory = memoryOf(effective)
   const { secret } = data
+  const { release } = effective
   const placeholders = Object.fromEntries(secret?.keys.map(key => [key, FROM_SECRET + key]) ?? [])
   const shell = carryDottedNames({
     command: effective.cmd,
-    variables: { ...options.environmentFor(definition, ports), ...placeholders },
+    variables: {
+      ...options.environmentFor(definition, ports),
+      ...(release && { WAITER_RELEASE: release }),
+      ...placeholders,
+    },
   })
   const variables = Object.entries(shell.variables).map(([name, value]) =>
     value.startsWith(FROM_SECRET)
@@ -101,20 +120,17 @@ function createAppContainer(
   // Secret itself, and gives it the keys that were added since the pod was created.
   const wholeSecret = secret === undefined ? [] : [{ secretRef: { name: secret.name } }]
   return {
+    ...(release && { workingDir: RELEASE_DIRECTORY }),
     ...restrict(template, options),
     image: chooseImage(effective, options),
     ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(shell.command)] }),
     // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
     envFrom: [...(template.envFrom ?? []), ...data.envFrom, ...wholeSecret],
-    volumeMounts: [...(template.volumeMounts ?? []), ...data.volumeMounts],
+    volumeMounts: [...(release ? [RELEASE_MOUNT] : []), ...(template.volumeMounts ?? []), ...data.volumeMounts],
     ports: ports.map(containerPort => ({ containerPort })),
     resources: {
-      requests: {
-        ...template.resources?.requests,
-        cpu: `${Math.max(1, Math.round(effective.cpus * MILLICPUS))}m`,
-        memory,
-      },
+      requests: { ...template.resources?.requests, ...requestsOf(effective) },
       limits: { ...template.resources?.limits, memory, ...(effective.gpus ? { [GPU]: String(effective.gpus) } : {}) },
     },
     readinessProbe: { tcpSocket: { port: ports[0] }, periodSeconds: READINESS_PERIOD_SECS },
@@ -149,12 +165,16 @@ function restrict(container: TemplateContainer, { requiresNonRoot }: PodSpecOpti
   }
 }
 
+function requestsOf(effective: EffectiveDescription): { readonly cpu: string; readonly memory: string } {
+  return { cpu: `${Math.max(1, Math.round(effective.cpus * MILLICPUS))}m`, memory: memoryOf(effective) }
+}
+
 function memoryOf({ mem }: EffectiveDescription): string {
   return `${Math.ceil(mem)}Mi`
 }
 
-function chooseImage(effective: EffectiveDescription, { defaultImage }: PodSpecOptions): string {
-  const image = effective.image ?? defaultImage
+function chooseImage(effective: EffectiveDescription, { defaultImage, releases }: PodSpecOptions): string {
+  const image = effective.image ?? defaultImage ?? (effective.release === undefined ? undefined : releases?.image)
   if (image !== undefined) return image
   throw schedulerError(
     'WTR_UNSUPPORTED_SERVICE',

@@ -4,6 +4,7 @@ import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf } from './access.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
+import { assertPodRelease } from './release-fields.ts'
 
 /**
  * The size limit of a definition. Kubernetes allows 256 KiB of annotations; the rest is reserved for the list of
@@ -31,6 +32,7 @@ export function createReplicaSetSpec(
   const { id, effective } = definition
   const denial = findDenial(effective, options)
   if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
+  assertPodRelease(effective, options)
   const name = replicaSetName(id, options.servicePrefix)
   const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }
   const labels = {

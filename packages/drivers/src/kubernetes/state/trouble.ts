@@ -1,5 +1,6 @@
 import type { StartError } from '@waiter/schedulers'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
+import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 
@@ -8,6 +9,8 @@ const ADVICE = {
   'image-pull-failed': 'Check the name and tag in image. A private registry needs imagePullSecrets in pod-template.',
   'pod-misconfigured': 'Create what is missing in the namespace, or correct the token.',
   'init-container-failed': 'Read the log of the init container with kubectl logs.',
+  'release-download-failed':
+    'If the release is gone, deploy its folder again. Otherwise an administrator must check release-url and release-image in scheduler-config.kubernetes, and that pods may reach Waiter.',
   'quota-exceeded': 'Lower cpus, mem or gpus, stop other services, or ask for a larger quota.',
   unschedulable:
     'Check cpus, mem, gpus, node-selector and tolerations. If the cluster adds nodes on demand, raise scheduler-config.kubernetes.capacity-wait-secs.',
@@ -40,10 +43,25 @@ const CODE_OF_REASON: ReadonlyMap<string, Trouble['code']> = new Map([
 export function readPodTrouble(status: Pod['status'] = {}): Trouble | null {
   const scheduled = status.conditions?.find(({ type }) => type === 'PodScheduled')
   if (scheduled?.status === 'False') return describe(scheduled.reason ?? 'Unschedulable', scheduled.message)
+  const download = readDownloadTrouble(status.initContainerStatuses?.find(({ name }) => name === RELEASE_CONTAINER))
+  if (download !== null) return download
   const init = findWaiting(status.initContainerStatuses)
   if (init?.reason === 'CrashLoopBackOff') return describe('Init:CrashLoopBackOff', init.message)
   const waiting = init ?? findWaiting(status.containerStatuses)
   return waiting?.reason === undefined ? null : describe(waiting.reason, waiting.message)
+}
+
+/** Explains why the init container that downloads a release has failed, or cannot get its image. */
+function readDownloadTrouble(container: ContainerStatus | undefined): Trouble | null {
+  const { state = {}, lastState = {} } = container ?? {}
+  const code = 'release-download-failed'
+  const { reason = '', message } = state.waiting ?? {}
+  if (CODE_OF_REASON.get(reason) === 'image-pull-failed') return { ...describe(reason, message), code }
+  // The last failure applies until a run has succeeded, so that the error does not come and go with each restart.
+  const end = state.terminated ?? lastState.terminated
+  if (end === undefined || end.exitCode === 0) return null
+  const output = end.message?.trim().slice(-MESSAGE_CHARS_MAX)
+  return { code, message: output || `The download of the release ended with ${end.reason ?? `code ${end.exitCode}`}` }
 }
 
 /** Describes a failed pod creation. Quota and service account errors appear only in a condition of the ReplicaSet. */

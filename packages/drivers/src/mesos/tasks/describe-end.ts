@@ -1,5 +1,6 @@
 import { describeExit, type Ending } from '@waiter/schedulers/driver'
 import type { TaskStatus } from '../api/messages.ts'
+import { hideSignatures } from './fetch-release.ts'
 
 const MESSAGE_CHARS_MAX = 500
 /** Extracts the exit code from a status message, which is the only place where Mesos executors report it. */
@@ -13,7 +14,9 @@ export function describeEnd(
   wasHealthy: boolean,
 ): Ending {
   const { state, reason, healthy } = status
-  const [message = ''] = (status.message ?? reason ?? '').slice(0, MESSAGE_CHARS_MAX).split('\n')
+  const [message = ''] = hideSignatures(status.message ?? reason ?? '')
+    .slice(0, MESSAGE_CHARS_MAX)
+    .split('\n')
   if (reason === 'REASON_CONTAINER_LIMITATION_MEMORY' || message.startsWith('Memory limit exceeded'))
     return describeExit({ exitCode: KILLED_EXIT_CODE, isOutOfMemory: true }, wasHealthy)
   const report = `Mesos reports ${state}${message && `: ${message}`}`

@@ -1,8 +1,10 @@
 import { schedulerError } from '@waiter/schedulers'
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import { type EffectiveDescription, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { assertDownloadable, type ReleaseSource } from '../../release-download.ts'
 import type { Resource } from '../api/messages.ts'
 import type { Task } from '../state/service-table.ts'
+import { planFetch } from './fetch-release.ts'
 import { nameOf } from './task-records.ts'
 
 /**
@@ -21,6 +23,8 @@ export interface TaskSettings {
   readonly user?: string | undefined
   /** The variables that a service with an image may set. A name may end with `*`. By default none are allowed. */
   readonly imageEnv?: readonly string[] | undefined
+  /** If absent, services with a release are rejected. */
+  readonly releases?: ReleaseSource | undefined
   environmentFor(definition: ServiceDefinition, ports: readonly number[]): Readonly<Record<string, string>>
 }
 
@@ -40,6 +44,9 @@ export function assertLaunchable({ effective }: ServiceDefinition, settings: Tas
       'Waiter does not run Mesos tasks as root. Choose another run-as-user, or ask an administrator to set mesos.user.',
     )
   if (effective.image !== undefined) assertImageEnv(effective, settings)
+  assertDownloadable(effective, settings.releases)
+  if (effective.release !== undefined && !effective.cmd)
+    throw schedulerError('WTR_UNSUPPORTED_SERVICE', "On Mesos, a release cannot use an image's entry point. Set cmd.")
 }
 
 /**
@@ -72,12 +79,14 @@ export function createTaskInfo(
     name,
     value,
   }))
+  const fetch = effective.release === undefined ? undefined : planFetch(effective.release, settings.releases)
   return {
     ...nameOf(stored),
     name: id,
     resources,
     command: {
-      ...commandOf({ ...effective, cmd: shell.command }),
+      ...commandOf({ ...effective, cmd: shell.command }, fetch?.script ?? ''),
+      uris: fetch && [{ value: fetch.uri, extract: false, output_file: fetch.file }],
       user: settings.user ?? effective['run-as-user'],
       environment: { variables },
     },
@@ -88,12 +97,13 @@ export function createTaskInfo(
   }
 }
 
-function commandOf({ cmd, image, env }: EffectiveDescription): object {
+/** @param prepare shell commands that run before the service's command */
+function commandOf({ cmd, image, env }: EffectiveDescription, prepare: string): object {
   // If the service has an image but no command, `shell: false` makes Mesos run the image's entry point.
-  if (image !== undefined) return cmd ? { shell: true, value: `${SET_SANDBOX} ${cmd}` } : { shell: false }
+  if (image !== undefined) return cmd ? { shell: true, value: `${SET_SANDBOX}${prepare} ${cmd}` } : { shell: false }
   // Bash runs the command, as it does for a local process. `/bin/sh` may drop variables with a dot in their name, so the
   // outer shell is Bash too. Under the name `sh`, it does not read `BASH_ENV`.
-  const script = `${SET_SANDBOX}${'HOME' in env ? '' : SET_HOME} exec /bin/bash -c "$1"`
+  const script = `${SET_SANDBOX}${'HOME' in env ? '' : SET_HOME}${prepare} exec /bin/bash -c "$1"`
   return { shell: false, value: '/bin/bash', arguments: ['sh', '-c', script, 'sh', cmd] }
 }
 

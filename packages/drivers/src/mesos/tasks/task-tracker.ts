@@ -12,6 +12,7 @@ import type { SandboxFiles } from '../sandbox-files.ts'
 import type { FrameworkStore, StoredTask } from '../state/framework-store.ts'
 import { countActive, type Service, type ServiceTable, type Task } from '../state/service-table.ts'
 import { describeEnd } from './describe-end.ts'
+import { findFetchError } from './fetch-release.ts'
 import { isKillable, phaseOf } from './task-phase.ts'
 import { factsOf, nameOf, sandboxOf } from './task-records.ts'
 
@@ -204,7 +205,11 @@ export class TaskTracker {
     const { service, stored, instance } = task
     const ending = describeEnd(status, Boolean(stored.healthyAtMs))
     if (status.state === 'TASK_ERROR' || status.reason === 'REASON_CONTAINER_LAUNCH_FAILED')
-      service.startError = { code: 'launch-failed', message: ending.message, advice: LAUNCH_ADVICE }
+      service.startError = findFetchError(ending.message) ?? {
+        code: 'launch-failed',
+        message: ending.message,
+        advice: LAUNCH_ADVICE,
+      }
     instance?.detach()
     this.#backOff(task)
     this.#forget(task)

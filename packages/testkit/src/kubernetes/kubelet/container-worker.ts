@@ -22,6 +22,8 @@ export interface ContainerWorkerOptions {
   readonly pod: Pod
   readonly container: Container
   readonly ip: string
+  /** An init container is not restarted after it has succeeded. */
+  readonly isInit?: boolean
   readonly onChange: () => void
 }
 
@@ -109,6 +111,7 @@ export class ContainerWorker {
 
   #isRestarted({ exitCode }: ContainerEnd): boolean {
     const { restartPolicy = 'Always' } = this.#options.pod.spec
+    if (this.#options.isInit && exitCode === 0) return false
     return restartPolicy === 'Always' || (restartPolicy === 'OnFailure' && exitCode !== 0)
   }
 
@@ -213,7 +216,12 @@ export class ContainerWorker {
     const command = (container.command ?? (program === undefined ? [] : [program])).map(word => expand(word, all))
     // If the container sets its own command, the image's arguments are not used.
     const rest = container.args?.map(word => expand(word, all)) ?? (container.command === undefined ? args : [])
-    return await startProcess({ command: [...command, ...rest], directory, environment: all, logFile: this.logFile() })
+    return await startProcess({
+      command: [...command, ...rest],
+      directory: join(directory, container.workingDir ?? ''),
+      environment: all,
+      logFile: this.logFile(),
+    })
   }
 
   async #probe(ended: AbortSignal): Promise<void> {

@@ -11,6 +11,7 @@ export class PodWorker {
   readonly #pod: Pod
   readonly #tools: KubeletTools
   readonly #containers: readonly ContainerWorker[]
+  readonly #initContainers: readonly ContainerWorker[]
   readonly #ended: Promise<unknown>
   #isTerminating = false
   /** True once every container has ended and will not restart. */
@@ -22,14 +23,28 @@ export class PodWorker {
     this.#pod = pod
     this.#tools = tools
     this.ip = tools.addresses.take()
-    this.#containers = pod.spec.containers.map(
-      container => new ContainerWorker({ tools, pod, container, ip: this.ip, onChange: () => this.#publish() }),
-    )
+    const common = { tools, pod, ip: this.ip, onChange: () => this.#publish() }
+    this.#containers = pod.spec.containers.map(container => new ContainerWorker({ ...common, container }))
+    this.#initContainers = (pod.spec.initContainers ?? [])
+      .filter(({ restartPolicy }) => restartPolicy !== 'Always')
+      .map(container => new ContainerWorker({ ...common, container, isInit: true }))
     this.#publish()
-    this.#ended = Promise.all(this.#containers.map(container => container.run())).then(() => {
-      this.#isOver = true
-      this.#publish()
-    })
+    this.#ended = this.#run()
+  }
+
+  /** Runs the init containers one after the other, and then the others together. */
+  async #run(): Promise<void> {
+    for (const container of this.#initContainers) {
+      await container.run()
+      if (container.status.state.terminated?.exitCode !== 0) this.#stop(0)
+    }
+    await Promise.all(this.#containers.map(container => container.run()))
+    this.#isOver = true
+    this.#publish()
+  }
+
+  #stop(graceMs: number): void {
+    for (const container of [...this.#initContainers, ...this.#containers]) container.stop(graceMs)
   }
 
   get containers(): readonly ContainerWorker[] {
@@ -38,7 +53,7 @@ export class PodWorker {
 
   /** Stops the containers. Resolves when all have exited and the pod has been removed from the store. */
   async terminate(graceMs: number): Promise<void> {
-    for (const container of this.#containers) container.stop(graceMs)
+    this.#stop(graceMs)
     if (this.#isTerminating) {
       await this.#ended
       return
@@ -61,7 +76,7 @@ export class PodWorker {
     const status: PodStatus = { ...current.status, phase: 'Failed', reason: 'Evicted', message }
     this.cutOff()
     this.#tools.store.replace(PODS, { ...current, status })
-    for (const container of this.#containers) container.stop(0)
+    this.#stop(0)
   }
 
   cutOff(): void {
@@ -88,6 +103,7 @@ export class PodWorker {
       ...current.status,
       phase: choosePhase(statuses, this.#isOver),
       containerStatuses: statuses,
+      ...(this.#initContainers.length > 0 && { initContainerStatuses: this.#initContainers.map(one => one.status) }),
       hostIP: this.#tools.addresses.host,
       startTime: current.status.startTime ?? now,
       // A pod gets its IP address as soon as its sandbox exists.

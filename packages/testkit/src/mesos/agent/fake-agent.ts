@@ -9,6 +9,7 @@ import { authenticate, type Credentials, type Endpoint, listen, readCall, sendJs
 import { isTerminal, type TaskChange, type TaskInfo, type TaskStatus } from '../messages.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { type Execution, execute, type Images, imageOf } from './executor.ts'
+import { fetchUris } from './fetcher.ts'
 import { answerFilesCall } from './files-api.ts'
 import { UpdateStream } from './update-stream.ts'
 
@@ -81,7 +82,30 @@ export class FakeAgent implements AsyncDisposable {
       return
     }
     const sandbox = join(this.#directory, 'frameworks', frameworkId, 'executors', info.task_id.value, 'runs/latest')
-    task.execution = execute(info, sandbox, this.#images)
+    if (info.command?.uris?.length) this.#fetch(task, sandbox)
+    else this.#execute(task, sandbox)
+  }
+
+  /** The task stays in TASK_STAGING during the download, and a kill ends the download. */
+  #fetch(task: AgentTask, sandbox: string): void {
+    const killed = new AbortController()
+    const ended = fetchUris(task.info.command?.uris ?? [], sandbox, killed.signal).then(isFetched => {
+      if (isFetched && !killed.signal.aborted) this.#execute(task, sandbox)
+      else
+        this.#report(task, {
+          state: 'TASK_FAILED',
+          source: 'SOURCE_AGENT',
+          reason: 'REASON_CONTAINER_LAUNCH_FAILED',
+          message: `Failed to launch container: Failed to fetch all URIs for container '${randomUUID()}': exited with status 1`,
+          ...task.verdict,
+        })
+      return 'fetched'
+    })
+    task.execution = { ended, signal: () => killed.abort() }
+  }
+
+  #execute(task: AgentTask, sandbox: string): void {
+    task.execution = execute(task.info, sandbox, this.#images)
     // Even a command that fails immediately passes through TASK_STARTING and TASK_RUNNING.
     this.#report(task, { state: 'TASK_STARTING' })
     this.#report(task, { state: 'TASK_RUNNING' })

@@ -1,0 +1,84 @@
+import type { ReleaseRecord } from '@waiter/releases'
+import type { ServiceDescription } from '@waiter/services'
+import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import t from 'tap'
+import { createReplicaSetSpec, type ReplicaSetSpecOptions } from '../src/kubernetes/spec/replica-set-spec.ts'
+import { readPodTrouble } from '../src/kubernetes/state/trouble.ts'
+import { assertLaunchable } from '../src/mesos/tasks/task-info.ts'
+
+const release = `sha256:${'0a'.repeat(32)}`
+const signature = '5b'.repeat(32)
+const record: ReleaseRecord = { bytes: 1, entries: 1, unpackedBytes: 1, owners: ['alice'], renewedMs: 0, signature }
+const releases = { url: 'http://waiter.waiter.svc', platform: 'pods', image: 'node', findRecord: () => record }
+const define = (changes: ServiceDescription) =>
+  createExampleDefinition('s', 'true', { release, mem: 64, 'run-as-user': 'alice', ...changes })
+
+function render(changes: ServiceDescription = {}, options: Partial<ReplicaSetSpecOptions> = {}) {
+  const all = {
+    clusterName: 'waiter',
+    servicePrefix: '',
+    namespace: 'default',
+    access: [{ users: ['*'], namespaces: ['team'] }],
+    defaultImage: undefined,
+    requiresNonRoot: false,
+    environmentFor: () => ({}),
+    releases,
+    ...options,
+  }
+  return JSON.parse(JSON.stringify(createReplicaSetSpec(define(changes), all)))
+}
+
+t.test('the download runs first, is restricted, and is the only part of a pod that has the signature', async t => {
+  const template = { spec: { initContainers: [{ name: 'own', image: 'tool' }], securityContext: { runAsUser: 0 } } }
+  const set = render({ image: 'distroless', 'pod-template': template })
+  const { initContainers, containers, volumes } = set.spec.template.spec
+  t.has(initContainers, [{ name: 'waiter-release', image: 'node' }, { name: 'own' }])
+  t.strictSame(initContainers[0].securityContext, {
+    runAsNonRoot: true,
+    runAsUser: 65_532,
+    runAsGroup: 65_532,
+    allowPrivilegeEscalation: false,
+    readOnlyRootFilesystem: true,
+    capabilities: { drop: ['ALL'] },
+  })
+  t.strictSame(initContainers[0].resources, { requests: containers[0].resources.requests, limits: { memory: '128Mi' } })
+  t.notMatch(initContainers[0].command.join(), /\$[$(]/, 'Kubernetes would expand these in the script')
+  t.has(containers, [{ image: 'distroless', workingDir: '/waiter/release' }])
+  t.strictSame(containers[0].volumeMounts, initContainers[0].volumeMounts)
+  t.strictSame(volumes, [{ name: 'waiter-release', emptyDir: {} }])
+  t.equal(JSON.stringify(set).split(signature).length, 2)
+})
+
+t.test('a release without an image runs in the default image, or else in that of the download', async t => {
+  t.equal(render({}, { defaultImage: 'base' }).spec.template.spec.containers[0].image, 'base')
+  t.equal(render().spec.template.spec.containers[0].image, 'node')
+})
+
+t.test('a release that cannot or may not run is refused with the reason', async t => {
+  const build = { source: release, directoryName: 'd', architecture: 'x64' }
+  const cases = [
+    [{ url: undefined }, /not available on the platform pods.*release-url/],
+    [{ findRecord: () => undefined }, /does not have the release 0a0a/],
+    [{ findRecord: () => ({ ...record, build }) }, /cannot use a build/],
+  ] as const
+  for (const [change, reason] of cases) {
+    const options = { releases: { ...releases, ...change }, environmentFor: () => ({}) }
+    t.throws(() => render({}, options), reason)
+    t.throws(() => assertLaunchable(define({}), { ...options, containerizer: 'mesos' }), reason)
+  }
+  t.equal(render({ namespace: 'team' }).metadata.namespace, 'team')
+  t.throws(() => render({ namespace: 'team', 'run-as-user': 'bob' }), /runs only as the user who owns it/)
+  const settings = { releases, containerizer: 'mesos', environmentFor: () => ({}) } as const
+  t.throws(() => assertLaunchable(define({ image: 'web', cmd: '' }), settings), /Set cmd/)
+})
+
+t.test('a failed download stays an error until a later one succeeds', async t => {
+  const failed = { terminated: { exitCode: 1, message: 'Cannot download\n' } }
+  const read = (status: object) => readPodTrouble({ initContainerStatuses: [{ name: 'waiter-release', ...status }] })
+  const code = 'release-download-failed'
+  for (const state of [failed, { running: {} }, { waiting: { reason: 'CrashLoopBackOff' } }])
+    t.strictSame(read({ state, lastState: failed }), { code, message: 'Cannot download' })
+  t.strictSame(read({ state: { waiting: { reason: 'ErrImagePull' } } }), { code, message: 'ErrImagePull' })
+  t.equal(read({ state: { running: {} } }), null)
+  t.equal(read({ state: { terminated: { exitCode: 0 } }, lastState: failed }), null)
+})
