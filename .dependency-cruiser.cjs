@@ -160,10 +160,13 @@ module.exports = {
     },
     {
       name: 'the-command-line-speaks-http',
-      comment: 'It knows what tokens are, and snapshot files; of a Waiter it knows the REST API.',
+      comment: 'The command knows tokens, snapshot files and release archives. It reaches Waiter by the REST API.',
       severity: 'error',
       from: { path: src('cli') },
-      to: { path: '^packages/(?!cli/|base/|services/|scaling/|server/)', pathNot: '^packages/store/src/port\\.ts$' },
+      to: {
+        path: '^packages/(?!cli/|base/|services/|releases/|scaling/|server/)',
+        pathNot: '^packages/store/src/port\\.ts$',
+      },
     },
     {
       name: 'only-waiter-simulate-runs-policies',
