@@ -1,6 +1,7 @@
 import { eventually, startWaiter, type TestRequest, type TestResponse } from '@waiter/testkit'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import t, { type Test } from 'tap'
+import { idOf, makeArchive } from '../packages/releases/test/make-archive.ts'
 import { helloService, postToken } from './support/services.ts'
 
 /** The document that describes the API is held against real answers: every operation, with several routers. */
@@ -221,6 +222,12 @@ t.test('data directories', async t => {
 
 t.test('cluster maintenance and draining', async t => {
   await check(t, { method: 'POST', path: '/cluster/transfer-leader?node=node-1' })
+  const archive = makeArchive([{ path: 'index.html' }])
+  const [upload, backup] = [`/releases/${idOf(archive)}?token=uploaded`, `/cluster/releases/${idOf(archive)}`]
+  await check(t, { path: upload, status: 404 })
+  await check(t, { method: 'PUT', path: upload, body: archive, status: 201 })
+  await check(t, { path: upload })
+  await check(t, { method: 'PUT', path: `${backup}?owner=ann`, body: (await check(t, { path: backup })).body })
   const { text: snapshot } = await check(t, { path: '/cluster/snapshot' })
   await check(t, { method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
   await check(t, { method: 'POST', path: '/cluster/restore', body: snapshot.slice(1), status: 400 })
