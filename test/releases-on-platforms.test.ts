@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { chmodSync, rmSync, symlinkSync } from 'node:fs'
+import { chmodSync, globSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -142,7 +142,9 @@ t.test('a signature opens one release only, and appears in no answer or log', as
   const ids: string[] = (await waiter.api('/apps')).map((app: Record<string, string>) => app['service-id'])
   const paths = ['/state', '/settings', ...ids.flatMap(id => [`/apps/${id}`, `/state/${id}`, `/logs?service-id=${id}`])]
   const texts = await Promise.all(paths.map(async path => (await waiter.request({ path })).text))
-  const shown = [...texts, waiter.log(), waiter.stdout()].join()
+  const files = globSync(join(waiter.dataDirectory, '**/*.log')).map(path => readFileSync(path, 'utf8'))
+  t.match(files.join(), one!.path, 'the request log has the downloads')
+  const shown = [...texts, ...files, waiter.log(), waiter.stdout()].join()
   t.match(shown, /Fetching URI 'http:\/\/release:\*+@/)
   t.notOk(downloads.map(signatureOf).some(signature => shown.includes(signature)))
 })
@@ -151,6 +153,7 @@ t.test('waiter deploy refuses before the upload what a platform cannot run', asy
   const cases = [
     ['pods', { build: 'true' }, /on the platform pods cannot use a build.*an image.*build: false/],
     ['tasks', { build: 'true' }, /on the platform tasks cannot use a build/],
+    ['apps', { 'data-directory': true }, /is not available on the platform apps/],
     ['closed', {}, /not available on the platform closed.*release-url.*Set scheduler to hosts/],
   ] as const
   for (const [platform, keys, reason] of cases) {

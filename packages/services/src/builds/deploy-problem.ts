@@ -1,6 +1,6 @@
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
-import { explainNoBuild, findRemotePlace } from '../description/own-hosts.ts'
+import { explainNoBuild, explainOwnHostsOnly, findRemotePlace } from '../description/own-hosts.ts'
 import type { TokenError } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { validateTokenBody } from '../tokens/validate-token-body.ts'
@@ -16,6 +16,8 @@ export function findDeployProblem(token: JsonObject, isBuilt: boolean, config: S
   const body = Object.fromEntries(Object.entries(token).filter(([key]) => PLATFORM_KEYS.includes(key)))
   const validated = validateTokenBody({ ...body, release: ANY_RELEASE }, config)
   if (!validated.ok) return validated.error
-  const where = isBuilt ? findRemotePlace(validated.value as ServiceDescription, config) : undefined
-  return where === undefined ? undefined : tokenError(400, explainNoBuild(where), {})
+  const where = findRemotePlace(validated.value as ServiceDescription, config)
+  if (where === undefined) return undefined
+  const problem = isBuilt ? explainNoBuild(where) : explainOwnHostsOnly(token as ServiceDescription, where)
+  return problem === undefined ? undefined : tokenError(400, problem, {})
 }
