@@ -48,6 +48,12 @@ t.test('all links in the documents resolve', t => {
   t.end()
 })
 
+t.test('the index of the manual links to every page', async t => {
+  const index = readFileSync('docs/README.md', 'utf8')
+  const unlisted = globSync('*/*.md', { cwd: 'docs' }).filter(page => !index.includes(`](${page})`))
+  t.strictSame(unlisted, [])
+})
+
 t.test('no table row of the manual is longer than 220 characters', async t => {
   const rows = globSync(['*.md', 'docs/**/*.md']).flatMap(page =>
     [...readFileSync(page, 'utf8').matchAll(/^\|.{220,}/gm)].map(([row]) => `${page}: ${row.slice(0, 60)}`),
