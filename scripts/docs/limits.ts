@@ -294,7 +294,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
       ['uploads at once', `${UPLOADS_MAX}; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
       ['time of one upload or copy', duration(TRANSFER_MS_MAX), '503', FIXED],
-      ['disk space that archives leave free', `${bytes(DISK_RESERVE_BYTES)}, at most 5 %`, '507', FIXED],
+      ['disk space that releases leave free', `${bytes(DISK_RESERVE_BYTES)}, at most 5 %`, '507', FIXED],
     ],
   },
   {

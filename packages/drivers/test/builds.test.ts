@@ -95,6 +95,30 @@ t.test('a build is stopped at its limit of output', async t => {
   t.match(message, /printed more than 16 MiB/)
 })
 
+t.test("a build is stopped when it reaches the disk's reserve, and leaves nothing behind", async t => {
+  const disk = { bsize: 4096, blocks: 1000, bavail: 1000 }
+  const host = openHost(t, releases, { measureDisk: async () => disk })
+  const events = host.follow({ source: await upload('greedy'), command: 'pwd; exec sleep 1000' })
+  const directory = (await untilOutput(events)).trim()
+  disk.bavail = 49
+  t.match(summarize(await Array.fromAsync(events)), { code: 'WTR_NO_SPACE', message: /disk is full \(196 KiB are/ })
+  t.strictSame([await processesBelow(host.dataDir), existsSync(directory)], [[], false])
+})
+
+t.test('a host does not begin a build that the router has taken elsewhere', async t => {
+  const events = openHost(t, releases).follow({ source: await upload('late') }, AbortSignal.abort())
+  t.strictSame(await Array.fromAsync(events), [])
+})
+
+t.test('if two hosts have built the same inputs, both run the result that the token names', async t => {
+  const unaware = Object.assign(new FakeReleases(t), { findBuilt: async () => undefined })
+  const order = { source: await unaware.upload({ a: '' }), command: 'echo $$ | tee pid' }
+  const [slow, other] = [openHost(t, unaware), openHost(t, unaware)]
+  await slow.build(order)
+  const { release, output } = await other.build(order)
+  t.equal(readFileSync(join((await slow.prepare(release)).workingDirectory!, 'pid'), 'utf8'), output)
+})
+
 t.test('a build is stopped at its time limit, when its clients have left, and when its host stops', async t => {
   const host = openHost(t, releases, { buildMsMax: 60_000 })
   const order = { source: await upload('slow'), command: 'echo $$; exec sleep 1000' }

@@ -43,6 +43,14 @@ t.test('a damaged archive gives an error and leaves nothing behind', async t => 
   t.strictSame(list(), ['claims', 'ready', 'trash'])
 })
 
+t.test("a small archive is not unpacked if its files would use up the disk's reserve", async t => {
+  const releases = new FakeReleases(t)
+  const id = await releases.upload({ zeros: '' })
+  releases.records.set(id, { ...releases.records.get(id)!, unpackedBytes: 960 * 4096 })
+  const { prepare } = openHost(t, releases, { measureDisk: async () => ({ bsize: 4096, blocks: 1000, bavail: 1000 }) })
+  await t.rejects(prepare(id), { code: 'WTR_NO_SPACE', message: /disk is full \(3.9 MiB are free/ })
+})
+
 for (const [title, build, message] of [
   ['architecture', { architecture: 'linux-vax' }, /built for linux-vax, but the host is linux-test/],
   ['path', { architecture: 'linux-test', path: '/elsewhere' }, /works only in \/elsewhere/],

@@ -6,18 +6,12 @@ import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { WaiterError } from '@waiter/base'
 import { releaseUnavailable } from './errors.ts'
-import { formatBytes } from './limits.ts'
+import { findDiskShortage, type MeasureDisk } from './disk-room.ts'
 import type { Bytes } from './read-archive.ts'
 import { signArchive } from './download.ts'
 import { hashOf, type ReleaseId, toReleaseId } from './release-id.ts'
 
 const MIB = 1024 * 1024
-/**
- * Archives leave this much of the disk free, or a twentieth of a small disk. The Raft log is on the same disk, and a
- * control process ends if it cannot write its log.
- */
-export const DISK_RESERVE_BYTES: number = 256 * MIB
-const DISK_RESERVE_SHARE = 0.05
 /** The free space is checked again after this many bytes, because others write to the disk too. */
 const CHECK_EVERY_BYTES = MIB
 /** A large archive is synced in steps, because one long sync would also delay the syncs of the Raft log. */
@@ -41,7 +35,7 @@ export interface ArchiveDirectoryOptions {
   /** The name of this process among those that share the directory. It stays the same after a restart. */
   readonly writer: string
   /** Measures the disk. Tests replace it. */
-  readonly measureDisk?: (path: string) => Promise<{ bsize: number; blocks: number; bavail: number }>
+  readonly measureDisk?: MeasureDisk
 }
 
 /** The archives of one host. A file has its final name only if it is complete, synced, and named after its hash. */
@@ -172,12 +166,8 @@ export class ArchiveDirectory {
 
   async #requireRoom(bytes: number): Promise<void> {
     const { path, measureDisk = statfs } = this.#options
-    const { bsize, blocks, bavail } = await this.#onDisk(measureDisk(path))
-    const reserve = Math.min(DISK_RESERVE_BYTES, Math.ceil(blocks * bsize * DISK_RESERVE_SHARE))
-    const free = bavail * bsize
-    if (free - bytes >= reserve) return
-    const sizes = `${formatBytes(free)} are free, and Waiter needs ${formatBytes(bytes + reserve)} with its reserve`
-    throw this.#noSpace(`the disk is full (${sizes})`)
+    const shortage = findDiskShortage(await this.#onDisk(measureDisk(path)), bytes)
+    if (shortage !== undefined) throw this.#noSpace(`the disk is full (${shortage})`)
   }
 
   async #onDisk<T>(step: Promise<T>): Promise<T> {

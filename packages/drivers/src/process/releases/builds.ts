@@ -48,6 +48,8 @@ export class Builds {
   async *follow(order: BuildOrder, signal: AbortSignal): AsyncGenerator<BuildEvent> {
     await this.#host.findIdentity(order.user)
     this.#host.signal.throwIfAborted()
+    // A router that has stopped waiting has asked another host, which then runs the build.
+    if (signal.aborted) return
     const key = `${order.owner} ${this.#hashInputs(order)}`
     const known = this.#builds.get(key)
     yield* (known?.signal.aborted === false ? known : this.#begin(key, order)).progress.follow(signal)
@@ -127,10 +129,13 @@ export class Builds {
     await directories.unpack(held, await releases.get(source, signal), signal)
     if (this.#cgroups === undefined) this.#cgroups = openCgroups(cgroupPlace, directories.root, log)
     const onOutput = (text: string): void => progress.print(text)
-    await runBuildCommand(this.#host, { order, held, cgroups: this.#cgroups, signal, onOutput })
+    const cgroups = this.#cgroups
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const
-    const { dependsOnPath } = await runArchiveJob({ task, archive, directory, claim, signal })
+    const { dependsOnPath } = await directories.disk.watch(signal, async signal => {
+      await runBuildCommand(this.#host, { order, held, cgroups, signal, onOutput })
+      return await runArchiveJob({ task, archive, directory, claim, signal })
+    })
     const facts = { source, directoryName: inputsHash, architecture, ...(dependsOnPath && { path: directory }) }
     const release = await releases.addBuilt(readLazily(archive), order.owner, facts)
     directories.markReady(held, release)

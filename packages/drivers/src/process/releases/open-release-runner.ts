@@ -1,5 +1,5 @@
 import { silentLogger } from '@waiter/base'
-import type { ReleaseId } from '@waiter/releases'
+import type { MeasureDisk, ReleaseId } from '@waiter/releases'
 import { schedulerClock } from '@waiter/schedulers'
 import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
 import { findShell } from '../machine-needs.ts'
@@ -18,6 +18,8 @@ export type ReleaseRunnerOptions = Pick<ReleaseHost, Needed> &
   Partial<Omit<ReleaseHost, 'directories' | 'signal' | 'sweep'>> & {
     /** The directory of the host's scheduler. */
     readonly dataDir: string
+    /** Measures the disk. Tests replace it. */
+    readonly measureDisk?: MeasureDisk
   }
 
 /** Runs and builds releases on this host. It outlives the host's schedulers, so a change of leader stops no build. */
@@ -29,9 +31,9 @@ export interface ReleaseRunner {
 }
 
 /** Opens the host's release directories, and cleans up in the background what a crash has left there. */
-export function openReleaseRunner({ dataDir, ...options }: ReleaseRunnerOptions): ReleaseRunner {
+export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseRunnerOptions): ReleaseRunner {
   const { clock = schedulerClock, log = silentLogger, releases, findRecord } = options
-  const directories = new ReleaseDirectories(dataDir, log, () => clock.wallMs())
+  const directories = new ReleaseDirectories(dataDir, log, () => clock.wallMs(), measureDisk)
   const closing = new AbortController()
   let recorded: ReadonlyMap<ReleaseId, unknown> | undefined
   // The list of records may be older than a directory, so only the store can confirm that a release is deleted.

@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, ServiceId } from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
-import { type LocalRelease, limitsOf, type ReleaseId } from '@waiter/releases'
+import { type LocalRelease, limitsOf, type MeasureDisk, type ReleaseId } from '@waiter/releases'
 import type { UserIdentity } from '../accounts.ts'
 import { readBootId } from '../process-table.ts'
 import { makePassable, parseJson, STATE_FILE } from '../state-files.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
+import { DiskGuard } from './disk-guard.ts'
 import { Lanes } from './lanes.ts'
 
 /** How long a directory is kept after its last start, if no service of this host uses it. It can be unpacked again. */
@@ -47,6 +48,7 @@ export interface HeldDirectory {
 export class ReleaseDirectories {
   readonly root: string
   readonly claims: Claims
+  readonly disk: DiskGuard
   readonly #instancesDir: string
   readonly #markersDir: string
   readonly #bootId = readBootId()
@@ -54,10 +56,11 @@ export class ReleaseDirectories {
   readonly #wallMs: () => number
 
   /** @param dataDir the directory of the host's scheduler */
-  constructor(dataDir: string, log: Logger, wallMs: () => number) {
+  constructor(dataDir: string, log: Logger, wallMs: () => number, measureDisk?: MeasureDisk) {
     makePassable(join(dataDir, 'releases'))
     this.root = realpathSync(join(dataDir, 'releases'))
     this.claims = new Claims(this.root, log)
+    this.disk = new DiskGuard(this.root, measureDisk)
     this.#instancesDir = join(dataDir, 'instances')
     this.#markersDir = join(this.root, 'ready')
     this.#wallMs = wallMs
@@ -75,8 +78,14 @@ export class ReleaseDirectories {
     )
   }
 
-  isReady({ name, identity }: HeldDirectory): boolean {
-    return this.#readMarker(name)?.uid === (identity?.uid ?? null) && existsSync(this.pathOf(name))
+  /**
+   * Whether the directory is complete and fits this release. Two hosts may have built the same inputs, and both results
+   * then have this directory's name. The other result is replaced, unless a service still uses it.
+   */
+  isReady({ name, identity }: HeldDirectory, release: ReleaseId): boolean {
+    const marker = this.#readMarker(name)
+    if (marker === undefined || marker.uid !== (identity?.uid ?? null) || !existsSync(this.pathOf(name))) return false
+    return marker.release === release || marker.services.some(id => this.#hasService(id))
   }
 
   /** Marks a directory as complete, and records its use. */
@@ -97,7 +106,10 @@ export class ReleaseDirectories {
     const { name, identity, claim } = held
     const directory = claim.makeDirectory('files', identity)
     const task = { kind: 'unpack', identity, limits: limitsOf(release.record) } as const
-    await this.#unpacks.run(signal, () => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
+    await this.#unpacks.run(signal, async () => {
+      await this.disk.requireRoom(release.record)
+      await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
+    })
     this.discard(name, claim)
     renameSync(directory, this.pathOf(name))
   }

@@ -2,6 +2,7 @@ import { type Clock, type Logger, WaiterError } from '@waiter/base'
 import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { CgroupPlace } from '../cgroup-place.ts'
 import type { FindIdentity } from '../run-as-user.ts'
+import { DiskShortage } from './disk-guard.ts'
 import type { ReleaseDirectories } from './release-directories.ts'
 
 /** The parts of a host that its starts and builds share. */
@@ -37,8 +38,9 @@ export interface ReleaseHost {
 export function describeHostTrouble({ hostId }: ReleaseHost, action: string, cause: unknown): WaiterError {
   if (cause instanceof WaiterError) return cause
   const { code, message } = cause as NodeJS.ErrnoException
-  const isFull = code === 'ENOSPC' || code === 'EDQUOT'
-  const why = isFull ? 'its disk is full. Free some space in its data directory' : message
+  const isFull = cause instanceof DiskShortage || code === 'ENOSPC' || code === 'EDQUOT'
+  const sizes = cause instanceof DiskShortage ? ` (${message})` : ''
+  const why = isFull ? `its disk is full${sizes}. Free some space in its data directory` : message
   return new WaiterError(`The host ${hostId} cannot ${action}: ${why}.`, {
     code: isFull ? 'WTR_NO_SPACE' : 'WTR_RELEASE_UNAVAILABLE',
     status: isFull ? 507 : 503,

@@ -71,7 +71,7 @@ export class ReleaseStep implements StartStep {
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
-      const wasReady = directories.isReady(held)
+      const wasReady = directories.isReady(held, id)
       if (!wasReady) await directories.unpack(held, await releases.get(id, signal), signal)
       try {
         directories.markReady(held, id, definition.id)
