@@ -13,6 +13,9 @@ t.test('a .env file may have comments, quotes, export and values of several line
     ['A="one\r\n\r\ntwo" # note\r\nB="one\\ntwo"', { A: 'one\n\ntwo', B: 'one\ntwo' }],
     ['A=1\nA=2\na.b=3\n_c=4', { A: '2', 'a.b': '3', _c: '4' }],
     ['A=1\n  # B=2\n  C=3\n   \nD=4\n# E=5', { A: '1', C: '3', D: '4' }],
+    ['A= \nB=2', { A: '', B: '2' }],
+    ['A="1"\n  # B=2\nexport\tC=3\rD="" # "note"', { A: '1', C: '3', D: '' }],
+    ['A="{\\"k\\":1}"\nB="{"k":1}"\nC="c:\\d\\"\nD="x"#note', { A: '{"k":1}', B: '{"k":1}', C: 'c:\\d\\', D: 'x' }],
   ]
   for (const [text, variables] of cases) t.strictSame(read(text), { ...variables, warnings: [] }, JSON.stringify(text))
 })
@@ -23,5 +26,8 @@ t.test('what is left out is reported by line or name, never with its value', asy
     warnings: ['Left out line 2 of .env, which is not NAME=value.', 'Left out what Waiter sets itself: PORT, USER.'],
   })
   t.throws(() => read('A=1\nplain text=2'), { message: '.env, line 2: this is not NAME=value. Nothing was changed.' })
+  t.match(read('A=plain#text'), { A: 'plain', warnings: [/^.env, line 1: the value of A ends before the #/] })
+  for (const text of ['A=1\nB="open\nC=3\nD="x"', 'A=1\nB="x" y', 'A=1\nB=-----BEGIN KEY-----\nplain=='])
+    t.throws(() => read(text), { message: /^.env, line 2: the value of B .*quote/ }, JSON.stringify(text))
   t.throws(() => read('# nothing'), { message: /has no variable/ })
 })

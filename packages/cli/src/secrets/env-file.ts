@@ -5,40 +5,73 @@ import { cliError } from '../errors.ts'
 /** The variables of a `.env` file. */
 export interface EnvFile {
   readonly variables: readonly { readonly name: string; readonly value: string }[]
-  /** A sentence for each part of the file that is left out. None contains a value. */
+  /** A sentence for each part of the file that is left out or may be misread. None contains a value. */
   readonly warnings: readonly string[]
 }
 
+const ASSIGNMENT = /^\s*(?:export\s+)?([^=]*?)\s*=\s*(.*)$/s
+/** Matches a quoted value that ends on its first line. It may contain its own kind of quote, as JSON does. */
+const QUOTED_LINE = /^(["'`])(.*?)\1(?:\s+#.*|\s*)$/s
+/** Matches a quoted value of any number of lines. */
+const QUOTED_LINES = /^(["'`])((?:\\.|(?!\1)[^\\])*)\1[ \t]*(?:#[^\n]*)?(?=\n|$)/s
+
 /**
- * Parses a `.env` file as `node --env-file` does. Node skips what it cannot read, so this reports such lines.
+ * Parses a `.env` file. Values mean what they mean to `node --env-file`. Node's parser gets one value at a time,
+ * because it silently joins or cuts entries: it reads `A= ` followed by the line `B=2` as the value `B=2`.
  *
  * @param source the name of the file, for messages
- * @throws WaiterError if a name is invalid, or if there is no variable
+ * @throws WaiterError if a name is invalid, a quote is not closed, or there is no variable
  */
 export function parseEnvFile(text: string, source: string): EnvFile {
-  const lines = text.split(/\r?\n/)
-  const all = Object.entries(parseEnv(lines.join('\n'))).map(([name, value = '']) => ({ name, value }))
-  const invalid = all.find(({ name }) => !isEnvName(name))
-  if (invalid !== undefined) {
-    const line = lines.findIndex(one => one.includes(invalid.name.split('\n')[0] ?? '')) + 1
-    throw cliError('document', `${source}, line ${line}: this is not NAME=value. Nothing was changed.`)
+  const lines = text.split(/\r\n?|\n/)
+  const values = new Map<string, string>()
+  const warnings: string[] = []
+  for (let index = 0; index < lines.length; index++) {
+    const where = `${source}, line ${index + 1}`
+    const refuse = (problem: string) => cliError('document', `${where}: ${problem} Nothing was changed.`)
+    if (/^\s*(?:#|$)/.test(lines[index]!)) continue
+    const [, name, rest = ''] = ASSIGNMENT.exec(lines[index]!) ?? []
+    if (name === undefined) {
+      warnings.push(`Left out line ${index + 1} of ${source}, which is not NAME=value.`)
+      continue
+    }
+    if (!isEnvName(name)) throw refuse('this is not NAME=value.')
+    if (/^["'`]/.test(rest)) {
+      const quoted = QUOTED_LINE.exec(rest) ?? QUOTED_LINES.exec([rest, ...lines.slice(index + 1)].join('\n'))
+      if (quoted === null) throw refuse(`the value of ${name} must end with the quote with which it begins.`)
+      const [whole, quote = '', content = ''] = quoted
+      values.set(name, unquote(content, quote))
+      index += whole.split('\n').length - 1
+      continue
+    }
+    // The further lines of such a key would be taken for names, which are neither hidden nor encrypted.
+    if (/^-----BEGIN[^-]*-----\s*$/.test(rest))
+      throw refuse(`the value of ${name} has several lines. Put it in quotes.`)
+    if (/^[^#]*[^\s#]#/.test(rest))
+      warnings.push(`${where}: the value of ${name} ends before the #. If that belongs to it, put the value in quotes.`)
+    values.set(name, parseValue(rest))
   }
-  const isSkipped = (line: string): boolean =>
-    /^\s*[^\s#]/.test(line) && !line.includes('=') && !all.some(({ value }) => value.includes(textOf(line)))
-  const warnings = lines.flatMap((line, index) =>
-    isSkipped(line) ? [`Left out line ${index + 1} of ${source}, which is not NAME=value.`] : [],
-  )
-  const reserved = all.map(({ name }) => name).filter(isReservedSecretName)
+  return withoutReserved(values, source, warnings)
+}
+
+/** Decodes the text between two quotes. Node cannot read that kind of quote within it, with or without a backslash. */
+function unquote(content: string, quote: string): string {
+  const parts = content.replaceAll(`\\${quote}`, quote).split(quote)
+  return parts.map(part => parseValue(quote + part + quote)).join(quote)
+}
+
+function parseValue(text: string): string {
+  return parseEnv(`V=${text}`)['V'] ?? ''
+}
+
+function withoutReserved(values: ReadonlyMap<string, string>, source: string, earlier: readonly string[]): EnvFile {
+  const reserved = [...values.keys()].filter(isReservedSecretName)
+  const warnings = [...earlier]
   if (reserved.length > 0) warnings.push(`Left out what Waiter sets itself: ${reserved.join(', ')}.`)
-  const variables = all.filter(({ name }) => !reserved.includes(name))
+  const variables = [...values].filter(([name]) => !reserved.includes(name)).map(([name, value]) => ({ name, value }))
   if (variables.length > 0) return { variables, warnings }
   throw cliError(
     'document',
     [`${source} has no variable to import. Write lines like NAME=value.`, ...warnings].join('\n'),
   )
-}
-
-/** Returns a line up to the first quote, which may end a value of several lines. */
-function textOf(line: string): string {
-  return line.trim().replace(/["'`].*/, '')
 }
