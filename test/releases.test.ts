@@ -92,11 +92,22 @@ t.test('one server with several users', async t => {
     t.match(errorOf(await post('bob', '/token?token=stolen', tokenOf(first))).message, /You have not uploaded/)
     t.equal((await waiter.request({ path: `/cluster/releases/${idOf(first)}`, headers: as('bob') })).status, 403)
     t.equal((await upload('eve', 'shop', second)).status, 201)
-    t.equal(
-      (await post('alice', '/token?token=shop', tokenOf(second))).status,
-      200,
-      "an editor's upload is the owner's",
-    )
+    t.equal((await post('eve', '/token?token=shop', tokenOf(second, { editor: 'eve' }))).status, 200)
+    t.equal(await ask('alice', 'shop', second), 200, "the owner may use an editor's release")
+  })
+
+  await t.test("giving a token away and remaining its editor does not open the new owner's releases", async t => {
+    const gift = { editor: 'bob', 'run-as-user': '*' }
+    const write = async (user: string, changes: object) =>
+      (await post(user, '/token?token=gift', tokenOf(first, { ...gift, ...changes }))).status
+    t.equal(await write('bob', { release: undefined }), 200)
+    t.equal(await write('bob', { release: undefined, owner: 'alice' }), 200)
+    t.equal(await ask('bob', 'gift', first), 404)
+    t.equal(await write('bob', { owner: 'alice' }), 400)
+    t.equal(await write('alice', { editor: undefined }), 200)
+    t.equal(await write('alice', { release: undefined, owner: 'bob' }), 200)
+    t.equal(await write('bob', { release: undefined, owner: 'alice' }), 200)
+    t.equal(await write('bob', { owner: 'alice' }), 400, 'nor does giving a token back')
   })
 
   await t.test('history marks a version whose archive is gone, and rollback refuses it', async t => {

@@ -17,7 +17,7 @@ t.test("a build gets the token's user, variables and memory", async t => {
   })
   t.match(plan('alice', complete, { mem: 2048 }), { value: { memMb: 2048 } })
   t.match(plan('bob', { mem: 1, 'run-as-user': '*' }), { value: { owner: 'bob', user: 'bob' } })
-  t.match(plan('ed', complete, { existing: SHARED }), { value: { owner: 'alice', user: 'alice' } })
+  t.match(plan('ed', complete, { existing: SHARED }), { value: { owner: 'ed', user: 'alice' } })
 })
 
 const quotas = new Map([['*', { cpus: 8, memMb: 1024 }]])

@@ -80,7 +80,9 @@ async function streamBuild(call: ApiCall, parts: ApiParts, order: BuildOrder): P
   const { exchange, context } = call.env
   if (cluster === undefined) throw badRequest('This router is not connected to a host that builds.')
   // A token with a data directory runs on one host only, so its build must suit that host.
-  const data = await store.get(dataKeyOf(order))
+  const stored = parts.tokens.find(order.token)?.record
+  const owner = stored === undefined || stored.deleted === true ? order.owner : stored.owner
+  const data = await store.get(dataKeyOf({ token: order.token, owner }))
   const ended = new AbortController()
   const events = cluster.build({ order, preferredHost: data && parseDataRecord(data.value).host, signal: ended.signal })
   const first = await events.next()

@@ -39,14 +39,13 @@ export async function requireReleases(parts: ApiParts, token = ''): Promise<Clus
 }
 
 /**
- * Returns the user who gets a release that is uploaded for a token: its owner, or the caller if it does not exist yet.
+ * Returns the user who gets a release that is uploaded for a token. That is the caller, even if the token is another's.
  *
  * @throws WaiterError WTR_FORBIDDEN (403) unless the caller may write the token
  */
 export async function ownerForUpload(call: ApiCall, parts: ApiParts, token: string): Promise<string> {
   const live = await readLive(parts, token)
-  if (live === undefined) return userOf(call)
-  if (mayChange(parts, call.env.requester, live)) return live.owner
+  if (live === undefined || mayChange(parts, call.env.requester, live)) return userOf(call)
   throw new WaiterError(
     `${token} is owned by ${live.owner}; its owner, its editor and administrators may deploy it. Choose another name.`,
     { code: 'WTR_FORBIDDEN', status: 403, details: { token, owner: live.owner } },
@@ -124,7 +123,10 @@ export async function findGoneReleases(
   return gone
 }
 
-/** Knowing a hash is no permission, because every user can read the `release` of every token. */
+/**
+ * Knowing a hash is no permission, because every user can read the `release` of every token. Editing a token gives no
+ * right to its owner's other releases either, because a user can give a token to anybody and remain its editor.
+ */
 async function claimRelease(
   parts: ReleaseParts,
   { requester, token, live }: Writer & { readonly live: TokenRecord | undefined },
@@ -136,19 +138,20 @@ async function claimRelease(
   const { entitlements } = parts.options
   const isOwn = record.owners.some(owner => isPermitted('change-token', roleTowards(requester, owner, entitlements)))
   const isOfToken =
-    live !== undefined &&
-    mayChange(parts, requester, live) &&
-    (record.owners.includes(live.owner) || listReleases(parts, token, live).includes(id))
+    live !== undefined && mayChange(parts, requester, live) && listReleases(parts, token, live).includes(id)
   if (!isOwn && !isOfToken) return undefined
   await releases.renew(id)
   return record
 }
 
-/** Lists the releases of the versions that the token has had under its present owner. */
+/** Lists the releases of the versions that the token has had since it last changed its owner. */
 function listReleases({ rollouts }: ReleaseParts, token: string, live: TokenRecord): readonly ReleaseId[] {
   const rollout = rollouts.find(token, live)
   const recorded = [rollout?.fallback?.token, ...(rollout?.withdrawn ?? []).map(({ write }) => write)]
-  return [...writesOf(live), ...recorded].flatMap(write => (write?.owner === live.owner ? (write.release ?? []) : []))
+  const writes = writesOf(live)
+  const foreign = writes.findIndex(({ owner }) => owner !== live.owner)
+  const own = [...(foreign < 0 ? writes : writes.slice(0, foreign)), ...recorded]
+  return own.flatMap(write => (write?.owner === live.owner ? (write.release ?? []) : []))
 }
 
 function mayChange({ options }: ReleaseParts, requester: string, token: TokenRecord): boolean {

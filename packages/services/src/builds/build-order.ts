@@ -1,7 +1,7 @@
 /** A build that a router has checked and authorized. A host runs it. */
 export interface BuildOrder {
   readonly token: string
-  /** The owner of the token, who will own the result. */
+  /** The user who has asked for the build, and will own the result. */
   readonly owner: string
   /** The user that the build runs as. */
   readonly user: string

@@ -63,5 +63,5 @@ export function planBuild(request: BuildRequest, context: BuildContext): Result<
   if (where !== undefined) return refuse(explainNoBuild(where))
   const oversize = describeOversize({ cpus, mem }, user, config.resourceLimits)
   if (oversize !== undefined) return refuse(`The build is too large. ${oversize}`)
-  return ok({ token, owner, user, source, command, env, memMb: mem })
+  return ok({ token, owner: entitlements.nameOf(requester), user, source, command, env, memMb: mem })
 }
