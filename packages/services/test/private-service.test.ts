@@ -1,5 +1,6 @@
 import {
   computeInstanceEnvironment,
+  mayServeInPlaceOf,
   privateIdentityOf,
   validateOverrides,
   validateServicesConfig,
@@ -48,6 +49,17 @@ t.test('no request derives a further service from a private token or from its se
       t.match(refused({ ...known, with: { 'x-waiter-token': names } }).message, /with other tokens/)
   }
   t.equal(resolved({ ...known, with: { 'x-waiter-token': raw } }).serviceId, serviceId)
+})
+
+t.test("a former owner's version does not serve in place of the latest if it has secrets or data", async t => {
+  const mayServe = (features: object, owner: string): boolean => {
+    const previous = { ...record({ ...complete, 'permitted-user': '*' }), ...features }
+    const latest = { ...record({ ...complete, 'permitted-user': '*' }), owner, previous }
+    return mayServeInPlaceOf(resolve('a', { a: latest }).discovery, resolve('a', { a: previous }).discovery)
+  }
+  for (const features of [{ 'secrets-id': 'a1' }, { 'data-directory': true }])
+    t.strictSame([mayServe(features, tokens.a.owner), mayServe(features, 'successor')], [true, false])
+  t.ok(mayServe({}, 'successor'))
 })
 
 t.test('a token with a data directory needs one fixed service on one of the own hosts', async t => {

@@ -44,13 +44,17 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
 
 /**
  * Returns true if an earlier version may serve requests in place of the latest. No version from before a deletion may.
- * A former owner's version may do so only if it requires the same authentication.
+ * A former owner's version may do so only if it requires the same authentication, and has neither secrets nor a data
+ * directory, which the new owner must not get.
  */
 export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
   if (latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record)))
     return false
   const authenticationOf = ({ template }: Discovery): string => template.authentication ?? 'standard'
-  return !isOfFormerOwner(latest, former) || authenticationOf(latest) === authenticationOf(former)
+  if (!isOfFormerOwner(latest, former)) return true
+  if (former.records.some(({ record }) => record['secrets-id'] !== undefined || record['data-directory'] === true))
+    return false
+  return authenticationOf(latest) === authenticationOf(former)
 }
 
 function wasDeletedSince(record: TokenRecord, version: PreviousToken): boolean {
