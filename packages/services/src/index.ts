@@ -245,6 +245,7 @@ export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tok
 export { isOwnHostName } from './tokens/host-ownership.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export { tokenUrls } from './tokens/token-urls.ts'
+export { EARLIER_RELEASES, findNewKeys } from './tokens/new-keys.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export type {

@@ -1,15 +1,11 @@
 import { WaiterError } from '@waiter/base'
-import { findNewEnvForms, type JsonObject } from '@waiter/services'
+import { EARLIER_RELEASES, findNewEnvForms, findNewKeys, type JsonObject } from '@waiter/services'
 import type { ApiParts } from '../api-context.ts'
-
-/** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
-const NEW_KEYS = ['always-on', 'data-directory', 'hosts', 'release', 'single-instance']
-const EARLIER_RELEASES = ['0.1.0', '0.2.0']
 
 /** @throws WaiterError 409 if the body has a new key, or a new form of `env`, that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {
   const stored = parts.tokens.find(token)?.record as JsonObject | undefined
-  const key = NEW_KEYS.find(name => isSet(body[name]) && !isSet(stored?.[name]))
+  const key = findNewKeys(body).find(name => !findNewKeys(stored).includes(name))
   if (key !== undefined) await requireUpgradedMembers(parts, token, key)
   const storedForms = findNewEnvForms(stored?.['env'])
   const variable = findNewEnvForms(body['env']).find(name => !storedForms.includes(name))
@@ -31,8 +27,4 @@ export async function requireUpgradedMembers(
     `${earlier.nodeId} runs Waiter ${earlier.release}, which would ${effect} ${feature}. Upgrade all hosts first.`,
     { code: 'WTR_TOKEN_REFUSED', status: 409, details: { token } },
   )
-}
-
-function isSet(value: unknown): boolean {
-  return Array.isArray(value) ? value.length > 0 : Boolean(value)
 }

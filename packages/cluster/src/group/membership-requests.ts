@@ -11,6 +11,7 @@ import {
   notLeader,
   onlyControl,
 } from '@waiter/protocol'
+import { EARLIER_RELEASES, findNewKeys, STORE_PREFIXES } from '@waiter/services'
 import { votersAfter } from '../decide/next-members-step.ts'
 import { toWanted } from './keep-members.ts'
 import { keyOfMember, MEMBER_PREFIX, type MemberRecord, NEXT_ID_KEY, type StoredRecord } from './member-records.ts'
@@ -46,6 +47,7 @@ export class MembershipRequests {
     if (mismatch !== undefined) throw refusal(400, 'WTR_WRONG_CLUSTER', mismatch)
     if (nodes.length > JOINING_MAX || nodes.some(({ nodeId }) => !NODE_ID.test(nodeId)))
       throw refusal(400, 'WTR_BAD_REQUEST', `at most ${JOINING_MAX} nodes can join at once, with names like node-1`)
+    await this.#checkKnowsTokens(caller?.release ?? '')
     const ids: number[] = []
     for (const node of nodes) ids.push(await this.#take(node, hostId, caller?.release ?? ''))
     if (ids.length > 0)
@@ -118,6 +120,23 @@ export class MembershipRequests {
         `${namesOf(leaving)} cannot leave now: of the ${voters.length} voters that would be left only ${active.length} ` +
           'are heard of, and nothing could be decided. Start the others, or let those leave first that never come back.',
       )
+  }
+
+  /** Refuses a release that would run a token without its code, secrets or data, or would miss its host names. */
+  async #checkKnowsTokens(release: string): Promise<void> {
+    if (!EARLIER_RELEASES.includes(release)) return
+    const { member, self } = this.#options
+    for await (const { key, value } of member.store.list(STORE_PREFIXES.tokens)) {
+      const [name] = findNewKeys(JSON.parse(value))
+      if (name === undefined) continue
+      const feature = name === 'secrets-id' ? 'secrets' : `key ${name}`
+      const token = key.slice(STORE_PREFIXES.tokens.length)
+      throw refusal(
+        400,
+        'WTR_WRONG_VERSION',
+        `this host's release would ignore the ${feature} of the token ${token}: upgrade it to Waiter ${self.release} first`,
+      )
+    }
   }
 
   #findStoreMismatch(caller: Caller | undefined): string | undefined {

@@ -1,0 +1,16 @@
+import { type JsonObject, ownValue } from '../values/json.ts'
+
+/** The released versions that lack `NEW_KEYS`. Release 0.2.0 reports itself as 0.1.0. */
+export const EARLIER_RELEASES: readonly string[] = ['0.1.0', '0.2.0']
+
+/** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
+const NEW_KEYS = ['always-on', 'data-directory', 'hosts', 'release', 'secrets-id', 'single-instance']
+
+/** Lists the keys of a token that are in effect, and that nodes of `EARLIER_RELEASES` would ignore. */
+export function findNewKeys(token: JsonObject | undefined): readonly string[] {
+  if (token === undefined || token['deleted'] === true) return []
+  return NEW_KEYS.filter(name => {
+    const value = ownValue(token, name)
+    return Array.isArray(value) ? value.length > 0 : Boolean(value)
+  })
+}
