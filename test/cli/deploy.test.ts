@@ -123,7 +123,7 @@ t.test('the exit code says whether the application serves', async t => {
     Object.entries({
       api: answering(404),
       login: answering(302),
-      broken: answering(500),
+      broken: server(`s.writeHead(q.url === '/' ? 500 : 200).end()`),
       deaf: { ...server('', 'process.env.PORT = 0'), 'waiter-app.yaml': 'grace-period-secs: 3' },
     }).map(([name, files]) => deploy(write(name, files))),
   )
@@ -133,6 +133,16 @@ t.test('the exit code says whether the application serves', async t => {
     { code: 1, deployment: { state: 'failed', reason: /answers \/ with 500/ } },
     { code: 1, stderr: /not on \$PORT.*process\.env\.PORT/s },
   ])
+})
+
+t.test('a release without /status whose front page fails gets no request', async t => {
+  const answering = (status: number): Files => ({
+    ...server(`s.writeHead(q.url === '/' ? ${status} : 404).end()`),
+    'waiter-app.yaml': { 'grace-period-secs': 3, 'health-check-max-consecutive-failures': 1 },
+  })
+  t.equal((await deploy(write('blog', answering(200)))).code, 0)
+  t.match(await deploy(write('blog', answering(500))), { code: 1, stderr: /GET \/ on port \d+ answered 500\./ })
+  t.equal((await get('blog')).status, 200)
 })
 
 t.test('a failed build, a link to the outside and Ctrl-C leave no token and no temporary file', async t => {

@@ -240,6 +240,13 @@ function explainCheck(check: HealthCheckFinding, definition: ServiceDefinition):
   const request = `GET ${check.path.slice(0, PATH_CHARS_MAX)} on port ${check.port}`
   const grace = `grace-period-secs (${effective['grace-period-secs']})`
   const { status, problem } = check
+  // The front page of a new release stands in for a missing health page.
+  if (status !== null && effective.release !== undefined && check.path !== effective['health-check-url'])
+    return {
+      text: `${request} answered ${status}.`,
+      advice: `${adviceOnStatus(status, grace)} If that answer is intended, set health-check-url to a path that answers 200.`,
+      isCertain: false,
+    }
   if (status !== null) {
     const isDefault = core['health-check-url'] === undefined
     const origin = isDefault ? `; ${effective['health-check-url']} is the default of health-check-url` : ''

@@ -29,6 +29,9 @@ t.test('M6 requires 2xx if the page was configured, or a version of the token ha
   t.equal(find({ profile: 'web' }), undefined)
   t.equal(find({}, [], { ...config, isHealthCheckUrlChosen: true }), undefined)
   t.equal(find({}, [without]), 'missing')
+  const release = `sha256:${'0'.repeat(64)}`
+  t.equal(find({ release }, [without]), 'untried', 'a release is tried by itself')
+  t.equal(find({ release }, [noteStatusPage(without, 's2', false)]), 'missing')
   t.equal(find({}, [exists]), undefined)
   t.equal(find({}, [without, exists]), undefined, 'one of its tokens is enough')
   const effective = computeEffectiveDescription(complete, config)

@@ -21,6 +21,8 @@ export interface HealthCheck {
   readonly endedAtMs: Millis
   /** Whether the instance has requests in flight that have not run suspiciously long. */
   readonly isBusy: boolean
+  /** True if the instance has no health endpoint, but its front page works. It then need not repeat its status. */
+  readonly isFrontPageFine?: boolean | undefined
 }
 
 /** The settings that determine how a health check is judged. They may change while an instance runs. */
@@ -81,7 +83,7 @@ export class HealthJudge {
     this.#count(check, rules)
   }
 
-  #isPassed({ result, endedAtMs }: HealthCheck, { effective, statusPage }: HealthRules): boolean {
+  #isPassed({ result, endedAtMs, isFrontPageFine }: HealthCheck, { effective, statusPage }: HealthRules): boolean {
     const status = result.kind === 'response' ? result.status : undefined
     const known = this.#answer
     this.#answer = undefined
@@ -92,7 +94,7 @@ export class HealthJudge {
     if (verdict !== 'unsure') return verdict === 'passed'
     const sinceMs = known?.status === status ? known.sinceMs : endedAtMs
     this.#answer = { status, sinceMs }
-    return this.#isAccepted || endedAtMs - sinceMs >= STEADY_MS
+    return this.#isAccepted || isFrontPageFine === true || endedAtMs - sinceMs >= STEADY_MS
   }
 
   /**

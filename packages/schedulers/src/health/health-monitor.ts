@@ -2,7 +2,7 @@ import type { CancelTimer, Clock, Millis } from '@waiter/base'
 import { computeHealthCheckTarget, type HealthCheckFinding, healthCheckHost, judgeHealthStatus } from '@waiter/services'
 import type { InstanceFlag, InstanceState } from '../scheduler.ts'
 import { HealthJudge, type HealthRules } from './health-judge.ts'
-import { findListener, type ProbeResult, probeHealth } from './health-probe.ts'
+import { findListener, type ProbeResult, type ProbeTarget, probeHealth } from './health-probe.ts'
 
 /** The delay before the first probe of a new process. No server starts listening faster than this. */
 const FIRST_PROBE_MS = 2
@@ -64,6 +64,10 @@ const LATE_MS = 1000
  */
 const PORT_WAIT_MS = 5_000
 
+const FRONT_PAGE = '/'
+/** The statuses of a broken front page. Other ones may be intended, such as the 404 of an API. */
+const BROKEN_STATUSES: ReadonlySet<number> = new Set([500, 502, 503, 504])
+
 export interface HealthMonitorOptions {
   readonly rules: () => HealthRules
   /** The addresses to probe, in order of preference. */
@@ -110,6 +114,9 @@ interface Checked {
    * True if the health endpoint returned 2xx on its own port, but the service port has not accepted a connection yet.
    */
   readonly isPortClosed?: boolean
+  /** The path that gave the result, if it is not the health endpoint. */
+  readonly path?: string
+  readonly isFrontPageFine?: boolean
 }
 
 /** Checks one instance for as long as it lives: quickly until it is healthy, then at the configured interval. */
@@ -187,14 +194,14 @@ export class HealthMonitor {
     const checked = await this.#probe()
     clearTimeout(late)
     if (this.#abort.signal.aborted) return
-    const { result } = checked
+    const { result, isFrontPageFine } = checked
     const endedAtMs = clock.nowMs()
     this.#checkedAtMs = endedAtMs
     if (result.kind !== 'not-tried') {
       const wasHealthy = this.#judge.state === 'healthy'
       const isBusy = endedAtMs < this.#busyUntilMs
       if (!this.#awaitsPort(checked, endedAtMs))
-        this.#judge.observe({ result, beganAtMs, endedAtMs, isBusy }, this.#options.rules())
+        this.#judge.observe({ result, beganAtMs, endedAtMs, isBusy, isFrontPageFine }, this.#options.rules())
       if (result.kind === 'response') this.#busyUntilMs = Number.NEGATIVE_INFINITY
       if (wasHealthy && this.#judge.state !== 'healthy') this.#unhealthySinceMs = endedAtMs
       this.#learn(result)
@@ -230,7 +237,10 @@ export class HealthMonitor {
       timeoutMs,
     }
     const result = await probeHealth(target, signal)
-    if (page === undefined) return { result, port, host: 'host' in result ? result.host : null }
+    if (page === undefined) {
+      const checked = { result, port, host: 'host' in result ? result.host : null }
+      return this.#needsFrontPage(result) ? await this.#probeFrontPage(target, checked) : checked
+    }
     if (result.kind !== 'response') return { result, port: page.port, host: null }
     const listener = await findListener({ hosts: this.#hosts, port, timeoutMs }, signal)
     if (listener.kind === 'found') {
@@ -242,6 +252,21 @@ export class HealthMonitor {
     const isPortClosed =
       listener.kind === 'refused' && !this.#hasListened && result.status >= 200 && result.status < 300
     return { result: isPortClosed ? result : listener, port, host: null, isPortClosed }
+  }
+
+  /** Whether this is the start of a release that has never been healthy, and that has no health endpoint. */
+  #needsFrontPage(result: ProbeResult): boolean {
+    const rules = this.#options.rules()
+    if (rules.effective.release === undefined || this.#judge.state !== 'starting') return false
+    return result.kind === 'response' && judgeHealthStatus(result.status, rules) === 'unsure'
+  }
+
+  /** Requests the front page, because a 404 for the health endpoint runs none of the application's own code. */
+  async #probeFrontPage(target: ProbeTarget, checked: Checked): Promise<Checked> {
+    const result = await probeHealth({ ...target, path: FRONT_PAGE, timeoutMs: ANSWER_MS_MAX }, this.#abort.signal)
+    // A slow page, or one that waits for an event, is not broken.
+    const isFine = result.kind === 'timeout' || (result.kind === 'response' && !BROKEN_STATUSES.has(result.status))
+    return isFine ? { ...checked, isFrontPageFine: true } : { ...checked, result, path: FRONT_PAGE }
   }
 
   /**
@@ -268,14 +293,14 @@ export class HealthMonitor {
     this.#report({ result: { kind: 'timeout', host: null }, port: page?.port ?? port, host: null })
   }
 
-  #report({ result, port, host, isPortClosed }: Checked): void {
+  #report({ result, port, host, isPortClosed, path }: Checked): void {
     if (result.kind === 'not-tried') return
     const { state, isGivenUp } = this.#judge
     if (state === 'healthy' && host !== null) this.#hosts = [host] // the address that clients are sent to
     const status = result.kind === 'response' ? result.status : null
     const problem = result.kind === 'response' ? null : result.kind
     const found = isPortClosed ? { status: null, problem: 'refused' as const } : { status, problem }
-    const check = { path: this.#options.rules().effective['health-check-url'], port, ...found }
+    const check = { path: path ?? this.#options.rules().effective['health-check-url'], port, ...found }
     this.#options.onReport({ state, isGivenUp, host, status, flags: [...this.#flags], check })
   }
 

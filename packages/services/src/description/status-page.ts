@@ -5,7 +5,8 @@ import { computeHealthCheckTarget } from './health-check-target.ts'
 
 /**
  * The state of the status page of a service that uses the default `health-check-url`. `untried`: no version of its
- * token has responded to a health check yet. `missing`: the application has no such page, but serves requests anyway.
+ * token has responded to a health check yet, or the service has a release and has not passed one itself. `missing`: the
+ * application has no such page, but serves requests anyway.
  */
 export type StatusPage = 'untried' | 'missing'
 
@@ -54,6 +55,8 @@ export function findStatusPage({ serviceId, core, config, records }: StatusPageI
   if (isHealthCheckUrlChosen(core, config)) return undefined
   if (records.some(({ without }) => without.includes(serviceId))) return 'missing'
   if (records.some(({ exists }) => exists)) return undefined
+  // Each release must show once that its front page works, so it inherits nothing from earlier ones.
+  if (core.release !== undefined) return 'untried'
   return records.some(({ without }) => without.length > 0) ? 'missing' : 'untried'
 }
 
