@@ -1,11 +1,10 @@
 import { silentLogger } from '@waiter/base'
 import { MembershipRequests } from '@waiter/cluster'
-import { createMemoryStore } from '@waiter/store'
 import t from 'tap'
 
 async function join(release: string, token: object) {
-  const store = createMemoryStore()
-  await store.compareAndSet('tokens/shop', 0, JSON.stringify(token))
+  // The store has no method that needs a leader.
+  const store = { peekAll: () => [{ key: 'tokens/shop', value: JSON.stringify(token) }] }
   const self = { protocol: 1, release: '0.3.0', cluster: 'waiter' }
   const member = { store, book: { all: [] } }
   const requests = new MembershipRequests({ member, group: 'g', self, log: silentLogger })

@@ -47,7 +47,7 @@ export class MembershipRequests {
     if (mismatch !== undefined) throw refusal(400, 'WTR_WRONG_CLUSTER', mismatch)
     if (nodes.length > JOINING_MAX || nodes.some(({ nodeId }) => !NODE_ID.test(nodeId)))
       throw refusal(400, 'WTR_BAD_REQUEST', `at most ${JOINING_MAX} nodes can join at once, with names like node-1`)
-    await this.#checkKnowsTokens(caller?.release ?? '')
+    this.#checkKnowsTokens(caller?.release ?? '')
     const ids: number[] = []
     for (const node of nodes) ids.push(await this.#take(node, hostId, caller?.release ?? ''))
     if (ids.length > 0)
@@ -123,10 +123,11 @@ export class MembershipRequests {
   }
 
   /** Refuses a release that would run a token without its code, secrets or data, or would miss its host names. */
-  async #checkKnowsTokens(release: string): Promise<void> {
+  #checkKnowsTokens(release: string): void {
     if (!EARLIER_RELEASES.includes(release)) return
     const { member, self } = this.#options
-    for await (const { key, value } of member.store.list(STORE_PREFIXES.tokens)) {
+    // Read the local copy, because a restarting host must get an answer even while the cluster has no leader.
+    for (const { key, value } of member.store.peekAll(STORE_PREFIXES.tokens)) {
       const [name] = findNewKeys(JSON.parse(value))
       if (name === undefined) continue
       const feature = name === 'secrets-id' ? 'secrets' : `key ${name}`

@@ -61,6 +61,8 @@ export interface RaftStore extends KeyValueStore, WriteSessions {
   readonly node: RaftNode<KeyValueResult>
   /** Reads a value from this node's copy of the store. That needs no leader, but the value may be outdated. */
   peek(key: Key): string | undefined
+  /** Lists the entries under a prefix in the same way. */
+  peekAll(prefix: Key): Iterable<{ readonly key: Key; readonly value: string }>
   /** Proposes a command that another member has forwarded. This node must be the leader. */
   propose(command: Uint8Array, timeoutMs: number): Promise<ProposeOutcome>
   /**
@@ -123,6 +125,10 @@ class Member implements RaftStore {
 
   peek(key: Key): string | undefined {
     return this.#parts.machine.state.get(key)?.value
+  }
+
+  peekAll(prefix: Key): Iterable<{ readonly key: Key; readonly value: string }> {
+    return this.#parts.machine.state.list(prefix)
   }
 
   async compareAndSet(key: Key, expected: Version, value: string | undefined): Promise<Outcome> {
