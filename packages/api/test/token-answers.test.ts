@@ -106,7 +106,7 @@ t.test('invalid token requests get the expected error messages', async t => {
   t.equal((await ask({ body: TOKEN, headers: { 'if-none-match': '*' } })).status, 412, 'only if it is new')
   const bad = errorOf(await ask({ path: '/token?token=a%20b', body: TOKEN }))
   t.match(bad.details, { 'char-index': 1, 'char-codepoint': 32 })
-  const invalid = errorOf(await ask({ body: { ...TOKEN, cpus: 0, env: { SECRET: 'x'.repeat(600) } } }))
+  const invalid = errorOf(await ask({ body: { ...TOKEN, cpus: 0, env: { SECRET: 'x'.repeat(33_000) } } }))
   t.match(invalid.details, {
     'friendly-error-message': /^cpus must be a positive number\.\n/,
     issue: { cpus: 'cpus must be a positive number.' },

@@ -177,11 +177,11 @@ t.test('a health page on its own port makes an instance healthy, also if nothing
 
 t.test('a busy instance stays in service when a health check times out', async t => {
   const { scheduler, view, clock } = await openScheduler(t)
-  // Does one thing at a time: for eight seconds nothing, once the file is there.
+  // The first request after the file `work` appears blocks the server for eight seconds.
   const cmd = nodeCommand(
-    'const fs=require("node:fs");require("node:http").createServer((q,r)=>r.end()).listen(process.env.PORT0);' +
-      'const timer=setInterval(()=>{if(!fs.existsSync("work"))return;clearInterval(timer);' +
-      'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)),0,0,8000)},10)',
+    'const fs=require("node:fs");require("node:http").createServer((q,r)=>{' +
+      'if(fs.existsSync("work")){fs.rmSync("work");Atomics.wait(new Int32Array(new SharedArrayBuffer(4)),0,0,8000)}' +
+      'r.end()}).listen(process.env.PORT0)',
   )
   await scheduler.create(createExampleDefinition('s', cmd), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)

@@ -28,7 +28,7 @@ t.test('only the owner may run a release with another command or as another user
 t.test("a user cannot put their own release under the variables of another user's token", async t => {
   const { 'run-as-user': _, ...shared } = tokens.plain
   const { core } = resolved({ tokens: { ...tokens, shared }, with: { 'x-waiter-token': 'shared,code' } })
-  t.strictSame([core.release, core.env], [release, undefined])
+  t.strictSame([core.release, core.env], [release, { WAITER_CONFIG_TOKEN: 'shared,code' }])
 })
 
 t.test('no header, profile or default can set a release', async t => {
