@@ -1,7 +1,8 @@
 /** Runs the commands of the README and of the tutorial in one shell, and compares their output with the pages. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { startWaiter, within } from '@waiter/testkit'
 import t from 'tap'
@@ -13,9 +14,13 @@ const COMMAND_MS_MAX = 90_000
 const END_MARK = '@@exit '
 
 t.setTimeout(TEST_MS_MAX)
-const waiter = await startWaiter({ viaNpm: true, hasDefaultNodes: true })
+// The README allows Node 20, so the Node that applications find on the PATH lacks `node:sqlite`.
+const home = t.testdir({ bin: { node: `#!/bin/sh\nexec "${process.execPath}" --no-experimental-sqlite "$@"\n` } })
+chmodSync(join(home, 'bin/node'), 0o755)
+const environment = { PATH: `${join(home, 'bin')}:${process.env.PATH}` }
+const waiter = await startWaiter({ viaNpm: true, hasDefaultNodes: true, environment })
 // The only differences from a user's terminal are the home directory and Waiter's port.
-const home = t.testdir({ '.waiter.json': JSON.stringify({ clusters: [{ name: 'local', url: waiter.url }] }) })
+writeFileSync(join(home, '.waiter.json'), JSON.stringify({ clusters: [{ name: 'local', url: waiter.url }] }))
 const shell = spawn('bash', {
   env: { ...process.env, HOME: home, WAITER_URL: undefined, npm_config_update_notifier: 'false' },
   stdio: ['pipe', 'pipe', 'inherit'],
