@@ -32,6 +32,10 @@ const HEADLINES = [
 ]
 /** Matches the lines of a stack trace: indented ones, PHP's `#0 …`, and Go's goroutines and calls. */
 const FRAME = /^(?:\s|$|#\d+ |goroutine \d+ |created by |[\w./*()[\]-]+\(.*\)$)/
+/** Matches the file and line that Node prints above a syntax error, whose frames name only Node's own files. */
+const NODE_PLACE = /^(?:file:\/\/)?\/.+:\d+$/
+/** The source line, a marker and an empty line stand between the place and the error. */
+const PLACE_LINES_ABOVE = 4
 // biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with the escape character.
 const COLOUR = /\u001b\[[\d;]*m/g
 
@@ -51,9 +55,10 @@ export function excerptOutput(output: string, { linesMax, bytesMax = Infinity }:
   const lines = output.trimEnd().split('\n')
   const tail = keepLastBytes(lines.slice(-linesMax).join('\n'), bytesMax)
   const headlines = findHeadlines(lines)
-  if (headlines.every(index => tail.includes(lines[index] as string))) return tail
+  const essential = [...headlines, ...headlines.flatMap(index => findSyntaxErrorPlace(lines, index))]
+  if (essential.every(index => tail.includes(lines[index] as string))) return tail
   // The line after a headline continues its message, or is the frame in which the error arose.
-  const wanted = [...headlines, lines.length - 1, ...headlines.map(index => index + 1)]
+  const wanted = [...essential, lines.length - 1, ...headlines.map(index => index + 1)]
   const fits = (indexes: ReadonlySet<number>): boolean => {
     const excerpt = render(lines, indexes)
     return excerpt.length <= linesMax && utf8Length(excerpt.join('\n')) <= bytesMax
@@ -80,6 +85,14 @@ function findHeadlines(lines: readonly string[]): readonly number[] {
     if (found.size === HEADLINES_MAX || ordinary > LINES_AFTER_ERROR_MAX) break
   }
   return [...found.values()]
+}
+
+/** Returns the index of the line that locates a syntax error of Node, or nothing for any other headline. */
+function findSyntaxErrorPlace(lines: readonly string[], headline: number): readonly number[] {
+  if (!lines[headline]?.includes('SyntaxError')) return []
+  const first = Math.max(0, headline - PLACE_LINES_ABOVE)
+  const at = lines.slice(first, headline).findIndex(line => NODE_PLACE.test(shorten(line)))
+  return at < 0 ? [] : [first + at]
 }
 
 function render(lines: readonly string[], indexes: ReadonlySet<number>): readonly string[] {

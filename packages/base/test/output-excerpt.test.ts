@@ -13,6 +13,8 @@ const FAILURES = {
   code: 'MODULE_NOT_FOUND',\n}\n\nNode.js v24.0.0\n${repeat(8, n => `npm error line ${n}`)}`,
   'Node, with a code and a cause': `!TypeError [ERR_X]: fetch failed\n${NODE_FRAMES} {\n!  [cause]: Error: connect ECONNREFUSED\n${NODE_FRAMES}\n}`,
   'Node, in colour': `!\u001b[31mSyntaxError\u001b[39m: Unexpected token\n${NODE_FRAMES}\n${NODE_FRAMES}`,
+  'Node, a syntax error': `!/app/a.js:63\nfoo(\n   ^\n\n!SyntaxError: Unexpected end of input\n${NODE_FRAMES}\n\nNode.js v24.0.0`,
+  'Node, a syntax error in a module': `!file:///app/a.js:2\n)\n^\n\n!SyntaxError: Unexpected token\n${NODE_FRAMES}\n${NODE_FRAMES}`,
   Python: `${PYTHON_TRACE}\n!KeyError: 'DATABASE_URL'`,
   'Python under Gunicorn': `${PYTHON_TRACE}\n!ModuleNotFoundError: No module named 'flask'\n[8] [INFO] Worker exiting
 ${repeat(2, () => `${PYTHON_TRACE}\ngunicorn.errors.HaltServer: <HaltServer 'Worker failed to boot.' 3>\n\nDuring handling…`)}`,
