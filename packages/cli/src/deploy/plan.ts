@@ -71,6 +71,8 @@ export function planDeployment(project: Project): Plan {
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
+    hasDjangoDatabaseInRelease(folder) &&
+      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote. To keep it, write data-directory: true in ${APP_FILE}, and put the file into $WAITER_DATA.`,
     'cmd' in start &&
       file.build === undefined &&
       folder.has('requirements.txt') &&
@@ -84,6 +86,14 @@ export function planDeployment(project: Project): Plan {
     checksHostName: 'cmd' in start && folder.has('manage.py'),
     notes: notes.filter(note => note !== false),
   }
+}
+
+/** Returns true if the settings have the database of `django-admin startproject`, and no variable replaces it. */
+function hasDjangoDatabaseInRelease(folder: Folder): boolean {
+  const read = (path: string): string => (folder.has(path) ? folder.read(path) : '')
+  const module = /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)/.exec(read('manage.py'))?.[1]
+  const settings = module === undefined ? '' : read(`${module.replaceAll('.', '/')}.py`)
+  return /^[^#\n]*BASE_DIR[ /,]+["']db\.sqlite3/m.test(settings) && !/WAITER_DATA|database_url/i.test(settings)
 }
 
 function chooseStart(
