@@ -97,6 +97,8 @@ t.test(
     t.match(await waiter.api('/token?token=site'), { 'min-instances': 1, env: { KEPT: 'yes' } })
     const before = await instances()
     t.match(await deploy('site'), { code: 0, uploaded: false, result: 'unchanged' })
+    write('site', { 'waiter-app.yaml': 'hosts: [site.example.com]' })
+    t.match(await deploy('site'), { code: 0, uploaded: false, result: 'updated' })
     t.ok((await instances()).every((id: string) => before.includes(id)))
   },
 )

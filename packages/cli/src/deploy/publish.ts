@@ -82,7 +82,7 @@ export async function writeRelease(target: Target, release: ReleaseId): Promise<
     const { etag, warnings } = await api.writeToken(token, body, stored?.etag ?? '')
     tell(`${stored === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
     // `release` changes with `version`, and `deploy-keys` with the keys that it lists, so neither is shown.
-    const shown = changes.filter(({ path }) => path[0] !== 'release' && !path[1]?.startsWith('deploy-keys'))
+    const shown = changes.filter(({ path }) => path[0] !== 'release' && path[0] !== 'deploy-keys')
     for (const change of shown)
       if (stored !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
     for (const warning of warnings) tell(warning)

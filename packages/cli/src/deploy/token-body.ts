@@ -20,9 +20,8 @@ export const STATIC_SERVER = '.waiter/serve.mjs'
 
 /** The maps whose entries are kept or removed one by one. Other values are replaced as a whole. */
 const MERGED_MAPS = ['env', 'metadata']
-/** The `metadata` entries that list the keys which the folder has set. Long lists continue in `deploy-keys-2` and so on. */
+/** The token key that lists the keys which the folder has set. It is no service parameter, so it restarts nothing. */
 const RECORD = 'deploy-keys'
-const RECORD_NAME = /^deploy-keys(?:-\d+)?$/
 /**
  * The keys that keep their last value when they leave the file. `--init` writes most of them, and its file must describe
  * the same service as no file.
@@ -37,8 +36,6 @@ const UNRECORDED = [
   'termination-grace-period-secs',
   'version',
 ]
-/** Cuts the list between keys, into pieces that fit a `metadata` value. */
-const RECORD_PIECE = /\S.{0,997}(?= |$)/g
 
 /**
  * Computes the token to write, without `release` and the default `version`. The folder wins over the stored token, and
@@ -60,7 +57,8 @@ export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: 
     ...(plan.checksHostName && fileKeys['hosts'] !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
   }
-  const record = renderRecord(listKeys(folderKeys).filter(key => !UNRECORDED.includes(key)))
+  const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
+  const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
   return [kept, folderKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
 }
 
@@ -86,17 +84,9 @@ function listKeys(body: JsonObject): readonly string[] {
   )
 }
 
-function renderRecord(keys: readonly string[]): JsonObject {
-  const pieces = keys.toSorted().join(' ').match(RECORD_PIECE) ?? []
-  const entries = pieces.map((piece, index) => [index === 0 ? RECORD : `${RECORD}-${index + 1}`, piece])
-  return entries.length === 0 ? {} : { metadata: Object.fromEntries(entries) }
-}
-
 /** Removes the keys that the last deployment took from the folder, and the record of them. */
-function withoutFolderKeys(stored: JsonObject): JsonObject {
-  const { metadata } = stored
-  const records = Object.entries(isMap(metadata) ? metadata : {}).filter(([name]) => RECORD_NAME.test(name))
-  const removed = new Set(records.flatMap(([name, keys]) => [`metadata.${name}`, ...String(keys).split(' ')]))
+function withoutFolderKeys({ [RECORD]: recorded, ...stored }: JsonObject): JsonObject {
+  const removed = new Set(Array.isArray(recorded) ? recorded : [])
   const entries = Object.entries(stored).flatMap(([key, value]): [string, JsonValue][] => {
     if (!(MERGED_MAPS.includes(key) && isMap(value))) return removed.has(key) ? [] : [[key, value]]
     const left = Object.entries(value).filter(([name]) => !removed.has(`${key}.${name}`))

@@ -10,11 +10,15 @@ const USER_CHARS_MAX = 256
 const TIMEOUT_MS_MAX = 3_600_000
 const MAINTENANCE_CHARS_MAX = 512
 export const CORS_RULES_MAX = 32
+/** Enough for all keys of a token, with all entries of `env` and `metadata`. */
+const DEPLOY_KEYS_MAX = 500
+const DEPLOY_KEY_CHARS_MAX = 600
 
 /** Token metadata that users may set, with its checks. */
 export const USER_METADATA: Readonly<Record<keyof TokenUserMetadata, ValueCheck>> = {
   'always-on': booleanValue,
   'cors-rules': checkCorsRules,
+  'deploy-keys': checkDeployKeys,
   editor: nameText(USER_CHARS_MAX),
   'fallback-period-secs': integerBetween(0, 86_400),
   'forward-authorization': booleanValue,
@@ -84,6 +88,13 @@ function checkMaintenance(value: unknown, name: string): string | undefined {
   return isValid
     ? undefined
     : `${name} must be a map with the single key message, a non-empty string of at most ${MAINTENANCE_CHARS_MAX} characters.`
+}
+
+function checkDeployKeys(value: unknown, name: string): string | undefined {
+  const isKey = (key: unknown): boolean => typeof key === 'string' && key.length <= DEPLOY_KEY_CHARS_MAX
+  return Array.isArray(value) && value.length <= DEPLOY_KEYS_MAX && value.every(isKey)
+    ? undefined
+    : `${name} must be a list of at most ${DEPLOY_KEYS_MAX} strings, each of at most ${DEPLOY_KEY_CHARS_MAX} characters.`
 }
 
 const CORS_RULE_KEYS = ['methods', 'origin-regex', 'target-path-regex']

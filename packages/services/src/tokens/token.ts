@@ -20,6 +20,8 @@ export interface TokenUserMetadata {
   /** If true, the token's service starts without a request, and does not stop for being idle. */
   readonly 'always-on'?: boolean
   readonly 'cors-rules'?: readonly CorsRule[]
+  /** The keys that `waiter deploy` took from the folder, such as `hosts` or `env.COLOUR`. Only that command reads them. */
+  readonly 'deploy-keys'?: readonly string[]
   /** A user who may edit everything except `editor`, `hosts`, `owner` and `run-as-user`. */
   readonly editor?: string
   readonly 'fallback-period-secs'?: number
