@@ -135,6 +135,7 @@ t.test('the exit code says whether the application serves', async t => {
     { code: 1, deployment: { state: 'failed', reason: /answers \/ with 500/ } },
     { code: 1, stderr: /not on \$PORT.*process\.env\.PORT/s },
   ])
+  for (const { stderr } of results) t.notMatch(stderr, /waiter rollback/, 'a new token has nothing to roll back to')
 })
 
 t.test('a release without /status whose front page fails gets no request', async t => {

@@ -92,7 +92,8 @@ async function serve(target: Target, release: string, options: DeployOptions, re
   const { io, api, token, tell } = target
   const { result, etag, body } = await writeRelease(target, release)
   Object.assign(report, { result, version: body['version'] })
-  const outcome = await rollOut(io, { ...options, api, token, etag, body, isUnchanged: result === 'unchanged' }, tell)
+  const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
+  const outcome = await rollOut(io, { ...options, ...written }, tell)
   report['deployment'] = outcome
   if (outcome.state !== 'serving') {
     for (const hint of listHints(target.plan, body, outcome)) io.err(hint)

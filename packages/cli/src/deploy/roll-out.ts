@@ -25,14 +25,18 @@ const BROKEN_STATUSES = [500, 502, 503]
 
 /** Starts the token's version, and follows it until it serves or fails. Prints the progress and the result to stderr. */
 export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => void): Promise<Outcome> {
-  const { api, token, waitTimeout } = rollout
+  const { api, token, waitTimeout, isFirst = false } = rollout
   const etag = await withRetries(tell, () => startAgainIfFailed(rollout, tell))
   // Without traffic or without a new version, watching would show nothing.
   const isWorthWatching = !(rollout.isUnchanged && etag === rollout.etag) && (await isBusy(api, token))
   const observeMs = (rollout.watchSecs ?? (isWorthWatching ? WATCH_SECS : 0)) * MS_PER_SECOND
   const options = { wait: true, pollMsMax: POLL_MS_MAX, observeMs, ...(waitTimeout !== undefined && { waitTimeout }) }
   const served: string[] = []
-  const outcomes = await followAll({ ...io, out: line => void served.push(line) }, [{ api, token, etag }], options)
+  const outcomes = await followAll(
+    { ...io, out: line => void served.push(line) },
+    [{ api, token, etag, isFirst }],
+    options,
+  )
   const outcome = outcomes.get(token) as Outcome
   const status = outcome.state === 'serving' ? await findBrokenFrontPage(rollout) : undefined
   if (status === undefined) {
@@ -44,7 +48,7 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
     [
       `waiter: Version ${outcome.version} of ${token} fails. ${reason}`,
       `To read its output: waiter logs ${token}`,
-      `If an earlier version worked: waiter rollback ${token}`,
+      ...(isFirst ? [] : [`If an earlier version worked: waiter rollback ${token}`]),
       `If that answer is intended, set health-check-url in ${APP_FILE} to a path that answers 200.`,
     ].join('\n'),
   )

@@ -21,6 +21,8 @@ export interface Written {
   readonly api: WaiterApi
   readonly token: string
   readonly etag: string
+  /** True if the write created the token, which therefore has no version to roll back to. */
+  readonly isFirst?: boolean
 }
 
 export interface Outcome extends Partial<Omit<DeploymentReport, 'state'>> {
@@ -100,7 +102,7 @@ export async function followAll(
       outcomes.set(written.token, outcome)
       if (outcome.state === 'serving')
         io.out(printable(`Version ${outcome.version} of ${written.token} serves. ${outcome.reason}`))
-      else io.err(describeFailure(written.token, outcome))
+      else io.err(describeFailure(written, outcome))
     }
   }
   if (wantsWait(options)) await Promise.all(Array.from({ length: PARALLEL_MAX }, work))
@@ -142,7 +144,10 @@ const FAILURES = {
   unknown: 'was written, but its result is unknown',
 }
 
-function describeFailure(token: string, { state, version, reason, instead, advice, output = [] }: Outcome): string {
+function describeFailure(
+  { token, isFirst }: Written,
+  { state, version, reason, instead, advice, output = [] }: Outcome,
+): string {
   return [
     `waiter: ${version ? `Version ${version}` : 'The new version'} of ${token} ${FAILURES[state as keyof typeof FAILURES]}. ${reason}`,
     ...output.map(line => `  | ${line}`),
@@ -150,7 +155,7 @@ function describeFailure(token: string, { state, version, reason, instead, advic
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
     state === 'withdrawn' && `To try it again: waiter retry ${token} --wait`,
-    state === 'failed' && `If an earlier version worked: waiter rollback ${token}`,
+    state === 'failed' && isFirst !== true && `If an earlier version worked: waiter rollback ${token}`,
   ]
     .filter(Boolean)
     .join('\n')
