@@ -55,7 +55,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     await page.call('Network.setExtraHTTPHeaders', { headers: {} })
     t.match(await sees('main', waiter.url), 'The leader is')
     await click('header a', 'Services')
-    await sees('main', 'You have no services yet')
+    t.match(await sees('main', 'You have no services yet'), /waiter --url http:\S+ deploy/)
   })
 
   await t.test('services appear live, and a failing one comes first with its reason', async t => {

@@ -126,7 +126,9 @@ curl -H 'x-waiter-token: hello' ${location.origin}/`
     { class: 'card' },
     empty(
       h('h2', null, isOwnOnly ? 'You have no services yet' : 'There are no services yet'),
-      h('p', null, 'Register a command under a name. The first request starts it.'),
+      h('p', null, 'Deploy the folder of your application:'),
+      h('pre', null, `waiter --url ${location.origin} deploy`),
+      h('p', null, 'Or register a command under a name. The first request starts it.'),
       h('pre', null, commands),
     ),
   )
