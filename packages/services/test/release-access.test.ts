@@ -33,7 +33,7 @@ t.test("a user cannot put their own release under the variables of another user'
 
 t.test('no header, profile or default can set a release', async t => {
   const headers = { 'x-waiter-token': 'plain', 'x-waiter-release': release }
-  t.match(refused({ tokens, with: headers }).message, /Only a token can set release/)
+  t.equal(resolved({ tokens, with: headers }).core.release, undefined)
   t.notOk(validateServicesConfig({ ...config, profiles: { p: { defaults: { release } } } }).ok)
   t.notOk(validateServicesConfig({ ...config, defaults: { ...config.defaults, release } }).ok)
 })

@@ -124,7 +124,7 @@ function refuseHeaders(
 
 /** Refuses a request that would derive a further service from a private token or service. */
 function refuseDerivation({ sources }: Discovery, headers: HeaderParameters): DescriptorError | undefined {
-  const forged = [...PRIVATE_PARAMETERS, 'release'].find(name => Object.hasOwn(headers.parameters, name))
+  const forged = PRIVATE_PARAMETERS.find(name => Object.hasOwn(headers.parameters, name))
   if (forged !== undefined) return headerError(`Only a token can set ${forged}, not a header`, {})
   for (const { description } of sources) {
     const feature = findPrivateFeature(description)

@@ -50,6 +50,8 @@ const MAP_PREFIXES = ['env-', 'param-', 'metadata-']
  * `metadata-*`.
  */
 export function isDescriptionHeader(name: string): boolean {
+  // Only a token names a release. Clients may use this header for their own purposes, as they could with 0.2.0.
+  if (name === 'release') return false
   return findParameter(name) !== undefined || MAP_PREFIXES.some(prefix => name.startsWith(prefix))
 }
 
