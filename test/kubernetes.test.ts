@@ -76,7 +76,7 @@ t.test('a request learns why its service cannot start', async t => {
 t.test('a service recovers when somebody deletes its ReplicaSet', async t => {
   const before = await askPod(waiter, 'deleted')
   await admin.call('DELETE', `/apis/apps/v1/namespaces/default/replicasets/${before.replace(/-\w+$/, '')}`)
-  const { metadata } = await cluster.until(
+  await cluster.until(
     () =>
       cluster
         .pods()
@@ -86,7 +86,9 @@ t.test('a service recovers when somebody deletes its ReplicaSet', async t => {
         ),
     'a new pod',
   )
-  t.equal(await askPod(waiter, 'deleted'), metadata.name)
+  // The service may have more than one new pod.
+  const after = await askPod(waiter, 'deleted')
+  t.ok(after.startsWith('deleted') && after !== before, after)
 })
 
 t.test('without the API, running services respond and others give the reason', async t => {

@@ -88,10 +88,12 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-unlock': 'token=hers',
   '/token-secrets': 'token=hers',
   '/data-directories': 'token=hers',
+  '/releases/{id}': 'token=hers',
 }
+const RELEASE = `sha256:${'0'.repeat(64)}`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
-  '/builds': { token: 'hers', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: hers },
+  '/builds': { token: 'hers', source: RELEASE, command: 'true', description: hers },
   '/eject': { instance: { id: instance.id, 'service-id': serviceId }, 'period-in-ms': 1, reason: 'test' },
   '/metrics/external': {
     cluster: 'waiter',
@@ -110,7 +112,8 @@ const IS_OF_NOBODY = /^\/(?:waiter-(?:auth|consent|interstitial|async)|\.well-kn
 
 async function call(operation: Operation, user: User | undefined): Promise<TestResponse> {
   const { method, pattern, permission } = operation
-  const path = pattern.replaceAll(/\{([a-z-]+)\}/g, (_, name: string) => encodeURIComponent(PARTS[name] ?? 'x'))
+  const parts = pattern.includes('/releases/') ? ({ id: RELEASE } as typeof PARTS) : PARTS
+  const path = pattern.replaceAll(/\{([a-z-]+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? 'x'))
   const query = QUERIES[pattern] ?? ''
   const headers = {
     ...(user === undefined ? { accept: 'application/json' } : as(user)),
