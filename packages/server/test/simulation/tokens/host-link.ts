@@ -83,13 +83,13 @@ export class HostLink implements FleetHost {
       watch: signal => this.#watch(signal),
       create: async (definition, count) => {
         if (count > 0) world.checks.orderedStart(definition, process, term, 'fleet')
-        await this.#order(host => host.create(definition, count))
+        await this.#orderStart(definition.id, host => host.create(definition, count))
       },
       scale: async (id, to) => {
         const service = machine.services.get(id)
         if (service !== undefined && to > service.requested)
           world.checks.orderedStart(service.definition, process, term, 'fleet')
-        await this.#order(host => host.scale(id, to))
+        await this.#orderStart(id, host => host.scale(id, to))
       },
       lower: (id, to) => this.#order<boolean>(host => host.lower(id, to)),
       kill: request => this.#order<KillResult>(host => host.kill(request)),
@@ -143,6 +143,14 @@ export class HostLink implements FleetHost {
     this.#pending.delete(id)
     if (error === undefined) pending?.resolve(value)
     else pending?.reject(error)
+  }
+
+  #orderStart(id: ServiceId, order: (machine: SimMachine) => void | Promise<void>): Promise<void> {
+    const onArrival = this.#world.checks.sendingStart(id)
+    return this.#order(machine => {
+      onArrival()
+      return order(machine)
+    })
   }
 
   #order<Result = void>(order: (machine: SimMachine) => Result | Promise<Result>): Promise<Result> {

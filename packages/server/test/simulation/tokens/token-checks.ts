@@ -142,6 +142,17 @@ export class TokenChecks {
     if (counted.length > max) this.fail('max-instances', `the limit is ${max}: ${counted.join(', ')}`)
   }
 
+  /**
+   * Notes an order to start instances. A partition can delay it, so the hosts that are unreachable now stay exempt from
+   * the limit when it arrives. @returns the function to call then
+   */
+  sendingStart(id: ServiceId): () => void {
+    const away = this.#world.machines.filter(machine => this.#isAway(machine))
+    return () => {
+      for (const machine of away) this.#exemptOn(machine, id)
+    }
+  }
+
   /** The leader of a term cannot reach a host. */
   lostContact(machine: SimMachine, term: Term): void {
     if (term !== this.#world.newest?.term) return
