@@ -1,8 +1,9 @@
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
+import { BIN, createCommandLine, HELLO } from '../../packages/cli/test/support/command-line.ts'
 
 /** The command line as people run it, against a Waiter as people run it. */
 const waiter = await startWaiter()
@@ -202,4 +203,10 @@ t.test('exits with 2 for invalid usage, and 1 for a failure', async t => {
   t.match(await run(['--version']), { code: 0, stdout: /^\d+\.\d+\.\d+\n$/ })
   t.match(await run(['help', 'logs']), { code: 0, stdout: /Usage: waiter logs .*--follow/s })
   t.match(await run(['--verbose', 'tokens', '--all']), { stderr: /waiter: GET .*\/tokens\?include=metadata → 200/ })
+})
+
+t.test('the command works in a directory that has been deleted', async t => {
+  const script = 'mkdir gone && cd gone && rmdir ../gone && exec "$@"'
+  const args = ['-c', script, 'sh', process.execPath, BIN, '--url', waiter.url, 'cluster', 'members']
+  t.doesNotThrow(() => execFileSync('sh', args, { cwd: commandLine.directory, env: commandLine.environment }))
 })

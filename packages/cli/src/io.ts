@@ -69,8 +69,18 @@ export function createProcessIo(homeDirectory: string): Io {
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,
     screenSize: () => (process.stdout.rows > 0 ? process.stdout : undefined),
     environment: process.env,
-    workingDirectory: process.cwd(),
+    workingDirectory: findWorkingDirectory(),
     homeDirectory,
+  }
+}
+
+/** Returns the shell's name for the working directory if it was deleted. Most commands read no file there. */
+function findWorkingDirectory(): string {
+  try {
+    return process.cwd()
+  } catch {
+    const named = process.env['PWD'] ?? ''
+    return named.startsWith('/') ? named : '/(deleted)'
   }
 }
 

@@ -91,8 +91,9 @@ function dataOf(answers: Overviews, problems: readonly string[] = []) {
 function linesOf({ io, apis }: CommandContext, answers: Overviews, linesMax: number): readonly string[] {
   return answers.flatMap(({ api, value }) => {
     const title = apis.length > 1 ? [clip(`=== ${labelOf(api.cluster)}`, widthOf(io))] : []
+    const maker = io.columns === undefined ? 'create' : 'deploy'
     if (value.total === 0)
-      return [...title, 'No tokens. `waiter create` makes one, and --all shows those of other users.']
+      return [...title, `No tokens. \`waiter ${maker}\` makes one, and --all shows those of other users.`]
     const screen = { ...io, nowMs: Date.now(), linesMax: Math.floor(linesMax / answers.length) - title.length }
     return [...title, ...renderStatus(value, screen)]
   })
