@@ -118,8 +118,8 @@ export abstract class Http1UpstreamSide<Response = RelayResponse>
   }
 
   abandon(isAnswering: boolean, timeoutMs: number, onFree: () => void): boolean {
-    // If nothing has been written yet, the backend is not working on this request, so there is nothing to wait for.
-    // That can happen because the head may be buffered until the body starts.
+    // The head may be buffered until the body starts. If nothing has been written yet, the backend is not working on
+    // this request, so there is nothing to wait for.
     if (this.#writes === 0) return false
     const connection = this.#detach()
     if (connection === null) return false

@@ -95,7 +95,7 @@ export abstract class SimCluster<Router extends RouterProcess = RouterProcess> {
   crashRouter(router: Router): void {
     router.crash()
     this.routers.splice(this.routers.indexOf(router), 1)
-    // Its host may have noticed the exit, and may have another router that reports it.
+    // In half of the cases, another router reports the exit, as routers of the same host do.
     const others = this.livingRouters()
     const witness = others[this.random.below(2 * others.length)]
     if (witness === undefined) return
