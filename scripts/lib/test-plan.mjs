@@ -13,6 +13,19 @@ const BASIC_END_TO_END = [
   'test/two-routers.test.ts',
   'test/versions.test.ts',
 ]
+/** `npm run test:e2e` runs these package tests, because each starts or simulates many processes. */
+const WHOLE_SYSTEM_TESTS = [
+  'packages/drivers/test/adoption.test.ts',
+  'packages/drivers/test/builds.test.ts',
+  'packages/drivers/test/bursts.test.ts',
+  'packages/drivers/test/kubernetes/contract.test.ts',
+  'packages/drivers/test/mesos/contract.test.ts',
+  'packages/drivers/test/mesos/crashes.test.ts',
+  'packages/gossip/test/node/processes.test.ts',
+  'packages/raft-ts/test/node/chaos.test.ts',
+  'packages/raft-ts/test/simulator-command.test.ts',
+  'packages/server/test/cluster-simulation.test.ts',
+]
 /** The tests of these packages take longest, so they start first. */
 const SLOW_PACKAGES = ['drivers', 'raft-ts', 'store', 'server']
 const FILES_PER_PROCESS_MAX = 20
@@ -24,12 +37,13 @@ const AFFECTS_PROCESS = /^(?:const .* = )?(?:await |t\.(?!test\(|teardown\())|\b
 /** Lists the files of `npm test`. */
 export function listDefaultTests() {
   const packages = new Set([...SLOW_PACKAGES, ...readdirSync(join(ROOT, 'packages')).sort()])
-  return [...[...packages].flatMap(name => findTests(`packages/${name}`)), ...BASIC_END_TO_END]
+  const files = [...packages].flatMap(name => findTests(`packages/${name}`))
+  return [...files.filter(file => !WHOLE_SYSTEM_TESTS.includes(file)), ...BASIC_END_TO_END]
 }
 
 /** Lists the files of `npm run test:e2e`. */
 export function listEndToEndTests() {
-  return findTests('test').filter(file => !BASIC_END_TO_END.includes(file))
+  return [...WHOLE_SYSTEM_TESTS, ...findTests('test').filter(file => !BASIC_END_TO_END.includes(file))]
 }
 
 /** Returns the file itself, or the test files below a folder, as paths from the root. */
