@@ -36,7 +36,6 @@ const FRAME = /^(?:\s|$|#\d+ |goroutine \d+ |created by |[\w./*()[\]-]+\(.*\)$)/
 const NODE_PLACE = /^(?:file:\/\/)?\/.+:\d+$/
 /** The source line, a marker and an empty line stand between the place and the error. */
 const PLACE_LINES_ABOVE = 4
-// biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with the escape character.
 const COLOUR = /\u001b\[[\d;]*m/g
 
 /** Returns true if a runtime reports an uncaught error with this line. */

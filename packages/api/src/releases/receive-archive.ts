@@ -31,7 +31,10 @@ export async function receiveArchive(
     error => body.destroy(error),
   )
   try {
-    return await releases.add({ ...release, ...(contentLength > 0 ? { bytes: contentLength } : {}) }, freeingPieces(body))
+    return await releases.add(
+      { ...release, ...(contentLength > 0 ? { bytes: contentLength } : {}) },
+      freeingPieces(body),
+    )
   } finally {
     body.destroy()
     // A destroyed stream does not call back a write that it holds. Fail that write, so that the body is not read on.
