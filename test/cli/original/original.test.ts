@@ -9,7 +9,7 @@ import { startTwoClusters } from './two-clusters.ts'
 // The script starts a dozen programs, which is slow on a busy machine.
 t.setTimeout(480_000)
 
-/** What users of the original's command expect (docs/reference/cli-compatibility.md). All parts share two Waiters. */
+/** Tests compatibility with the original's command (docs/reference/cli-compatibility.md). All parts share two Waiters. */
 const clusters = await startTwoClusters(t)
 for (const addTests of [testCompare, testTokenFiles, testConfiguration, testServices, testScripts])
   addTests(t, clusters)
