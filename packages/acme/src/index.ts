@@ -1,0 +1,2 @@
+/** Orders certificates from an ACME authority (RFC 8555). */
+export {}
