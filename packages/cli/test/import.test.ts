@@ -279,11 +279,11 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
         securityContext: { runAsUser: 7 },
         volumeMounts: [{ name: 'site', mountPath: '/site' }],
       },
-      { name: 'sidecar-1', image: 'b', env: [{ name: 'A', value: 'a' }] },
+      { name: 'sidecar-1', image: 'b', env: [{ name: 'A', value: 'a' }], readinessProbe: { tcpSocket: { port: 1 } } },
     ],
   })
   const reported = Array.from(stderr.matchAll(/hello: (\S+):/g), ([, field]) => field)
-  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'readinessProbe', 'spec'])
+  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'spec'])
   t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
 })
 

@@ -24,7 +24,8 @@ t.test('a template cannot reach the host or gain privileges', async t => {
     { volumeMounts: [{ name: 'v', mountPath: '/v', mountPropagation: 'Bidirectional' }] },
     { lifecycle: { postStart: { httpGet: {} } } },
     { resources: { limits: { 'nvidia.com/gpu': '1' } } },
-    { livenessProbe: {} },
+    { livenessProbe: { httpGet: { host: 'elsewhere', port: 80 } } },
+    { readinessProbe: { tcpSocket: { host: 'elsewhere', port: 80 } } },
   ].flatMap(more => [
     { containers: [{ name: 'app', ...more }] },
     { containers: [{ name: 'side', image: 'i', ...more }] },
@@ -51,6 +52,18 @@ t.test('a template cannot reach the host or gain privileges', async t => {
     t.match(problemsOf({ spec }), /^pod-template\.spec\.\S+ is not allowed\. Allowed here: /, JSON.stringify(spec))
   for (const key of ['waiter/service-id', 'container.apparmor.security.beta.kubernetes.io/app'])
     t.match(problemsOf({ metadata: { annotations: { [key]: 'x' } } }), /is reserved/, key)
+})
+
+t.test('sidecars may have probes', async t => {
+  const probes = {
+    readinessProbe: { httpGet: { path: '/ready', port: 'admin' }, periodSeconds: 1 },
+    startupProbe: { tcpSocket: { port: 5432 } },
+    livenessProbe: { exec: { command: ['true'] } },
+  }
+  const side = { name: 'side', image: 'i', ...probes }
+  t.equal(problemsOf({ spec: { containers: [side] } }), '')
+  t.equal(problemsOf({ spec: { initContainers: [{ ...side, restartPolicy: 'Always' }] } }), '')
+  t.match(problemsOf({ spec: { containers: [{ name: 'app', ...probes }] } }), /readinessProbe is not allowed/)
 })
 
 t.test('every way to name a secret needs a grant', async t => {

@@ -1,5 +1,5 @@
 import { isJsonObject, type JsonObject } from '../values/json.ts'
-import { booleanValue, integerFrom, nameText, oneOf } from '../values/value-checks.ts'
+import { booleanValue, integerBetween, integerFrom, nameText, oneOf } from '../values/value-checks.ts'
 import {
   absolutePath,
   checked,
@@ -18,6 +18,7 @@ import {
 /** The container that runs the service. */
 export const APP_CONTAINER = 'app'
 const CONTAINERS_MAX = 8
+const PORT_MAX = 65_535
 
 /** A container of a template. Only the fields that Waiter merges with its own are typed. */
 export interface TemplateContainer extends JsonObject {
@@ -27,6 +28,8 @@ export interface TemplateContainer extends JsonObject {
   readonly volumeMounts?: readonly JsonObject[]
   readonly resources?: { readonly requests?: JsonObject; readonly limits?: JsonObject }
   readonly securityContext?: JsonObject
+  /** `Always` makes an init container a native sidecar. */
+  readonly restartPolicy?: 'Always'
 }
 
 /** The part of Kubernetes' `PodTemplateSpec` that users may set. */
@@ -93,6 +96,29 @@ const valueFrom = fields({
  * network.
  */
 const hook = fields({ exec: fields({ command: texts }), sleep: fields({ seconds: count }) })
+const port: Shape = (value, path, found) =>
+  (typeof value === 'string' ? objectName : checked(integerBetween(1, PORT_MAX)))(value, path, found)
+/** A probe of a sidecar. It has no `host` field, so the kubelet sends it to the pod's own address. */
+const probe = fields({
+  exec: fields({ command: texts }),
+  grpc: fields({ port: checked(integerBetween(1, PORT_MAX)), service: text }, ['port']),
+  httpGet: fields(
+    {
+      httpHeaders: listOf(fields({ name: text, value: text }, ['name', 'value'])),
+      path: text,
+      port,
+      scheme: checked(oneOf(['HTTP', 'HTTPS'])),
+    },
+    ['port'],
+  ),
+  tcpSocket: fields({ port }, ['port']),
+  failureThreshold: count,
+  initialDelaySeconds: count,
+  periodSeconds: count,
+  successThreshold: count,
+  terminationGracePeriodSeconds: count,
+  timeoutSeconds: count,
+})
 const resources = (amounts: Readonly<Record<string, Shape>>): Shape =>
   fields({ requests: fields(amounts), limits: fields(amounts) })
 
@@ -114,6 +140,9 @@ const otherContainer = fields(
   {
     ...containerFields,
     image: checked(nameText(1024)),
+    livenessProbe: probe,
+    readinessProbe: probe,
+    startupProbe: probe,
     ports: listOf(fields({ name: text, containerPort: count, protocol: text })),
     resources: resources({ cpu: quantity, memory: quantity, 'ephemeral-storage': quantity }),
     restartPolicy: checked(oneOf(['Always'])),
