@@ -1,2 +1,3 @@
 export { openConnection as openKubernetesConnection } from './api/connection.ts'
 export { openKubernetesScheduler } from './open-kubernetes.ts'
+export type { AccessLists, AccessSource } from './spec/current-policy.ts'

@@ -8,8 +8,8 @@ import {
   type LogPiece,
   type LogRange,
   type Scheduler,
-  schedulerError,
   type SchedulerEvent,
+  schedulerError,
 } from '@waiter/schedulers'
 import { computeStopGraceMs, type PlatformOutage } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'

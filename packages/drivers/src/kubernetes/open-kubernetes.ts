@@ -7,10 +7,11 @@ import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
 import { KubernetesScheduler } from './kubernetes-scheduler.ts'
 import type { AccessPolicy, AccessRule } from './spec/access.ts'
+import { type AccessSource, CurrentPolicy } from './spec/current-policy.ts'
 import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
 import { ClusterCache } from './state/cluster-cache.ts'
 import { ClusterWatch } from './state/cluster-watch.ts'
-import { type Times, TIMES } from './times.ts'
+import { TIMES, type Times } from './times.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
 import { type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
@@ -22,6 +23,10 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly namespace?: string | undefined
   /** The rules that let users use other namespaces and resources such as Secrets. If absent, nothing is granted. */
   readonly access?: readonly AccessRule[]
+  /** The namespaces whose WaiterToken objects become tokens. */
+  readonly objectNamespaces?: readonly string[]
+  /** Further rules and namespaces, which may change while the scheduler runs. */
+  readonly accessSource?: AccessSource | undefined
   /** The configuration that defines profiles (named sets of service defaults). If absent, there are no profiles. */
   readonly servicesConfig?: ServicesConfig
   /** How long a service may wait for a node or for quota before a deployment error is reported. Defaults to 0. */
@@ -49,14 +54,25 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
  */
 export async function openKubernetesScheduler(options: KubernetesOptions): Promise<KubernetesScheduler> {
   const { signal, log, clusterName, group, passwordFor, servicesConfig = createServicesConfig() } = options
-  const { clock = schedulerClock, platform = 'kubernetes', access = [], capacityWaitMs = 0 } = options
+  const {
+    clock = schedulerClock,
+    platform = 'kubernetes',
+    access = [],
+    objectNamespaces = [],
+    capacityWaitMs = 0,
+  } = options
   const connection = await openConnection(options)
-  const policy = { namespace: options.namespace ?? connection.namespace, access, servicesConfig }
+  const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)
+  const policy = new CurrentPolicy(
+    { namespace, access, objectNamespaces, servicesConfig },
+    options.accessSource,
+    signal,
+  )
   const api = new ApiClient({ connection, clock, signal })
   const common = { api, policy, clusterName, group, clock, times: { ...TIMES, ...options.times }, signal, log }
-  const termFence = new TermFence({ ...common, namespace: policy.namespace })
+  const termFence = new TermFence({ ...common, namespace })
   const confirmTerm = (): Promise<void> => termFence.confirm(options)
   const inventory = new Inventory({ clock, signal, passwordFor })
   const wakeUpkeep = (): void => upkeep.wake()
@@ -84,7 +100,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     ...common,
     cache,
     watch,
-    specOptions: { ...options, ...policy },
+    specOptions: () => ({ ...options, ...policy.get() }),
     readSecrets: options.readSecrets,
   })
   const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })

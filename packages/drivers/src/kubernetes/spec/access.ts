@@ -23,6 +23,8 @@ export interface AccessPolicy {
   /** The default namespace, in which every user may run pods. */
   readonly namespace: string
   readonly access: readonly AccessRule[]
+  /** The namespaces whose WaiterToken objects become tokens. If absent, there are none. */
+  readonly objectNamespaces?: readonly string[]
 }
 
 export interface AdoptionPolicy extends AccessPolicy {
@@ -91,8 +93,8 @@ export function belongsIn(
  * Lists the namespaces to watch. Literal names are watched individually, which needs only Roles. A pattern requires a
  * cluster-wide watch.
  */
-export function listWatchedNamespaces({ namespace, access }: AccessPolicy): readonly string[] {
-  const names = new Set([namespace, ...access.flatMap(rule => rule.namespaces ?? [])])
+export function listWatchedNamespaces({ namespace, access, objectNamespaces = [] }: AccessPolicy): readonly string[] {
+  const names = new Set([namespace, ...objectNamespaces, ...access.flatMap(rule => rule.namespaces ?? [])])
   return [...names].every(name => DNS_LABEL.test(name)) ? [...names] : [ALL_NAMESPACES]
 }
 

@@ -3,7 +3,8 @@ import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
-import { type AdoptionPolicy, belongsIn } from '../spec/access.ts'
+import { belongsIn } from '../spec/access.ts'
+import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { findNoRoom } from './find-no-room.ts'
 import {
   countRequested,
@@ -33,7 +34,7 @@ const TOMBSTONES_MAX = 10_000
 const TERMINATING_MS_MAX = 60_000
 
 export interface ClusterCacheOptions extends InstanceContext {
-  readonly policy: AdoptionPolicy
+  readonly policy: CurrentPolicy
   readonly capacityWaitMs: number
   readonly clock: Clock
   readonly log: Logger
@@ -80,7 +81,7 @@ export class ClusterCache {
     if (deletedAtMs !== undefined && deletedAtMs >= readAtMs) return
     this.#tombstones.delete(uid)
     const set = readReplicaSet(object, this.#serviceOfUid.get(uid)?.set)
-    if (set === undefined || !belongsIn(set.namespace, set.definition, policy)) {
+    if (set === undefined || !belongsIn(set.namespace, set.definition, policy.get())) {
       log.warn(
         { namespace, name },
         'ignoring a ReplicaSet: its definition is damaged, or has no access to this namespace',
@@ -163,6 +164,15 @@ export class ClusterCache {
     for (const { pods } of this.services.values())
       for (const { facts, seenAtMs } of pods.values())
         if (seenAtMs < listedAtMs && isIn(scope, facts.namespace)) this.removePod(facts.uid)
+  }
+
+  /** Removes the ReplicaSets and pods of all namespaces outside these scopes. They stay in Kubernetes. */
+  keepOnly(scopes: readonly string[]): void {
+    const isKept = (namespace: string): boolean => scopes.some(scope => isIn(scope, namespace))
+    for (const { set, pods } of this.services.values()) {
+      if (set !== undefined && !isKept(set.namespace)) this.removeSet(set.uid)
+      for (const { facts } of pods.values()) if (!isKept(facts.namespace)) this.removePod(facts.uid)
+    }
   }
 
   /**

@@ -5,7 +5,8 @@ import { hasStatus } from '../api/api-error.ts'
 import { ListAndWatch, type ListAndWatchOptions } from '../api/list-and-watch.ts'
 import type { KubeObject, Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES, collectionPath, type Resource } from '../api/paths.ts'
-import { type AccessPolicy, listWatchedNamespaces } from '../spec/access.ts'
+import { listWatchedNamespaces } from '../spec/access.ts'
+import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { LABELS, labelValue } from '../spec/names.ts'
 import type { Times } from '../times.ts'
 import type { ClusterCache } from './cluster-cache.ts'
@@ -13,7 +14,7 @@ import type { ClusterCache } from './cluster-cache.ts'
 export interface ClusterWatchOptions {
   readonly api: ApiClient
   readonly cache: ClusterCache
-  readonly policy: AccessPolicy
+  readonly policy: CurrentPolicy
   readonly clusterName: string
   readonly platform: string
   readonly times: Times
@@ -30,6 +31,7 @@ interface Feed {
   readonly resource: Resource
   readonly scope: string
   readonly watch: ListAndWatch<KubeObject>
+  readonly stop: AbortController
   isListed: boolean
   problem: Error | null
 }
@@ -38,25 +40,12 @@ interface Feed {
 export class ClusterWatch {
   readonly #options: ClusterWatchOptions
   readonly #reachability: Reachability
-  readonly #feeds: Feed[] = []
+  #feeds: Feed[] = []
   #heartbeatProblem: Error | null = null
 
   constructor(options: ClusterWatchOptions) {
-    const { cache, policy } = options
     this.#options = options
     this.#reachability = new Reachability(options)
-    for (const scope of listWatchedNamespaces(policy)) {
-      this.#add<ReplicaSet>('replicasets', scope, {
-        onChange: (object, listedAtMs) => cache.changeSet(object, listedAtMs),
-        onDeleted: uid => cache.removeSet(uid),
-        onListed: listedAtMs => cache.pruneSets(scope, listedAtMs),
-      })
-      this.#add<Pod>('pods', scope, {
-        onChange: object => cache.changePod(object),
-        onDeleted: uid => cache.removePod(uid),
-        onListed: listedAtMs => cache.prunePods(scope, listedAtMs),
-      })
-    }
   }
 
   get outage(): PlatformOutage | null {
@@ -64,7 +53,11 @@ export class ClusterWatch {
   }
 
   start(): void {
-    for (const { watch } of this.#feeds) void watch.run(this.#options.signal)
+    this.#follow()
+    this.#options.policy.onChange(() => {
+      this.#follow()
+      this.#review()
+    })
     void this.#beat()
   }
 
@@ -78,6 +71,32 @@ export class ClusterWatch {
     for (const { problem } of this.#feedsOf(namespace)) if (hasStatus(problem, 403)) throw problem
   }
 
+  /** Watches the namespaces that the policy names now, and no others. */
+  #follow(): void {
+    const { cache, policy } = this.#options
+    const scopes = listWatchedNamespaces(policy.get())
+    for (const { scope, stop, watch } of this.#feeds) {
+      // A new list adopts the ReplicaSets that the policy now allows, and drops those that it no longer allows.
+      if (scopes.includes(scope)) watch.listAgain()
+      else stop.abort()
+    }
+    this.#feeds = this.#feeds.filter(({ scope }) => scopes.includes(scope))
+    cache.keepOnly(scopes)
+    const watched = new Set(this.#feeds.map(({ scope }) => scope))
+    for (const scope of scopes.filter(scope => !watched.has(scope))) {
+      this.#add<ReplicaSet>('replicasets', scope, {
+        onChange: (object, listedAtMs) => cache.changeSet(object, listedAtMs),
+        onDeleted: uid => cache.removeSet(uid),
+        onListed: listedAtMs => cache.pruneSets(scope, listedAtMs),
+      })
+      this.#add<Pod>('pods', scope, {
+        onChange: object => cache.changePod(object),
+        onDeleted: uid => cache.removePod(uid),
+        onListed: listedAtMs => cache.prunePods(scope, listedAtMs),
+      })
+    }
+  }
+
   #feedsOf(namespace: string): readonly Feed[] {
     return this.#feeds.filter(({ scope }) => scope === namespace || scope === ALL_NAMESPACES)
   }
@@ -87,13 +106,19 @@ export class ClusterWatch {
     scope: string,
     listener: Pick<ListAndWatchOptions<T>, 'onChange' | 'onDeleted' | 'onListed'>,
   ): void {
-    const { clusterName, log } = this.#options
+    const { clusterName, signal, log } = this.#options
+    const stop = new AbortController()
     const watch = new ListAndWatch<T>({
       ...this.#options,
       ...listener,
       path: collectionPath(resource, scope),
       labelSelector: `${LABELS.cluster}=${labelValue(clusterName)}`,
+      onChange: (object, listedAtMs) => {
+        // A list that was under way when the watch stopped must not bring the namespace's objects back.
+        if (!stop.signal.aborted) listener.onChange(object, listedAtMs)
+      },
       onListed: listedAtMs => {
+        if (stop.signal.aborted) return
         listener.onListed(listedAtMs)
         feed.isListed = true
         this.#review()
@@ -106,8 +131,9 @@ export class ClusterWatch {
         this.#review()
       },
     })
-    const feed: Feed = { resource, scope, watch, isListed: false, problem: null }
+    const feed: Feed = { resource, scope, watch, stop, isListed: false, problem: null }
     this.#feeds.push(feed)
+    void watch.run(AbortSignal.any([signal, stop.signal]))
   }
 
   /**
@@ -115,7 +141,7 @@ export class ClusterWatch {
    * team's namespace must not stop the services of the others.
    */
   #isSkipped({ scope, problem }: Feed): boolean {
-    return scope !== ALL_NAMESPACES && scope !== this.#options.policy.namespace && hasStatus(problem, 403)
+    return scope !== ALL_NAMESPACES && scope !== this.#options.policy.get().namespace && hasStatus(problem, 403)
   }
 
   #review(): void {

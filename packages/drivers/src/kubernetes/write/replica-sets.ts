@@ -26,7 +26,8 @@ export interface ReplicaSetsOptions {
   readonly api: ApiClient
   readonly cache: ClusterCache
   readonly watch: ClusterWatch
-  readonly specOptions: ReplicaSetSpecOptions
+  /** Returns the options with the access policy that applies now. */
+  readonly specOptions: () => ReplicaSetSpecOptions
   readonly readSecrets: ReadSecrets | undefined
   readonly group: string
   readonly clock: Clock
@@ -50,7 +51,7 @@ export class ReplicaSets {
   async create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
     const { cache, specOptions, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
-    const wanted = createReplicaSetSpec(definition, specOptions, secrets)
+    const wanted = createReplicaSetSpec(definition, specOptions(), secrets)
     if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)
@@ -113,7 +114,7 @@ export class ReplicaSets {
   async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
     const { specOptions, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
-    const { metadata, spec } = createReplicaSetSpec(definition, specOptions, secrets)
+    const { metadata, spec } = createReplicaSetSpec(definition, specOptions(), secrets)
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
     if (secrets !== undefined && service.set !== undefined)
       await this.#secrets.write(metadata, secrets, service.set.uid)
@@ -174,7 +175,7 @@ export class ReplicaSets {
     const existing = await unlessGone(api.get<ReplicaSet>(objectPath('replicasets', { namespace, name })))
     if (existing === undefined || existing.metadata.deletionTimestamp !== undefined)
       throw new ApiError(`The former ReplicaSet ${name} is still being deleted.`, { httpStatus: 409 })
-    if (existing.metadata.labels?.[LABELS.cluster] === labelValue(specOptions.clusterName)) cache.changeSet(existing)
+    if (existing.metadata.labels?.[LABELS.cluster] === labelValue(specOptions().clusterName)) cache.changeSet(existing)
     if (cache.services.get(id)?.set !== undefined) return
     throw schedulerError(
       'WTR_UNSUPPORTED_SERVICE',
