@@ -28,3 +28,13 @@ t.test('a variable is refused while a member runs a release that would reject it
   }
   await t.resolves(requireKnownKeys(partsOf('0.2.0'), 'shop', { env: { A_1: 'x'.repeat(512) } }))
 })
+
+t.test('a pod field is refused while a member runs a release that would reject it', async t => {
+  const body = { 'pod-template': { spec: { volumes: [{ name: 'v', projected: {} }] } } }
+  await t.rejects(requireKnownKeys(partsOf('0.2.0'), 'shop', body), {
+    status: 409,
+    message: /would reject pod-template.spec.volumes\[0\].projected/,
+  })
+  await t.resolves(requireKnownKeys(partsOf('0.3.0'), 'shop', body), 'all members are upgraded')
+  await t.resolves(requireKnownKeys(partsOf('0.2.0', body), 'shop', body), 'the token already has the field')
+})

@@ -1,11 +1,12 @@
 import type { ResourceLimits } from './description/oversize.ts'
 import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './description/parameters.ts'
+import type { PodFieldsConfig } from './pods/pod-parameters.ts'
 
 /**
  * The cluster's settings for descriptions and tokens. It is plain data, which the pure functions here take as a
  * parameter.
  */
-export interface ServicesConfig {
+export interface ServicesConfig extends PodFieldsConfig {
   /** This cluster's name. It is the `root` of tokens created here, and `WAITER_CLUSTER` in instances. */
   readonly clusterName: string
   /** The prefix of every service id, for example `waiter-service-`. */

@@ -70,6 +70,9 @@ export {
 } from './access/permissions.ts'
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
+export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
+export { findDeployProblem } from './builds/deploy-problem.ts'
+export { planBuild } from './builds/plan-build.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,
@@ -78,6 +81,16 @@ export {
   type TokenConfig,
   type TokenDefaults,
 } from './config.ts'
+export { DATA_PROBLEMS, type DataProblem, describeKeptData } from './data/data-problems.ts'
+export {
+  DATA_FOLDER,
+  type DataRecord,
+  dataKeyOf,
+  dataPathOf,
+  nameDataDirectory,
+  parseDataRecord,
+} from './data/data-record.ts'
+export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
 export {
@@ -91,8 +104,9 @@ export {
   computeInstanceEnvironment,
   type InstanceEnvironmentInput,
 } from './description/instance-environment.ts'
-export { describeOversize } from './description/oversize.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
+export { describeOversize } from './description/oversize.ts'
+export { explainNoBuild, explainNoDownload, explainOwnHostsOnly } from './description/own-hosts.ts'
 export {
   type BackendProto,
   findParameter,
@@ -102,8 +116,19 @@ export {
   type ParameterName,
   type ParameterRule,
 } from './description/parameters.ts'
+export {
+  CONFIG_TOKEN_VARIABLE,
+  findPrivateProblems,
+  type PrivateIdentity,
+  privateIdentityOf,
+} from './description/private-service.ts'
 export { chooseScaling, isParameterSet, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
+export {
+  isSingleInstance,
+  STREAM_CLOSE_SECS,
+  stopsBeforeStart,
+} from './description/single-instance.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
 export {
   findStatusPage,
@@ -122,8 +147,15 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export { type DataSource, inspectPodParameters, listPodParameters } from './pods/pod-parameters.ts'
-export { APP_CONTAINER, type TemplateContainer } from './pods/pod-template.ts'
+export { findExtraFieldProblem } from './pods/extra-fields.ts'
+export {
+  type DataSource,
+  findNewPodFields,
+  inspectPodParameters,
+  listPodParameters,
+  type PodFieldsConfig,
+} from './pods/pod-parameters.ts'
+export { APP_CONTAINER, cpuLimitOf, type TemplateContainer } from './pods/pod-template.ts'
 export type { GrantKind } from './pods/shapes.ts'
 export { isBypassService } from './request/bypass.ts'
 export type {
@@ -167,21 +199,24 @@ export {
   type WaiterHeaders,
 } from './request/waiter-headers.ts'
 export {
-  isSingleInstance,
-  STREAM_CLOSE_SECS,
-  stopsBeforeStart,
-} from './description/single-instance.ts'
-export { DATA_PROBLEMS, type DataProblem, describeKeptData } from './data/data-problems.ts'
+  isKillInForce,
+  keepsRunning,
+  planAlwaysOnToken,
+  planKeptService,
+  type WantedService,
+} from './rollout/always-on.ts'
+export { mayGoBack } from './rollout/going-back.ts'
+export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
+export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
+export { RolloutReader } from './rollout/rollout-reader.ts'
 export {
-  DATA_FOLDER,
-  type DataRecord,
-  dataKeyOf,
-  dataPathOf,
-  nameDataDirectory,
-  parseDataRecord,
-} from './data/data-record.ts'
-export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
-export { listed } from './values/map-checks.ts'
+  descriptionKey,
+  type FindRollout,
+  isPresumedSettled,
+  mayStandIn,
+  PROBATION_MS,
+  type RolloutRecord,
+} from './rollout/rollout-record.ts'
 export {
   changeSecrets,
   isReservedSecretName,
@@ -203,34 +238,11 @@ export {
   secretsRefOf,
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
-export { explainNoBuild, explainNoDownload, explainOwnHostsOnly } from './description/own-hosts.ts'
-export { findDeployProblem } from './builds/deploy-problem.ts'
-export {
-  CONFIG_TOKEN_VARIABLE,
-  findPrivateProblems,
-  type PrivateIdentity,
-  privateIdentityOf,
-} from './description/private-service.ts'
-export {
-  isKillInForce,
-  keepsRunning,
-  planAlwaysOnToken,
-  planKeptService,
-  type WantedService,
-} from './rollout/always-on.ts'
-export { mayGoBack } from './rollout/going-back.ts'
-export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
-export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
-export { RolloutReader } from './rollout/rollout-reader.ts'
-export {
-  descriptionKey,
-  type FindRollout,
-  isPresumedSettled,
-  mayStandIn,
-  PROBATION_MS,
-  type RolloutRecord,
-} from './rollout/rollout-record.ts'
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
+export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
+export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
+export { isOwnHostName } from './tokens/host-ownership.ts'
+export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export {
   findHostToken,
   foldHost,
@@ -240,13 +252,9 @@ export {
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'
-export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
-export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
-export { isOwnHostName } from './tokens/host-ownership.ts'
-export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
-export { tokenUrls } from './tokens/token-urls.ts'
-export { EARLIER_RELEASES, findNewKeys } from './tokens/new-keys.ts'
+export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
+export { EARLIER_RELEASES, findNewKeys } from './tokens/new-keys.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export type {
   CorsRule,
@@ -271,9 +279,6 @@ export {
   type TokenListingEntry,
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
-export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
-export { planBuild } from './builds/plan-build.ts'
-export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
@@ -285,6 +290,7 @@ export {
 export { decideTokenPost, type TokenPostDecision, type TokenPostInput } from './tokens/token-post.ts'
 export { truncateHistory } from './tokens/token-record.ts'
 export { readToken, renderToken, type TokenInclude } from './tokens/token-render.ts'
+export { tokenUrls } from './tokens/token-urls.ts'
 export { validateTokenBody } from './tokens/validate-token-body.ts'
 export { HISTORY_LENGTH_MAX, validateServicesConfig } from './validate-config.ts'
 export { formatIsoTime, parseIsoTime } from './values/iso-time.ts'
@@ -296,6 +302,7 @@ export {
   ownValue,
   parseLimitedJson,
 } from './values/json.ts'
+export { ENV_VALUE_BYTES_MAX, findNewEnvForms, isEnvName, listed } from './values/map-checks.ts'
 export { compilePattern, type Pattern } from './values/pattern.ts'
 export {
   type ChooseVersionInput,
@@ -344,4 +351,3 @@ export {
   type WithdrawalCode,
   type WithdrawalRecord,
 } from './versions/withdrawal.ts'
-export { ENV_VALUE_BYTES_MAX, findNewEnvForms, isEnvName } from './values/map-checks.ts'

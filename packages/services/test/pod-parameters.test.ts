@@ -1,18 +1,23 @@
 import {
   computeServiceId,
+  createServicesConfig,
   createSimpleEntitlements,
+  findExtraFieldProblem,
+  findNewPodFields,
+  findTokenKeyProblems,
   inspectPodParameters,
   type ServiceDescription,
 } from '@waiter/services'
 import t from 'tap'
 import { hideEnv } from '../src/access/visible-env.ts'
+import { validateDescription } from '../src/description/validate-description.ts'
 import { redactEnv } from '../src/request/resolve-descriptor.ts'
 import { complete, record, resolved } from './fixtures.ts'
 
 const problemsOf = (template: object): string => inspectPodParameters({ 'pod-template': template }).problems.join('\n')
 
 t.test('a template cannot reach the host or gain privileges', async t => {
-  const volumes = ['hostPath', 'projected', 'csi', 'nfs', 'ephemeral'].map(kind => ({
+  const volumes = ['hostPath', 'nfs', 'ephemeral'].map(kind => ({
     volumes: [{ name: 'v', [kind]: {} }],
   }))
   const containers = [
@@ -74,15 +79,117 @@ t.test('every way to name a secret needs a grant', async t => {
         containers: [{ name: 'app', env: [{ name: 'X', valueFrom: { secretKeyRef: { name: 'b', key: 'k' } } }] }],
         initContainers: [{ name: 'init', image: 'i', envFrom: [{ secretRef: { name: 'c' } }] }],
         imagePullSecrets: [{ name: 'd' }],
-        volumes: [{ name: 'v', secret: { secretName: 'e' } }],
+        volumes: [
+          { name: 'v', secret: { secretName: 'e' } },
+          { name: 'w', projected: { sources: [{ secret: { name: 'f' } }] } },
+        ],
       },
     },
   })
   t.strictSame(problems, [])
   t.strictSame(
     grants.map(({ kind, name }) => `${kind} ${name}`).sort(),
-    [...'abcde'].map(name => `secrets ${name}`),
+    [...'abcdef'].map(name => `secrets ${name}`),
   )
+})
+
+const grantsOf = (description: ServiceDescription, extraPodFields: string[] = []): string[] => {
+  const { problems, grants } = inspectPodParameters(description, { extraPodFields })
+  return [...problems, ...new Set(grants.map(({ kind, name }) => `${kind} ${name}`))]
+}
+const withVolume = (volume: object) => ({ 'pod-template': { spec: { volumes: [{ name: 'v', ...volume }] } } })
+const withApp = (app: object) => ({ 'pod-template': { spec: { containers: [{ name: 'app', ...app }] } } })
+const refusalOf = (input: object, extraPodFields: string[] = []): string => {
+  const config = createServicesConfig({ extraPodFields })
+  const result = validateDescription({ ...input }, { config, missingRequiredAllowed: true })
+  return result.ok ? '' : result.error.friendlyMessage
+}
+
+t.test('projected and CSI volumes need grants for what they name', async t => {
+  const sources = [{ configMap: { name: 'c' } }, { serviceAccountToken: { path: 'token', audience: 'vault' } }]
+  const projected = withVolume({ projected: { sources } })
+  t.strictSame(grantsOf(projected), ['config-maps c', 'service-accounts default'])
+  t.strictSame(grantsOf({ ...projected, 'service-account': 'shop' }), ['config-maps c', 'service-accounts shop'])
+  const csi = { driver: 'secrets-store.csi.k8s.io', nodePublishSecretRef: { name: 's' }, volumeAttributes: { a: 'b' } }
+  t.strictSame(grantsOf(withVolume({ csi })), ['csi-drivers secrets-store.csi.k8s.io', 'secrets s'])
+})
+
+t.test('a CPU limit may not be below the request', async t => {
+  const limited = (cpu: unknown, cpus: number) => refusalOf({ cpus, ...withApp({ resources: { limits: { cpu } } }) })
+  t.strictSame([limited('500m', 0.5), limited('1.1', 1.1), limited('2', 0.1)], ['', '', ''])
+  t.match(limited('499m', 0.5), /limits.cpu of the container app in pod-template \(499m\) .* at least cpus \(0.5\)/)
+  t.match(limited('0', 0.0001), /must be positive/)
+  t.match(limited(2, 1), /limits.cpu must be a number of CPUs in quotes/)
+})
+
+t.test('an administrator can allow more fields', async t => {
+  const nfs = withVolume({ nfs: { server: 'files', path: '/', readOnly: true } })
+  t.match(refusalOf(nfs), /add spec.volumes.nfs to scheduler-config.kubernetes.extra-pod-fields/)
+  t.match(refusalOf(nfs, ['spec.volumes']), /nfs is not allowed/, 'a parent opens nothing')
+  t.equal(refusalOf(nfs, ['spec.volumes.nfs']), '')
+  t.strictSame(findTokenKeyProblems(nfs), [], 'a client leaves the decision to the server')
+  const gpu = withApp({
+    resources: { limits: { 'amd.com/gpu': 1 } },
+    securityContext: { capabilities: { add: ['X'] } },
+  })
+  const opened = ['spec.containers.resources.limits.amd.com/gpu', 'spec.containers.securityContext.capabilities.add']
+  t.equal(refusalOf(gpu, opened), '')
+  const deep = Array.from({ length: 20 }).reduce(inner => ({ inner }), 1)
+  t.match(refusalOf(withVolume({ nfs: deep }), ['spec.volumes.nfs']), /nested too deeply/)
+})
+
+t.test('an extra field never opens Waiter’s own fields, or objects without a grant', async t => {
+  const own: [string, ServiceDescription][] = [
+    ['spec.serviceAccountName', { 'pod-template': { spec: { serviceAccountName: 'root' } } }],
+    ['spec.serviceAccount', { 'pod-template': { spec: { serviceAccount: 'root' } } }],
+    ['spec.tolerations', { 'pod-template': { spec: { tolerations: [] } } }],
+    ['metadata.name', { 'pod-template': { metadata: { name: 'x' } as object } }],
+    ['spec.containers.image', withApp({ image: 'other' })],
+    ['spec.containers.resources.limits.memory', withApp({ resources: { limits: { memory: '1Ti' } } })],
+    ['spec.containers.securityContext.privileged', withApp({ securityContext: { privileged: true } })],
+    ['spec.containers.securityContext.runAsNonRoot', withApp({ securityContext: { runAsNonRoot: false } })],
+    [
+      'spec.containers.securityContext.seccompProfile.type',
+      withApp({ securityContext: { seccompProfile: { type: 'Unconfined' } } }),
+    ],
+  ]
+  for (const [field, description] of own) {
+    t.type(findExtraFieldProblem(field), 'string', field)
+    t.match(refusalOf(description, [field]), /is not allowed/, field)
+  }
+  const claim = (spec: object) => ({ volumeClaimTemplate: { spec } })
+  const named: [string, object, string][] = [
+    ['cephfs', { secretRef: { name: 's' } }, 'secrets s'],
+    ['azureFile', { secretName: 's' }, 'secrets s'],
+    ['ephemeral', claim({ dataSource: { kind: 'PersistentVolumeClaim', name: 'c' } }), 'volume-claims c'],
+    [
+      'ephemeral',
+      claim({ dataSourceRef: { namespace: 'other' } }),
+      'pod-template.spec.volumes[0].ephemeral.volumeClaimTemplate.spec.dataSourceRef.namespace is not allowed.',
+    ],
+  ]
+  for (const [kind, value, expected] of named)
+    t.strictSame(grantsOf(withVolume({ [kind]: value }), [`spec.volumes.${kind}`]), [expected])
+})
+
+t.test('lists the fields that release 0.2.0 rejects', async t => {
+  const fresh = [
+    withVolume({ projected: {} }),
+    withVolume({ csi: { driver: 'd' } }),
+    withVolume({ nfs: {} }),
+    withApp({ resources: { limits: { cpu: '1' } } }),
+    withApp({ securityContext: { runAsNonRoot: true } }),
+    withApp({ securityContext: { capabilities: { drop: ['ALL'] } } }),
+    withApp({ name: 'side', image: 'i', readinessProbe: { tcpSocket: { port: 1 } } }),
+  ]
+  for (const one of fresh) t.equal(findNewPodFields(one['pod-template']).length, 1, JSON.stringify(one))
+  const known = withApp({
+    name: 'side',
+    image: 'i',
+    resources: { limits: { cpu: '1' } },
+    securityContext: { runAsUser: 1 },
+  })
+  t.strictSame([findNewPodFields(known['pod-template']), findNewPodFields(undefined)], [[], []])
 })
 
 t.test('a user who changes what another user’s token runs gets none of its secrets', async t => {

@@ -1,4 +1,4 @@
-import { APP_CONTAINER, findTokenKeyProblems, inspectPodParameters, type JsonObject } from '@waiter/services'
+import { APP_CONTAINER, inspectPodParameters, type JsonObject } from '@waiter/services'
 import { type Fields, withoutEmpty } from './fields.ts'
 
 const NOT_ALLOWED = '`pod-template` does not allow this field or its value'
@@ -92,5 +92,5 @@ function keep(items: readonly Fields[], fits: (item: JsonObject) => boolean, rea
 }
 
 function isAllowed(spec: JsonObject): boolean {
-  return findTokenKeyProblems({ 'pod-template': { spec } }).length === 0
+  return inspectPodParameters({ 'pod-template': { spec } }).problems.length === 0
 }

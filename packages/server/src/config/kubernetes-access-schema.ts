@@ -1,4 +1,4 @@
-import type { GrantKind } from '@waiter/services'
+import { findExtraFieldProblem, type GrantKind } from '@waiter/services'
 import { z } from 'zod'
 
 export const ENTRIES_MAX = 1_000
@@ -15,6 +15,7 @@ const grants = {
   secrets: names,
   'config-maps': names,
   'volume-claims': names,
+  'csi-drivers': names,
   tolerations: names,
   'priority-classes': names,
   'runtime-classes': names,
@@ -35,3 +36,14 @@ export const kubernetesAccess = z
   .describe(
     '[Rules](../guides/kubernetes-pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.',
   )
+
+const extraPodField = z.string().superRefine((field, context) => {
+  const message = findExtraFieldProblem(field)
+  if (message !== undefined) context.addIssue({ code: 'custom', message })
+})
+
+export const extraPodFields = z
+  .array(extraPodField)
+  .max(ENTRIES_MAX)
+  .default([])
+  .describe('[Further fields](../guides/kubernetes-pods.md#allow-more-fields) that every `pod-template` may have.')

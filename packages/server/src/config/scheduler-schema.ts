@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { kubernetesAccess } from './kubernetes-access-schema.ts'
+import { extraPodFields, kubernetesAccess } from './kubernetes-access-schema.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
@@ -46,6 +46,7 @@ const kubernetes = section('Instances as pods.', {
     .describe('An image with Node and tar. It downloads releases, and runs those that have no other image.'),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
+  'extra-pod-fields': extraPodFields,
   'capacity-wait-secs': z
     .int()
     .min(0)

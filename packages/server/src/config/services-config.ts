@@ -4,9 +4,9 @@ import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import { ownUserName } from '../own-user.ts'
 import { listPlatforms, releaseUrlOf } from './platforms.ts'
 import type { Settings } from './schema.ts'
-import { ownUserName } from '../own-user.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
 /** Host names that always address Waiter's own API rather than a service. */
@@ -152,6 +152,10 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     ),
     oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
+    // A token may have the fields of any platform. Each driver checks its own list again.
+    extraPodFields: listPlatforms(settings).flatMap(([, { kind, kubernetes }]) =>
+      kind === 'kubernetes' ? kubernetes['extra-pod-fields'] : [],
+    ),
     unsupportedHeaders: properties['unsupported-headers'].map(name => name.toLowerCase().replace(/^x-waiter-/, '')),
   })
 }

@@ -142,6 +142,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     defaultImage: kubernetes['default-image'],
     releases: { ...options.releases, image: kubernetes['release-image'] },
     requiresNonRoot: kubernetes['require-non-root'],
+    extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,

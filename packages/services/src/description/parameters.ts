@@ -1,4 +1,4 @@
-import { checkPodParameter, type PodParameters } from '../pods/pod-parameters.ts'
+import { checkPodParameter, type PodFieldsConfig, type PodParameters } from '../pods/pod-parameters.ts'
 import { checkAllowedParams, checkEnv, checkMetadata } from '../values/map-checks.ts'
 import {
   booleanValue,
@@ -458,7 +458,8 @@ export interface ParameterRule {
   readonly isOverridable: boolean
   readonly isTextHeader: boolean
   readonly hasNoEffect: boolean
-  readonly check: ValueCheck
+  /** Without `config`, the check accepts every value that some cluster may allow. */
+  check(value: unknown, name: string, config?: PodFieldsConfig): string | undefined
 }
 
 /** All service parameters, in the order in which they are hashed into a service id. */

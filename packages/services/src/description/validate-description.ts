@@ -1,5 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { findCpuLimitConflict } from '../pods/pod-parameters.ts'
 import { type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
 import type { ServiceDescription } from './description.ts'
@@ -51,7 +52,7 @@ export function validateDescription(
   for (const rule of PARAMETERS) {
     const value = ownValue(input, rule.name)
     if (value === undefined) continue
-    const problem = rule.check(value, rule.name)
+    const problem = rule.check(value, rule.name, config)
     if (problem === undefined) valid[rule.name] = normalise(rule.name, value)
     else problems.push({ parameter: rule.name, message: problem })
   }
@@ -151,8 +152,8 @@ function findConflicts(merged: ServiceDescription, config: ServicesConfig): Desc
     messages.push(`single-instance needs max-instances 1, not ${max}`)
   messages.push(...findCheckConflicts(merged, 'health-check', 'health check'))
   messages.push(...findCheckConflicts(merged, 'liveness-check', 'liveness check'))
-  const namespaceConflict = findNamespaceConflict(merged, config)
-  if (namespaceConflict !== undefined) messages.push(namespaceConflict)
+  for (const conflict of [findNamespaceConflict(merged, config), findCpuLimitConflict(merged)])
+    if (conflict !== undefined) messages.push(conflict)
   return messages.map(message => ({ parameter: undefined, message }))
 }
 

@@ -1,7 +1,8 @@
 import { isJsonObject, type JsonObject } from '../values/json.ts'
 import { isReservedEnvName } from '../values/map-checks.ts'
-import { integerBetween, integerFrom, oneOf, type ValueCheck } from '../values/value-checks.ts'
-import { type PodTemplate, podTemplate } from './pod-template.ts'
+import { integerBetween, integerFrom, oneOf } from '../values/value-checks.ts'
+import { inspectExtraField } from './extra-fields.ts'
+import { cpuLimitOf, type PodTemplate, podTemplate } from './pod-template.ts'
 import {
   absolutePath,
   checked,
@@ -15,7 +16,6 @@ import {
   type Shape,
   text,
   textsBy,
-  toCheck,
 } from './shapes.ts'
 
 /** How a pod gets a Secret or a ConfigMap: as files at `path`, or else as environment variables. */
@@ -85,8 +85,24 @@ const SHAPES: Readonly<Record<keyof PodParameters, Shape>> = {
   tolerations: listOf(toleration),
 }
 
-export function checkPodParameter(name: keyof PodParameters): ValueCheck {
-  return toCheck(SHAPES[name])
+const PROBLEMS_SHOWN_MAX = 10
+const MILLICPUS = 1000
+
+/** The part of the cluster's settings that decides which fields a pod template may have. */
+export interface PodFieldsConfig {
+  /** The fields that an administrator allows in addition to Waiter's own list, such as `spec.volumes.nfs`. */
+  readonly extraPodFields?: readonly string[] | undefined
+}
+
+/** Without `config`, as in a client, the check accepts every field that an administrator could allow. */
+export function checkPodParameter(
+  parameter: keyof PodParameters,
+): (value: unknown, name: string, config?: PodFieldsConfig) => string | undefined {
+  return (value, name, config) => {
+    const found = startInspection(config === undefined ? 'any' : (config.extraPodFields ?? []))
+    SHAPES[parameter](value, name, found)
+    return found.problems.length === 0 ? undefined : found.problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n')
+  }
 }
 
 /** The pod parameters that a description uses. Other platforms refuse them. */
@@ -98,8 +114,36 @@ export function listPodParameters(description: Partial<PodParameters>): readonly
 /**
  * Lists the problems in a description's pod parameters, and the resources in them that need an administrator's grant.
  */
-export function inspectPodParameters(description: Partial<PodParameters>): Inspection {
-  const found: Inspection = { problems: [], grants: [] }
+export function inspectPodParameters(description: Partial<PodParameters>, config: PodFieldsConfig = {}): Inspection {
+  const found = startInspection(config.extraPodFields ?? [], description['service-account'])
   for (const name of listPodParameters(description)) SHAPES[name](description[name], name, found)
+  return found
+}
+
+/** Lists the fields of a pod template that release 0.2.0 rejects. */
+export function findNewPodFields(template: unknown): readonly string[] {
+  const found = startInspection('any')
+  podTemplate(template, 'pod-template', found)
+  return found.newFields
+}
+
+/** Reports a CPU limit below the CPU request, for which Kubernetes would refuse the pods. */
+export function findCpuLimitConflict(description: Partial<PodParameters> & { cpus?: number }): string | undefined {
+  const { cpus = 0 } = description
+  const limit = cpuLimitOf(description['pod-template'])
+  if (limit === undefined) return undefined
+  const millicpus = limit.endsWith('m') ? Number(limit.slice(0, -1)) : Math.round(Number(limit) * MILLICPUS)
+  if (millicpus >= Math.max(1, Math.round(cpus * MILLICPUS))) return undefined
+  return `resources.limits.cpu of the container app in pod-template (${limit}) must be positive and at least cpus (${cpus})`
+}
+
+function startInspection(extraFields: readonly string[] | 'any', serviceAccount = 'default'): Inspection {
+  const found: Inspection = {
+    problems: [],
+    grants: [],
+    newFields: [],
+    serviceAccount,
+    inspectExtra: (value, path, refusal) => inspectExtraField({ value, path, refusal }, extraFields, found),
+  }
   return found
 }

@@ -2,6 +2,7 @@ import { isJsonObject, type JsonObject } from '../values/json.ts'
 import { booleanValue, integerBetween, integerFrom, nameText, oneOf } from '../values/value-checks.ts'
 import {
   absolutePath,
+  added,
   checked,
   fields,
   type GrantKind,
@@ -10,6 +11,7 @@ import {
   listOf,
   matching,
   objectName,
+  onlyBy,
   type Shape,
   text,
   textsBy,
@@ -27,7 +29,7 @@ export interface TemplateContainer extends JsonObject {
   readonly envFrom?: readonly JsonObject[]
   readonly volumeMounts?: readonly JsonObject[]
   readonly resources?: { readonly requests?: JsonObject; readonly limits?: JsonObject }
-  readonly securityContext?: JsonObject
+  readonly securityContext?: JsonObject & { readonly capabilities?: { readonly drop?: readonly string[] } }
   /** `Always` makes an init container a native sidecar. */
   readonly restartPolicy?: 'Always'
 }
@@ -47,6 +49,7 @@ const count = checked(integerFrom(0))
 const flag = checked(booleanValue)
 const texts = listOf(text)
 const quantity = matching(/^\d{1,15}(\.\d{1,9})?[A-Za-z]{0,2}$/, 'a quantity in quotes, such as "500m" or "2Gi"')
+const cpuAmount = matching(/^(\d{1,6}(\.\d{1,3})?|\d{1,9}m)$/, 'a number of CPUs in quotes, such as "2" or "500m"')
 
 const requirements = listOf(fields({ key: text, operator: text, values: texts }))
 const labelSelector = fields({ matchLabels: textsBy(labelKey), matchExpressions: requirements })
@@ -71,16 +74,43 @@ const spread = fields({
 
 const reference = (kind: GrantKind, more: Readonly<Record<string, Shape>> = {}): Shape =>
   fields({ name: granted(kind), optional: flag, ...more }, ['name'])
-const fieldRef = fields({ fieldPath: text })
-const files = { defaultMode: count, items: listOf(fields({ key: text, path: text, mode: count })) }
+const fieldRef = fields({ apiVersion: added(text), fieldPath: text })
+const resourceFieldRef = added(fields({ containerName: objectName, divisor: quantity, resource: text }, ['resource']))
+const items = listOf(fields({ key: text, path: text, mode: count }))
+const files = { defaultMode: count, items }
+const podFacts = listOf(fields({ path: text, fieldRef, mode: added(count), resourceFieldRef }))
+
+/** A token of the pod's service account. It needs that account's grant, even if the account is `default`. */
+const serviceAccountToken: Shape = (value, path, found) => {
+  fields({ audience: text, expirationSeconds: count, path: text }, ['path'])(value, path, found)
+  found.grants.push({ kind: 'service-accounts', name: found.serviceAccount })
+}
+const projection = fields({
+  configMap: reference('config-maps', { items }),
+  downwardAPI: fields({ items: podFacts }),
+  secret: reference('secrets', { items }),
+  serviceAccountToken,
+})
+const csi = fields(
+  {
+    driver: granted('csi-drivers'),
+    fsType: text,
+    nodePublishSecretRef: fields({ name: granted('secrets') }, ['name']),
+    readOnly: flag,
+    volumeAttributes: textsBy(labelKey),
+  },
+  ['driver'],
+)
 
 const volume = fields(
   {
     name: objectName,
     configMap: reference('config-maps', files),
-    downwardAPI: fields({ items: listOf(fields({ path: text, fieldRef })) }),
+    csi: added(csi),
+    downwardAPI: fields({ defaultMode: added(count), items: podFacts }),
     emptyDir: fields({ medium: text, sizeLimit: quantity }),
     persistentVolumeClaim: fields({ claimName: granted('volume-claims'), readOnly: flag }, ['claimName']),
+    projected: added(fields({ defaultMode: count, sources: listOf(projection) })),
     secret: fields({ secretName: granted('secrets'), optional: flag, ...files }, ['secretName']),
   },
   ['name'],
@@ -89,6 +119,7 @@ const volume = fields(
 const valueFrom = fields({
   configMapKeyRef: reference('config-maps', { key: text }),
   fieldRef,
+  resourceFieldRef,
   secretKeyRef: reference('secrets', { key: text }),
 })
 /**
@@ -119,8 +150,25 @@ const probe = fields({
   terminationGracePeriodSeconds: count,
   timeoutSeconds: count,
 })
-const resources = (amounts: Readonly<Record<string, Shape>>): Shape =>
-  fields({ requests: fields(amounts), limits: fields(amounts) })
+const storage = { 'ephemeral-storage': quantity }
+const amounts = fields({ cpu: quantity, memory: quantity, ...storage })
+
+const only = (safe: boolean | string): Shape => onlyBy(value => value === safe, String(safe))
+const runtimeDefault = added(fields({ type: only('RuntimeDefault') }, ['type']))
+/** The security settings of both pods and containers. No value is less strict than Waiter's own. */
+const security = {
+  appArmorProfile: runtimeDefault,
+  runAsGroup: count,
+  runAsNonRoot: only(true),
+  runAsUser: count,
+  seccompProfile: runtimeDefault,
+}
+/** The one capability that the `restricted` Pod Security Standard lets a container add. */
+const BIND = 'NET_BIND_SERVICE'
+const capabilities = fields({
+  add: onlyBy(value => Array.isArray(value) && value.length <= 1 && value.every(name => name === BIND), BIND),
+  drop: listOf(matching(/^[A-Za-z_]{1,64}$/, 'the name of a capability, or ALL')),
+})
 
 const containerFields = {
   name: objectName,
@@ -130,8 +178,14 @@ const containerFields = {
   envFrom: listOf(fields({ prefix: text, configMapRef: reference('config-maps'), secretRef: reference('secrets') })),
   imagePullPolicy: checked(oneOf(['Always', 'IfNotPresent', 'Never'])),
   lifecycle: fields({ postStart: hook, preStop: hook }),
-  resources: resources({ 'ephemeral-storage': quantity }),
-  securityContext: fields({ readOnlyRootFilesystem: flag, runAsGroup: count, runAsUser: count }),
+  resources: fields({ requests: fields(storage), limits: fields({ cpu: added(cpuAmount), ...storage }) }),
+  securityContext: fields({
+    ...security,
+    allowPrivilegeEscalation: only(false),
+    capabilities: added(capabilities),
+    privileged: only(false),
+    readOnlyRootFilesystem: flag,
+  }),
   volumeMounts: listOf(fields({ name: objectName, mountPath: absolutePath, readOnly: flag, subPath: text })),
   workingDir: absolutePath,
 }
@@ -140,18 +194,18 @@ const otherContainer = fields(
   {
     ...containerFields,
     image: checked(nameText(1024)),
-    livenessProbe: probe,
-    readinessProbe: probe,
-    startupProbe: probe,
+    livenessProbe: added(probe),
+    readinessProbe: added(probe),
+    startupProbe: added(probe),
     ports: listOf(fields({ name: text, containerPort: count, protocol: text })),
-    resources: resources({ cpu: quantity, memory: quantity, 'ephemeral-storage': quantity }),
+    resources: fields({ requests: amounts, limits: amounts }),
     restartPolicy: checked(oneOf(['Always'])),
   },
   ['name', 'image'],
 )
 /**
- * Checks a container of a pod template. The service's own container allows fewer fields, because its image, CPUs,
- * memory and ports come from the service's parameters.
+ * Checks a container of a pod template. The service's own container allows fewer fields, because its image, CPU
+ * request, memory and ports come from the service's parameters.
  */
 const container: Shape = (value, path, found) =>
   (isJsonObject(value) && value.name === APP_CONTAINER ? appContainer : otherContainer)(value, path, found)
@@ -166,7 +220,7 @@ const metadataKey: Shape = (value, path, found) => {
   else labelKey(value, path, found)
 }
 
-/** The fields that a pod template may set. All others are refused, including any that Kubernetes adds later. */
+/** The fields that a pod template may set. All others need an administrator, including any that Kubernetes adds. */
 export const podTemplate: Shape = fields({
   metadata: fields({
     annotations: textsBy(granted('annotations', metadataKey)),
@@ -178,12 +232,19 @@ export const podTemplate: Shape = fields({
     dnsConfig: fields({ nameservers: texts, searches: texts, options: listOf(fields({ name: text, value: text })) }),
     dnsPolicy: checked(oneOf(['ClusterFirst', 'Default', 'None'])),
     hostAliases: listOf(fields({ ip: text, hostnames: texts })),
+    hostUsers: added(flag),
     imagePullSecrets: listOf(fields({ name: granted('secrets') }, ['name'])),
     initContainers: listOf(otherContainer, CONTAINERS_MAX),
     priorityClassName: granted('priority-classes'),
     runtimeClassName: granted('runtime-classes'),
-    securityContext: fields({ fsGroup: count, runAsGroup: count, runAsUser: count }),
+    securityContext: fields({ ...security, fsGroup: count, fsGroupChangePolicy: added(text) }),
     topologySpreadConstraints: listOf(spread),
     volumes: listOf(volume),
   }),
 })
+
+/** Returns the CPU limit of the service's own container, as a valid template writes it. */
+export function cpuLimitOf(template: PodTemplate | undefined): string | undefined {
+  const limit = template?.spec?.containers?.find(({ name }) => name === APP_CONTAINER)?.resources?.limits?.cpu
+  return typeof limit === 'string' ? limit : undefined
+}

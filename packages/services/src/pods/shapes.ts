@@ -8,6 +8,7 @@ export type GrantKind =
   | 'secrets'
   | 'config-maps'
   | 'volume-claims'
+  | 'csi-drivers'
   | 'tolerations'
   | 'priority-classes'
   | 'runtime-classes'
@@ -22,6 +23,12 @@ export interface NeededGrant {
 export interface Inspection {
   readonly problems: string[]
   readonly grants: NeededGrant[]
+  /** The paths of the fields that release 0.2.0 rejects. */
+  readonly newFields: string[]
+  /** The service account as which the pod runs. */
+  readonly serviceAccount: string
+  /** Checks a field that Waiter does not allow by itself. `refusal` is the problem unless an administrator allows it. */
+  inspectExtra(value: unknown, path: string, refusal: string): void
 }
 
 /**
@@ -29,16 +36,6 @@ export interface Inspection {
  * that need an administrator's grant, so that the two checks cannot disagree about which fields exist.
  */
 export type Shape = (value: unknown, path: string, found: Inspection) => void
-
-const PROBLEMS_SHOWN_MAX = 10
-
-export function toCheck(shape: Shape): ValueCheck {
-  return (value, name) => {
-    const found: Inspection = { problems: [], grants: [] }
-    shape(value, name, found)
-    return found.problems.length === 0 ? undefined : found.problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n')
-  }
-}
 
 export function checked(check: ValueCheck): Shape {
   return (value, path, { problems }) => {
@@ -75,6 +72,21 @@ export function granted(kind: GrantKind, shape: Shape = objectName): Shape {
   }
 }
 
+/** Marks a field that release 0.2.0 rejects, so that no token gets it before all hosts are upgraded. */
+export function added(shape: Shape): Shape {
+  return (value, path, found) => {
+    shape(value, path, found)
+    found.newFields.push(path)
+  }
+}
+
+/** Accepts the given values. Others are accepted only if an administrator has allowed the field. */
+export function onlyBy(safe: (value: unknown) => boolean, phrase: string): Shape {
+  return added((value, path, found) => {
+    if (!safe(value)) found.inspectExtra(value, path, `${path} is not allowed. Allowed here: ${phrase}.`)
+  })
+}
+
 export function listOf(item: Shape, itemsMax: number = ENTRIES_MAX): Shape {
   return (value, path, found) => {
     if (!Array.isArray(value)) found.problems.push(`${path} must be a list.`)
@@ -107,10 +119,10 @@ export function fields(allowed: Readonly<Record<string, Shape>>, required: reado
     for (const name of required) if (!Object.hasOwn(value, name)) found.problems.push(`${path}.${name} is required.`)
     for (const [name, one] of Object.entries(value)) {
       if (Object.hasOwn(allowed, name)) allowed[name]?.(one, `${path}.${name}`, found)
-      else
-        found.problems.push(
-          `${path}.${listed([name])} is not allowed. Allowed here: ${Object.keys(allowed).join(', ')}.`,
-        )
+      else {
+        const field = `${path}.${listed([name])}`
+        found.inspectExtra(one, field, `${field} is not allowed. Allowed here: ${Object.keys(allowed).join(', ')}.`)
+      }
     }
   }
 }

@@ -5,6 +5,7 @@ import {
   envOwnersOf,
   type GrantKind,
   inspectPodParameters,
+  type PodFieldsConfig,
   type ServiceDefinition,
   type ServicesConfig,
 } from '@waiter/services'
@@ -42,7 +43,10 @@ export function namespaceOf(effective: EffectiveDescription, policy: AccessPolic
 }
 
 /** Returns the reason why a service may not run, or undefined if it may. */
-export function findDenial(effective: EffectiveDescription, policy: AccessPolicy): string | undefined {
+export function findDenial(
+  effective: EffectiveDescription,
+  policy: AccessPolicy & PodFieldsConfig,
+): string | undefined {
   const user = effective['run-as-user']
   const namespace = namespaceOf(effective, policy)
   if (!DNS_LABEL.test(namespace))
@@ -55,7 +59,7 @@ export function findDenial(effective: EffectiveDescription, policy: AccessPolicy
     if (envOwnersOf(effective).length > 0)
       return `This service has the env of another user's token, so it cannot run in namespace ${namespace}. Use the token unchanged, or create your own.`
   }
-  const { problems, grants } = inspectPodParameters(effective)
+  const { problems, grants } = inspectPodParameters(effective, policy)
   if (problems.length > 0) return problems[0]
   const own = grants.find(({ kind, name }) => kind === 'secrets' && isOwnSecretName(name))
   if (own !== undefined) return `The Secret ${own.name} holds the secrets of a token. No pod parameter may name it.`

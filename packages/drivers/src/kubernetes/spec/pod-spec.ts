@@ -3,6 +3,7 @@ import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import {
   APP_CONTAINER,
   type EffectiveDescription,
+  type PodFieldsConfig,
   type ServiceDefinition,
   type TemplateContainer,
 } from '@waiter/services'
@@ -28,7 +29,7 @@ const GPU = 'nvidia.com/gpu'
 /** Marks a variable's value as the name of a key in the token's Secret. No real value contains this character. */
 const FROM_SECRET = '\0'
 
-export interface PodSpecOptions {
+export interface PodSpecOptions extends PodFieldsConfig {
   /** The image for services that name none. If undefined, such services are rejected. */
   readonly defaultImage: string | undefined
   /** If absent, services with a release are rejected. */
@@ -62,9 +63,11 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const data = renderDataSources(effective)
   const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
   const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
-  const { release, mem } = effective
+  const { release } = effective
   const download =
-    release && options.releases && createDownloadContainer({ release, mem }, options.releases, requestsOf(effective))
+    release &&
+    options.releases &&
+    createDownloadContainer({ ...effective, release }, options.releases, requestsOf(effective))
   // The download comes first, so that the user's init containers can mount the release.
   const init = [...(download ? [download] : []), ...(initContainers ?? []).map(createOther)]
   const gpuTolerations = effective.gpus ? [{ key: GPU, operator: 'Exists', effect: 'NoSchedule' }] : []
@@ -154,11 +157,13 @@ function createOtherContainer(
 }
 
 /**
- * Sets a container's security context. Unless `requiresNonRoot` is set, it drops only NET_RAW, because images that
- * start as root, such as nginx, need the default capabilities to change their user.
+ * Sets a container's security context. Unless `requiresNonRoot` is set, it drops only NET_RAW and what the template
+ * drops, because images that start as root, such as nginx, need the default capabilities to change their user.
  */
 function restrict(container: TemplateContainer, { requiresNonRoot }: PodSpecOptions): object {
-  const capabilities = { drop: [requiresNonRoot ? 'ALL' : 'NET_RAW'] }
+  const asked = container.securityContext?.capabilities
+  const drop = [...new Set([...(asked?.drop ?? []), requiresNonRoot ? 'ALL' : 'NET_RAW'])]
+  const capabilities = { ...asked, drop }
   return {
     ...container,
     securityContext: { ...container.securityContext, allowPrivilegeEscalation: false, capabilities },

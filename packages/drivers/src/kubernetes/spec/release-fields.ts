@@ -1,5 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
-import type { EffectiveDescription } from '@waiter/services'
+import { cpuLimitOf, type EffectiveDescription } from '@waiter/services'
 import { assertDownloadable, downloadUrlOf, type ReleaseSource } from '../../release-download.ts'
 import { type AccessPolicy, namespaceOf } from './access.ts'
 import { DOWNLOAD_SCRIPT } from './download-script.ts'
@@ -43,9 +43,14 @@ export function assertPodRelease(
  * Creates the init container that downloads and unpacks a release. It meets the `restricted` Pod Security Standard.
  *
  * @param requests those of the service's container. Equal requests leave the pod's size unchanged, and satisfy a quota.
+ *   For the same reason it gets that container's CPU limit.
  */
 export function createDownloadContainer(
-  { release, mem }: Pick<EffectiveDescription, 'mem'> & { readonly release: string },
+  {
+    release,
+    mem,
+    'pod-template': template,
+  }: Pick<EffectiveDescription, 'mem' | 'pod-template'> & { readonly release: string },
   source: PodReleaseSource,
   requests: { readonly cpu: string; readonly memory: string },
 ): object {
@@ -59,7 +64,10 @@ export function createDownloadContainer(
       { name: 'WAITER_RELEASE_URL', value: downloadUrlOf(release, source) },
     ],
     volumeMounts: [RELEASE_MOUNT],
-    resources: { requests, limits: { memory: `${Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))}Mi` } },
+    resources: {
+      requests,
+      limits: { cpu: cpuLimitOf(template), memory: `${Math.max(DOWNLOAD_MEM_MB_MIN, Math.ceil(mem))}Mi` },
+    },
     securityContext: {
       runAsNonRoot: true,
       runAsUser: DOWNLOAD_UID,

@@ -1,6 +1,7 @@
 import type { StartError } from '@waiter/schedulers'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
+import { adviseOnLimits } from './limit-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 
@@ -94,7 +95,7 @@ export function isLackOfRoom(trouble: Trouble | null): boolean {
 }
 
 export function toStartError({ code, message }: Trouble): StartError | null {
-  return code === null ? null : { code, message, advice: ADVICE[code] }
+  return code === null ? null : { code, message, advice: adviseOnLimits(message) ?? ADVICE[code] }
 }
 
 function findWaiting(containers: readonly ContainerStatus[] = []) {
