@@ -41,9 +41,10 @@ export function listDefaultTests() {
   return [...files.filter(file => !WHOLE_SYSTEM_TESTS.includes(file)), ...BASIC_END_TO_END]
 }
 
-/** Lists the files of `npm run test:e2e`. */
+/** Lists the files of `npm run test:e2e`. Those in `test/cluster` need the cluster of `npm run test:cluster`. */
 export function listEndToEndTests() {
-  return [...WHOLE_SYSTEM_TESTS, ...findTests('test').filter(file => !BASIC_END_TO_END.includes(file))]
+  const isElsewhere = file => BASIC_END_TO_END.includes(file) || file.startsWith('test/cluster/')
+  return [...WHOLE_SYSTEM_TESTS, ...findTests('test').filter(file => !isElsewhere(file))]
 }
 
 /** Returns the file itself, or the test files below a folder, as paths from the root. */

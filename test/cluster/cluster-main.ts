@@ -1,0 +1,36 @@
+// `npm run cluster`; README.md describes it.
+import { once } from 'node:events'
+import { parseArgs } from 'node:util'
+import { STACKS, type Stack } from './layout.ts'
+import { enterCluster, startCluster, stopCluster } from './namespaces/cluster-process.ts'
+import { findObstacle } from './requirements.ts'
+
+const USAGE = 'Usage: start [--stack ipv4|ipv6|dual] | enter [COMMAND...] | stop. CLUSTER=NAME chooses one of several.'
+
+const name = process.env['CLUSTER'] ?? 'dev'
+const [action, ...args] = process.argv.slice(2)
+try {
+  if (!/^[\w-]+$/.test(name)) throw new Error(USAGE)
+  if (action === 'start') await start()
+  else if (action === 'enter') await enter(args.length > 0 ? args : ['bash'])
+  else if (action === 'stop') stopCluster(name)
+  else throw new Error(USAGE)
+} catch (error) {
+  console.error((error as Error).message)
+  process.exitCode = 1
+}
+
+async function start(): Promise<void> {
+  const { stack } = parseArgs({ args, options: { stack: { type: 'string', default: 'ipv4' } } }).values
+  if (!Object.hasOwn(STACKS, stack)) throw new Error(USAGE)
+  const obstacle = findObstacle()
+  if (obstacle !== undefined) throw new Error(`The cluster cannot start: ${obstacle}.`)
+  await using cluster = await startCluster(name, stack as Stack)
+  console.log('The cluster is ready. Use `npm run cluster -- enter` in another terminal. Ctrl-C ends it.')
+  await cluster.ended
+}
+
+async function enter(command: readonly string[]): Promise<void> {
+  const [code] = await once(enterCluster(name, command), 'exit')
+  process.exitCode = code ?? 1
+}

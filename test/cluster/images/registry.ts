@@ -1,0 +1,93 @@
+// Writes images to the cluster's registry. Layers are not compressed, because that costs more than sending them.
+import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { assertInsideCluster, REGISTRY } from '../layout.ts'
+
+const OCI = 'application/vnd.oci.image'
+const MANIFEST = `${OCI}.manifest.v1+json`
+
+interface Descriptor {
+  readonly mediaType: string
+  readonly digest: string
+  readonly size: number
+}
+
+interface Manifest {
+  readonly config: Descriptor
+  readonly layers: readonly Descriptor[]
+}
+
+export interface ImageContent {
+  /** An image of the registry to begin with. */
+  readonly from?: string
+  /** Tar archives. */
+  readonly layers?: readonly Buffer[]
+  /** Fields of the OCI configuration, such as `Entrypoint`, `Cmd` and `User`. `Env` adds to the variables. */
+  readonly config?: { readonly Env?: readonly string[]; readonly [field: string]: unknown }
+}
+
+/**
+ * Creates an image such as `registry.test/shop:latest`, or moves its tag.
+ *
+ * @returns its digest
+ */
+export async function pushImage(image: string, { from, layers = [], config = {} }: ImageContent): Promise<string> {
+  const { repository, tag } = parseName(image)
+  const base = from === undefined ? undefined : await borrowImage(from, repository)
+  const all = [...(base?.layers ?? [])]
+  for (const layer of layers) all.push(await pushBlob(repository, `${OCI}.layer.v1.tar`, layer))
+  const description = {
+    os: 'linux',
+    architecture: process.arch === 'x64' ? 'amd64' : process.arch,
+    config: { ...base?.config, ...config, Env: [...(base?.config.Env ?? []), ...(config.Env ?? [])] },
+    rootfs: { type: 'layers', diff_ids: all.map(layer => layer.digest) },
+  }
+  const descriptor = await pushBlob(repository, `${OCI}.config.v1+json`, Buffer.from(JSON.stringify(description)))
+  const body = JSON.stringify({ schemaVersion: 2, mediaType: MANIFEST, config: descriptor, layers: all })
+  await call(`/v2/${repository}/manifests/${tag}`, { method: 'PUT', headers: { 'content-type': MANIFEST }, body })
+  return digestOf(body)
+}
+
+/** Pushes the image in a folder that `buildah push --disable-compression IMAGE oci:FOLDER` has written. */
+export async function pushFolder(image: string, folder: string): Promise<string> {
+  const read = ({ digest }: Descriptor) => readFile(`${folder}/blobs/${digest.replace(':', '/')}`)
+  const index = JSON.parse(await readFile(`${folder}/index.json`, 'utf8'))
+  const manifest: Manifest = JSON.parse(String(await read(index.manifests[0])))
+  const { config } = JSON.parse(String(await read(manifest.config)))
+  return pushImage(image, { layers: await Promise.all(manifest.layers.map(read)), config })
+}
+
+/** Reads an image, and makes its layers available in another repository. */
+async function borrowImage(image: string, target: string) {
+  const { repository, tag } = parseName(image)
+  const response = await call(`/v2/${repository}/manifests/${tag}`, { headers: { accept: MANIFEST } })
+  const { config, layers } = (await response.json()) as Manifest
+  for (const { digest } of layers)
+    await call(`/v2/${target}/blobs/uploads/?mount=${digest}&from=${repository}`, { method: 'POST' })
+  const description = await (await call(`/v2/${repository}/blobs/${config.digest}`)).json()
+  return { layers, config: (description as Required<ImageContent>).config }
+}
+
+async function pushBlob(repository: string, mediaType: string, body: Buffer): Promise<Descriptor> {
+  const digest = digestOf(body)
+  const upload = await call(`/v2/${repository}/blobs/uploads/`, { method: 'POST' })
+  await call(`${upload.headers.get('location')}&digest=${digest}`, { method: 'PUT', body })
+  return { mediaType, digest, size: body.length }
+}
+
+async function call(path: string, request: RequestInit = {}): Promise<Response> {
+  assertInsideCluster()
+  const response = await fetch(new URL(path, 'http://127.0.0.1'), { ...request, signal: AbortSignal.timeout(120_000) })
+  if (!response.ok) throw new Error(`The registry answered ${response.status} to ${path}: ${await response.text()}`)
+  return response
+}
+
+function parseName(image: string): { repository: string; tag: string } {
+  const [, registry, repository, tag] = /^([^/]+)\/(.+):(.+)$/.exec(image) ?? []
+  if (registry !== REGISTRY || !repository || !tag) throw new Error(`${image} is not of the form ${REGISTRY}/NAME:TAG.`)
+  return { repository, tag }
+}
+
+function digestOf(content: Buffer | string): string {
+  return `sha256:${createHash('sha256').update(content).digest('hex')}`
+}
