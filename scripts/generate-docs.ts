@@ -1,12 +1,13 @@
 /**
- * `npm run gen:docs`: writes the reference pages from the code. With `--check` (part of `npm run check:static -- generated`): fails when one is
- * stale.
+ * `npm run gen:docs`: writes the reference pages and the definition of the Kubernetes objects from the code. With `--check`
+ * (part of `npm run check:static -- generated`): fails when one is stale.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { renderConfiguration } from './docs/configuration.ts'
 import { renderErrors } from './docs/errors.ts'
 import { renderLimits } from './docs/limits-page.ts'
 import { renderMetrics } from './docs/metrics.ts'
+import { renderObjectDefinition } from './docs/object-definition.ts'
 import { renderParameters } from './docs/parameters.ts'
 import { withPermissions } from './docs/permissions.ts'
 
@@ -17,6 +18,7 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/metrics.md': renderMetrics,
   'docs/reference/parameters.md': renderParameters,
   'docs/operations/security.md': withPermissions,
+  'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
 }
 
 const isCheck = process.argv.includes('--check')

@@ -13,6 +13,7 @@
  * - `access/`: permissions, logins, consents and CORS.
  * - `rollout/`: the rollout record of a token, and its state machine (`next-rollout`).
  * - `versions/`: which version of a token serves, and when one is bad or stale.
+ * - `objects/`: tokens as Kubernetes objects (`plan-object`, then `object-status`).
  * - `values/`: JSON, times, patterns and checks of single values.
  *
  * The rules are numbered in SPEC.md.
@@ -147,6 +148,21 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
+export {
+  describeObject,
+  namespaceOfUser,
+  namespaceUser,
+  OBJECT_API_VERSION,
+  OBJECT_GROUP,
+  OBJECT_KIND,
+  OBJECT_NAME,
+  OBJECT_PLURAL,
+  OBJECT_VERSION,
+  type ObjectName,
+  objectNameOf,
+  objectTokenName,
+} from './objects/object-names.ts'
+export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
 export {
   type DataSource,
@@ -279,7 +295,7 @@ export {
   type TokenListingEntry,
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
-export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
+export { computeTokenMetadata, type EffectiveTokenMetadata, USER_METADATA } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
   chooseTokenName,

@@ -47,6 +47,11 @@ const kubernetes = section('Instances as pods.', {
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'extra-pod-fields': extraPodFields,
+  'object-namespaces': z
+    .array(kubernetesName)
+    .max(1_000)
+    .default([])
+    .describe('The namespaces whose [`WaiterToken` objects](../guides/kubernetes-objects.md) become tokens.'),
   'capacity-wait-secs': z
     .int()
     .min(0)

@@ -145,6 +145,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,
+    objectNamespaces: kubernetes['object-namespaces'],
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({

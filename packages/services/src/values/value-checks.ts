@@ -2,64 +2,85 @@
  * Validates one value. Returns undefined if it is valid, or else a message for the user with one sentence per line.
  * `name` is the value's name in that message.
  */
-export type ValueCheck = (value: unknown, name: string) => string | undefined
+export interface ValueCheck {
+  (value: unknown, name: string): string | undefined
+  /** A JSON Schema that accepts at least the valid values. The definition of the Kubernetes objects is built from it. */
+  readonly schema?: ValueSchema
+}
+
+export interface ValueSchema {
+  readonly type: 'boolean' | 'integer' | 'number' | 'string'
+  readonly enum?: readonly string[]
+  readonly minimum?: number
+  readonly maximum?: number
+  readonly maxLength?: number
+}
+
+function withSchema(schema: ValueSchema, check: ValueCheck): ValueCheck {
+  return Object.assign(check, { schema })
+}
 
 /** The length limit for every string in a description. A constraint gives `cmd` a smaller limit. */
 export const DESCRIPTION_STRING_CHARS_MAX = 16_384
 
 /** A string that is not blank, has no NUL and is well-formed Unicode. */
 export function nonBlankText(charsMax: number = DESCRIPTION_STRING_CHARS_MAX): ValueCheck {
-  return (value, name) => {
+  return withSchema({ type: 'string', maxLength: charsMax }, (value, name) => {
     if (typeof value !== 'string' || value.trim() === '') return `${name} must be a non-empty string.`
     if (value.length > charsMax) return `${name} must be at most ${charsMax} characters.`
     if (value.includes('\0')) return `${name} must not contain a NUL character.`
     return value.isWellFormed() ? undefined : `${name} must be well-formed Unicode.`
-  }
+  })
 }
 
 /** Accepts a short name without control characters, because it is used in headers and environment variables. */
 export function nameText(charsMax: number): ValueCheck {
   const checkText = nonBlankText(charsMax)
-  return (value, name) => {
+  return withSchema({ type: 'string', maxLength: charsMax }, (value, name) => {
     const problem = checkText(value, name)
     if (problem !== undefined) return problem
     return /[\u0000-\u001f\u007f]/.test(String(value)) ? `${name} must not contain control characters.` : undefined
-  }
+  })
 }
 
 /** Accepts one of the given strings. */
 export function oneOf(choices: readonly string[]): ValueCheck {
-  return (value, name) =>
-    choices.some(choice => choice === value) ? undefined : `${name} must be one of ${choices.join(', ')}.`
+  return withSchema({ type: 'string', enum: choices }, (value, name) =>
+    choices.some(choice => choice === value) ? undefined : `${name} must be one of ${choices.join(', ')}.`,
+  )
 }
 
 /** Like {@link oneOf}, but also accepts null, which means "not set". */
 export function oneOfOrNull(choices: readonly string[]): ValueCheck {
-  return (value, name) =>
+  return withSchema({ type: 'string', enum: choices }, (value, name) =>
     value === null || choices.some(choice => choice === value)
       ? undefined
-      : `${name} must be one of ${choices.join(', ')}, or null.`
+      : `${name} must be one of ${choices.join(', ')}, or null.`,
+  )
 }
 
 /** A whole number from `min` to `max`, both included. */
 export function integerBetween(min: number, max: number): ValueCheck {
-  return (value, name) =>
+  return withSchema({ type: 'integer', minimum: min, maximum: max }, (value, name) =>
     Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max
       ? undefined
-      : `${name} must be an integer between ${min} and ${max} (inclusive).`
+      : `${name} must be an integer between ${min} and ${max} (inclusive).`,
+  )
 }
 
 /** Accepts a safe integer that is at least `min`. */
 export function integerFrom(min: 0 | 1): ValueCheck {
   const kind = min === 0 ? 'non-negative' : 'positive'
-  return (value, name) =>
-    Number.isSafeInteger(value) && Number(value) >= min ? undefined : `${name} must be a ${kind} integer.`
+  return withSchema({ type: 'integer', minimum: min }, (value, name) =>
+    Number.isSafeInteger(value) && Number(value) >= min ? undefined : `${name} must be a ${kind} integer.`,
+  )
 }
 
 /** A finite number for which `holds` is true; `phrase` ends the sentence "… must be". */
 export function numberWhere(holds: (value: number) => boolean, phrase: string): ValueCheck {
-  return (value, name) =>
-    typeof value === 'number' && Number.isFinite(value) && holds(value) ? undefined : `${name} must be ${phrase}.`
+  return withSchema({ type: 'number' }, (value, name) =>
+    typeof value === 'number' && Number.isFinite(value) && holds(value) ? undefined : `${name} must be ${phrase}.`,
+  )
 }
 
 /** A number from `min` to `max`, both included. */
@@ -68,5 +89,6 @@ export function numberBetween(min: number, max: number): ValueCheck {
 }
 
 /** Accepts only true or false. */
-export const booleanValue: ValueCheck = (value, name) =>
-  typeof value === 'boolean' ? undefined : `${name} must be true or false.`
+export const booleanValue: ValueCheck = withSchema({ type: 'boolean' }, (value, name) =>
+  typeof value === 'boolean' ? undefined : `${name} must be true or false.`,
+)
