@@ -1,7 +1,7 @@
 import type { InstanceId } from '@waiter/base'
 import { DEPLOYMENT_MESSAGES, type ServiceDefinition } from '@waiter/services'
 import { explainStart, type StartCause } from './explain-start.ts'
-import { hasExited, type InstanceFacts, isOverMemory } from './instance-facts.ts'
+import { hasExited, type InstanceFacts, isEndedByPlatform, isOverMemory, signalOf } from './instance-facts.ts'
 import { stderrLinesOf, stdoutLinesOf } from './last-output.ts'
 
 /** The deployment error codes, in the order in which they are tested. They are also keys of the `messages` setting. */
@@ -113,11 +113,31 @@ function findError(input: DecideDeploymentErrorInput, newest: InstanceFacts | un
   const { failed, unhealthy, definition } = input
   const cause = newest && explainStart(newest, definition)
   const code = isEvidenceEnough(input, cause) ? classify(failed) : undefined
-  if (code !== undefined) return { code, ...textsOf(code), ...(cause && { cause, advice: cause.advice }) }
+  if (code !== undefined && newest !== undefined) return describeError(code, newest, cause)
   const [first] = unhealthy
   if (first?.healthCheckStatus !== 401) return undefined
   const last = 'health-check-requires-authentication'
   return { code: last, ...textsOf(last), cause: explainStart(first, definition) }
+}
+
+function describeError(code: DeploymentErrorCode, newest: InstanceFacts, cause: StartCause | undefined): Finding {
+  if (code === 'cannot-connect' && isEndedByPlatform(newest)) return describeLaunchFailure(newest)
+  const { message, advice } = textsOf(code)
+  // The message for an exit code stays as it is, because programs compare it.
+  const signal = code === 'bad-startup-command' && newest.exitCode === null ? signalOf(newest) : undefined
+  return { code, message: signal ? `${message} (${signal})` : message, advice: cause?.advice ?? advice, cause }
+}
+
+/** An instance that the platform ended had no chance to listen, so advice about ports would mislead. */
+function describeLaunchFailure({ message }: InstanceFacts): Finding {
+  const advice = 'Read what the instance wrote, and the logs of its platform.'
+  const text = `${message?.replace(/\.$/, '')}.`
+  return {
+    code: 'launch-failed',
+    message: 'The instance ended before it was healthy',
+    advice,
+    cause: { text, advice, isCertain: false },
+  }
 }
 
 /** Requires two failures, or one failure whose cause would make every other start fail too. */
@@ -146,6 +166,7 @@ function classify(failed: readonly InstanceFacts[]): DeploymentErrorCode | undef
   const exitCode = failed[0]?.exitCode ?? null
   if (failed.every(isOverMemory)) return 'not-enough-memory'
   if (failed.every(instance => hasExited(instance) && instance.exitCode === exitCode)) return 'bad-startup-command'
+  if (failed.every(instance => signalOf(instance) !== undefined)) return 'bad-startup-command'
   if (all('ssl-exception')) return 'tls-error'
   if (none('has-connected')) return 'cannot-connect'
   if (none('has-responded')) return all('timeout-exception') ? 'health-check-timed-out' : 'bad-socket'

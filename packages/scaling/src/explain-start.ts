@@ -1,5 +1,5 @@
 import { computeHealthCheckTarget, type HealthCheckFinding, type ServiceDefinition } from '@waiter/services'
-import { hasExited, type InstanceFacts, isOverMemory } from './instance-facts.ts'
+import { hasExited, type InstanceFacts, isOverMemory, signalOf } from './instance-facts.ts'
 
 /** A command that exits within this time has failed immediately, without waiting for a dependency. */
 const AT_ONCE_MS = 1_000
@@ -14,18 +14,8 @@ const CLIENT_ERROR = 400
 const SERVER_ERROR = 500
 const UNAUTHORIZED = 401
 
-/** A shell reports a command that was killed by a signal as this number plus the signal number. */
-const SIGNAL_CODE_BASE = 128
-/** The signals that indicate a crash or a forced kill, by number. */
-const SIGNALS: Readonly<Record<number, string>> = {
-  4: 'SIGILL',
-  6: 'SIGABRT',
-  7: 'SIGBUS',
-  8: 'SIGFPE',
-  9: 'SIGKILL',
-  11: 'SIGSEGV',
-}
-const KILLED = /^Killed by signal (SIG[A-Z0-9]{2,9})$/
+/** The signals with which a program ends itself, or the kernel ends a faulty program. */
+const CRASH_SIGNAL = /^SIG(?:ILL|TRAP|ABRT|BUS|FPE|SEGV|SYS)$/
 
 const PORT_TAKEN = /EADDRINUSE|address (?:is )?already in use/i
 /** Matches transient startup errors, which suggest that a dependency was not ready yet. */
@@ -72,20 +62,19 @@ export function explainMemory(instance: InstanceFacts, { effective }: ServiceDef
 
 /** Explains a program that crashed or was killed by a signal, even if a shell reports the signal as an exit code. */
 function explainSignal(instance: InstanceFacts): StartCause | undefined {
-  const signal = KILLED.exec(instance.message ?? '')?.[1] ?? signalOfCode(instance)
+  const signal = signalOf(instance)
   if (signal === undefined) return undefined
   return {
     text: `The command was killed by signal ${signal}${durationOf(instance)}.`,
-    advice:
-      signal === 'SIGKILL'
-        ? 'If nobody did that, the machine was out of memory: see its kernel log (dmesg).'
-        : 'The program crashed: read what it wrote, or run cmd by hand.',
+    advice: adviceOnSignal(signal),
     isCertain: false,
   }
 }
 
-function signalOfCode(instance: InstanceFacts): string | undefined {
-  return hasExited(instance) ? SIGNALS[(instance.exitCode ?? 0) - SIGNAL_CODE_BASE] : undefined
+function adviceOnSignal(signal: string): string {
+  if (signal === 'SIGKILL') return 'If nobody sent SIGKILL, the machine was out of memory: see its kernel log (dmesg).'
+  if (CRASH_SIGNAL.test(signal)) return `With ${signal}, the program crashed: read what it wrote, or run cmd by hand.`
+  return `Waiter did not send ${signal}. Read what the program wrote, and look for another sender or a limit (ulimit).`
 }
 
 /** The advice for a command that exited, by where its files come from. */

@@ -1,6 +1,27 @@
 import type { InstanceId } from '@waiter/base'
 import type { StartFindings } from '@waiter/services'
 
+/** A shell or a container runtime reports a command that was killed by a signal as this number plus the signal's. */
+const SIGNAL_CODE_BASE = 128
+/**
+ * The signals that an exit code stands for, by number. SIGHUP, SIGINT and SIGTERM are missing, because many programs
+ * catch them and then choose such a code themselves.
+ */
+const SIGNALS: Readonly<Record<number, string>> = {
+  4: 'SIGILL',
+  5: 'SIGTRAP',
+  6: 'SIGABRT',
+  7: 'SIGBUS',
+  8: 'SIGFPE',
+  9: 'SIGKILL',
+  11: 'SIGSEGV',
+  24: 'SIGXCPU',
+  25: 'SIGXFSZ',
+  31: 'SIGSYS',
+}
+/** The message with which every driver reports a signal that it knows by name. */
+const KILLED = /^Killed by signal (SIG[A-Z0-9]{2,9})(?:$|\.)/
+
 /** The part of a scheduler's instance record that the rules about failed starts read. */
 export interface InstanceFacts {
   readonly instanceId: InstanceId
@@ -25,4 +46,17 @@ export function isOverMemory({ flags, findings }: InstanceFacts): boolean {
 /** Returns true if the instance exited by itself. An instance that Waiter stopped can have an exit code, too. */
 export function hasExited(instance: InstanceFacts): boolean {
   return instance.exitCode !== null && !instance.flags.includes('never-passed-health-checks') && !isOverMemory(instance)
+}
+
+/** Returns the name of the signal that ended the instance, unless Waiter sent it. */
+export function signalOf(instance: InstanceFacts): string | undefined {
+  if (hasExited(instance)) return SIGNALS[(instance.exitCode ?? 0) - SIGNAL_CODE_BASE]
+  return KILLED.exec(instance.message ?? '')?.[1]
+}
+
+/** Returns true if the platform has said why the instance ended, and neither its command nor a health check did it. */
+export function isEndedByPlatform(instance: InstanceFacts): boolean {
+  const { exitCode, message, flags } = instance
+  if (exitCode !== null || message === null || flags.includes('never-passed-health-checks')) return false
+  return !isOverMemory(instance) && signalOf(instance) === undefined
 }

@@ -1,7 +1,7 @@
 import type { ServiceDefinition } from '@waiter/services'
 import { newestOf } from './deployment-error.ts'
 import { explainMemory, explainStart } from './explain-start.ts'
-import type { InstanceFacts } from './instance-facts.ts'
+import { type InstanceFacts, signalOf } from './instance-facts.ts'
 import { tellingLineOf } from './last-output.ts'
 
 /** Progress is reported only for starts that take longer than this. Most services start faster. */
@@ -82,9 +82,14 @@ export function describeRecentFailure({ definition, failed, nowMs }: DescribeRec
   const memory = explainMemory(failure, definition)
   const text =
     memory === undefined
-      ? join(`An instance has failed: ${failure.message ?? 'it is gone'}.`, adviceOnSilence(failure))
+      ? join(`An instance has failed: ${describeEnd(failure)}.`, adviceOnSilence(failure))
       : join(memory.text.replace(/^It/, 'An instance'), memory.advice)
   return { ...NO_NEWS, text, untilMs }
+}
+
+function describeEnd(failure: InstanceFacts): string {
+  const signal = failure.exitCode === null ? undefined : signalOf(failure)
+  return `${failure.message ?? 'it is gone'}${signal === undefined ? '' : ` (${signal})`}`
 }
 
 /** Advice for an instance that was stopped because its health checks timed out. */

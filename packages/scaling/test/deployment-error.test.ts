@@ -41,6 +41,24 @@ for (const [sentence, failed, code, message] of [
     'Invalid startup command',
   ],
   [
+    'D2 all by signals',
+    [facts([], { exitCode: 134 }), facts(['has-connected'], { message: 'Killed by signal SIGSEGV' })],
+    'bad-startup-command',
+    'Invalid startup command (SIGSEGV)',
+  ],
+  [
+    'D2 a signal as an exit code keeps the plain message',
+    [facts([], { exitCode: 139 }), facts([], { exitCode: 139 })],
+    'bad-startup-command',
+    'Invalid startup command',
+  ],
+  [
+    'D4 the platform has ended them',
+    [facts([], { message: 'Mesos reports TASK_GONE' }), facts([], { message: 'Mesos reports TASK_DROPPED' })],
+    'launch-failed',
+    'The instance ended before it was healthy',
+  ],
+  [
     'D3 all with TLS trouble',
     [facts(['ssl-exception']), facts(['ssl-exception'])],
     'tls-error',

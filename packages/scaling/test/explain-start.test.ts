@@ -130,6 +130,13 @@ const ROWS: readonly Row[] = [
     isCertain: false,
   },
   {
+    story: 'is terminated by somebody else',
+    instance: { message: 'Killed by signal SIGTERM' },
+    text: 'The command was killed by signal SIGTERM.',
+    advice: /Waiter did not send SIGTERM/,
+    isCertain: false,
+  },
+  {
     story: 'is killed by somebody else',
     instance: { message: 'Killed by signal SIGKILL' },
     text: 'The command was killed by signal SIGKILL.',
