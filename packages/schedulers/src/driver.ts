@@ -1,6 +1,9 @@
 /** Building blocks for platform drivers: health checks, instance tables, back-off and output. */
+
+export { waitAtMost } from './clock.ts'
 export { keepNewestEnded } from './ended-records.ts'
 export { fencedError } from './errors.ts'
+export { FailedPlaces } from './failed-places.ts'
 export { HealthJudge } from './health/health-judge.ts'
 export { HealthMonitor, type HealthReport } from './health/health-monitor.ts'
 export { isResting, noteServiceUse, REST_AFTER_MS } from './health/resting.ts'
@@ -20,4 +23,3 @@ export { computeRetryDelayMs } from './platform/retry-delay.ts'
 export { computeBackoffMs, SUCCESS_HEALTHY_MS } from './restart-backoff.ts'
 export { LOG_PIECE_BYTES_MAX, type PlatformOutage } from './scheduler.ts'
 export { computeStopGraceMs } from './stop-grace.ts'
-export { waitAtMost } from './clock.ts'

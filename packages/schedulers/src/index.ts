@@ -7,6 +7,8 @@
  * `fleet/` spreads instances over hosts, and `composite/` over platforms. The platforms are in `@waiter/drivers`, and the test
  * suite that each must pass is `@waiter/testkit/scheduler-contract`.
  */
+
+export { schedulerClock } from './clock.ts'
 export { dataUnavailable, schedulerError } from './errors.ts'
 export { EventHub } from './event-hub.ts'
 export type { HostCapacity } from './fleet/choose-hosts.ts'
@@ -16,6 +18,7 @@ export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact
 export type { FleetHost, HostReport } from './fleet/host-follower.ts'
 export type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from './output/output.ts'
 export type {
+  FailedPlace,
   Fence,
   HostScheduler,
   InstanceFlag,
@@ -37,4 +40,3 @@ export type {
   StartError,
 } from './scheduler.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'
-export { schedulerClock } from './clock.ts'

@@ -73,6 +73,11 @@ export interface Scheduler {
    * scheduler that runs `single-instance` services on several hosts must have this method.
    */
   findSilentHosts?(matches: (definition: ServiceDefinition) => boolean): readonly SilentHost[]
+  /**
+   * Lists the places at which the service has lately failed to start, oldest failure first. Absent if the platform
+   * chooses the places itself.
+   */
+  listFailedPlaces?(id: ServiceId): readonly FailedPlace[]
   /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */
   outage?(): PlatformOutage | null
   /**
@@ -87,6 +92,8 @@ export interface Scheduler {
    * Reads the output of all instances of some services, even deleted ones. If absent, callers use `readLog` instead.
    */
   readOutput?(query: OutputQuery): Promise<readonly OutputAnswer[]>
+  /** Removes the lines that the platform itself writes to an instance's stderr. `text` consists of whole lines. */
+  removePlatformLines?(text: string): string
 }
 
 /**
@@ -122,6 +129,20 @@ export interface SilentHost {
   readonly contact: 'up' | 'lost' | 'given-up'
   /** Whether the host may run instances of the services in question. `unknown` if this leader has never reached it. */
   readonly instances: 'none' | 'some' | 'unknown'
+}
+
+/** A host or a platform's machine at which a service has failed to start. */
+export interface FailedPlace {
+  /** What users call it, such as `agent mesos-7.example.com`. */
+  readonly place: string
+  /** The cause of the last failure. */
+  readonly reason: string
+  /** The number of consecutive failures. */
+  readonly failures: number
+  /** The time of the last failure, by the wall clock. */
+  readonly atMs: Millis
+  /** Whether other places are preferred at present. */
+  readonly isAvoided: boolean
 }
 
 /** An outage of a platform's API. Instances keep serving, but none can be started or stopped. */

@@ -56,6 +56,7 @@ export const explanationSchema: z.ZodType = z.lazy(() =>
       'total-ms': z.int(),
       phases: z.array(z.strictObject({ phase: z.enum(['schedule', 'retry', 'start', 'route']), ms: z.int() })),
     }),
+    'failed-places': occurrences({ place: z.string(), reason: z.string(), failures: z.int(), avoided: z.boolean() }),
     warnings: texts(),
   }),
 )

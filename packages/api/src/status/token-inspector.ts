@@ -154,6 +154,7 @@ export class TokenInspector {
       decisions: merge(details, one => one.decisions).slice(0, ENTRIES_MAX),
       events: merge(details, one => one.events).slice(0, ENTRIES_MAX),
       'cold-starts': merge(details, one => one.coldStarts).slice(0, ENTRIES_MAX),
+      'failed-places': merge(details, one => one.failedPlaces ?? []).slice(0, ENTRIES_MAX),
       warnings,
     }
   }

@@ -1,5 +1,11 @@
 import { countOf } from '@waiter/base'
-import type { EventKind, ExplainedColdStart, ExplainedEvent, Occurrence } from '@waiter/services/status'
+import type {
+  EventKind,
+  ExplainedColdStart,
+  ExplainedEvent,
+  ExplainedFailedPlace,
+  Occurrence,
+} from '@waiter/services/status'
 import { findDestination } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
@@ -85,7 +91,9 @@ function renderLists(
       .slice(0, count)
       .flatMap(entry => wrap(`  ${renderTime(entry.time, Date.now())}  `, describe(entry), widthOf(io))),
   ]
+  const places = rest['failed-places'] ?? []
   return [
+    ...(places.length === 0 ? [] : list('Where starts fail', places, one => describeFailedPlace(one, of(one)))),
     ...list(
       'Scaling decisions',
       decisions,
@@ -116,6 +124,10 @@ function groupEvents(events: readonly ExplainedEvent[]): readonly EventGroup[] {
 function subjectOf({ count, version, 'instance-id': id, 'service-id': serviceId }: EventGroup, of: string): string {
   if (id === null) return `Version ${version}`
   return (count > 1 ? `${count} instances` : `Instance ${id.replace(`${serviceId}.`, '')}`) + of
+}
+
+function describeFailedPlace({ place, failures, avoided, reason }: ExplainedFailedPlace, of: string): string {
+  return `${countOf(failures, 'start')}${of} failed on ${place}${avoided ? ', which is now used last' : ''}. ${reason}`
 }
 
 function describeColdStart({ phases, 'total-ms': totalMs }: ExplainedColdStart): string {

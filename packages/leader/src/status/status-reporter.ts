@@ -46,8 +46,10 @@ export class StatusReporter {
     return serviceIds.flatMap(id => {
       const [status, service] = [this.#statusOf(id), services.get(id)]
       if (status === undefined) return []
-      if (service === undefined) return [{ status, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
-      return [{ status, ...describeInstances(viewOf(service, clock)), ...this.#historyOf(service) }]
+      const failedPlaces = this.#failedPlacesOf(id)
+      if (service === undefined)
+        return [{ status, failedPlaces, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
+      return [{ status, failedPlaces, ...describeInstances(viewOf(service, clock)), ...this.#historyOf(service) }]
     })
   }
 
@@ -94,6 +96,13 @@ export class StatusReporter {
   stop(): void {
     this.#cancelDrop()
     this.#feed = undefined
+  }
+
+  #failedPlacesOf(id: ServiceId): NonNullable<ServiceDetails['failedPlaces']> {
+    const places = this.#state.scheduler.listFailedPlaces?.(id) ?? []
+    return places
+      .slice(-EVENTS_MAX)
+      .map(({ isAvoided, reason, ...place }) => ({ ...place, reason: asSentence(reason), avoided: isAvoided }))
   }
 
   #statusOf(id: ServiceId): ServiceStatus | undefined {

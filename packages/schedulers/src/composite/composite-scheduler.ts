@@ -1,10 +1,11 @@
 import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { explainNoSecrets, explainOwnHostsOnly, secretsRefOf, type ServiceDefinition } from '@waiter/services'
+import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf } from '@waiter/services'
+import { schedulerClock } from '../clock.ts'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
-import { readPlatformOutput } from './platform-output.ts'
 import type { LeaderStore } from '../platform/leader-store.ts'
 import type {
+  FailedPlace,
   Fence,
   InstanceRef,
   KillRequest,
@@ -17,10 +18,10 @@ import type {
   SchedulerEvent,
   SilentHost,
 } from '../scheduler.ts'
-import { schedulerClock } from '../clock.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
+import { readPlatformOutput } from './platform-output.ts'
 
 export type { HealthySince } from './platform-link.ts'
 
@@ -142,6 +143,10 @@ export class CompositeScheduler implements Scheduler {
 
   countFitting(definition: ServiceDefinition): number | undefined {
     return (this.#view.ownerOf(definition.id) ?? this.#choose(definition)).supervisor?.countFitting?.(definition)
+  }
+
+  listFailedPlaces(id: ServiceId): readonly FailedPlace[] {
+    return [...this.#links.values()].flatMap(({ supervisor }) => supervisor?.listFailedPlaces?.(id) ?? [])
   }
 
   hasGivenUpHost(): boolean {

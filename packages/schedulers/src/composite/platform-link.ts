@@ -113,7 +113,16 @@ export class PlatformLink {
    * services, the fallback inventory of instances that the previous leader saved.
    */
   get supervisor():
-    | Pick<Scheduler, 'noteUse' | 'noteBusy' | 'isUnheard' | 'hasGivenUpHost' | 'countFitting' | 'findSilentHosts'>
+    | Pick<
+        Scheduler,
+        | 'noteUse'
+        | 'noteBusy'
+        | 'isUnheard'
+        | 'hasGivenUpHost'
+        | 'countFitting'
+        | 'findSilentHosts'
+        | 'listFailedPlaces'
+      >
     | undefined {
     return this.#fallback?.inventory ?? this.#driver
   }

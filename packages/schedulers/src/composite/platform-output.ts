@@ -1,18 +1,20 @@
 import { hash } from 'node:crypto'
-import type { InstanceRecord, Scheduler } from '../scheduler.ts'
 import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { findLineStart, splitLines } from '../output/split-lines.ts'
+import type { InstanceRecord, Scheduler } from '../scheduler.ts'
 
 /** The limit on instances read per query, because each costs up to four calls to its platform. */
 export const PLATFORM_INSTANCES_MAX = 16
 const STREAMS = ['stdout', 'stderr'] as const
+
+type LogReader = Pick<Scheduler, 'readLog' | 'removePlatformLines'>
 
 /**
  * Reads instance output from a remote platform such as Kubernetes. The lines have no timestamps, so the query's time
  * range only selects which instances are read, not which of their lines.
  */
 export async function readPlatformOutput(
-  driver: Pick<Scheduler, 'readLog'>,
+  driver: LogReader,
   records: readonly InstanceRecord[],
   query: OutputQuery,
 ): Promise<readonly OutputAnswer[]> {
@@ -36,7 +38,7 @@ export async function readPlatformOutput(
 }
 
 async function readStream(
-  driver: Pick<Scheduler, 'readLog'>,
+  driver: LogReader,
   record: InstanceRecord,
   stream: (typeof STREAMS)[number],
   { after, charsMax: length }: OutputQuery,
@@ -52,14 +54,12 @@ async function readStream(
   const bytes = Buffer.from(content)
   const hasOlder = after === null && offset > 0
   const hasNewer = offset + bytes.length < size
-  const lines = splitLines(bytes, hasOlder ? findLineStart(bytes) : 0, record.endedAtMs !== null && !hasNewer)
-  const chunks = Array.from(lines, ({ text, end }) => ({
-    position: offset + end,
-    timeMs: null,
-    serviceId,
-    instanceId,
-    stream,
-    text,
-  }))
-  return { source, chunks, end: chunks.at(-1)?.position ?? offset, isCut: hasOlder || (hasNewer && chunks.length > 0) }
+  const pieces = [...splitLines(bytes, hasOlder ? findLineStart(bytes) : 0, record.endedAtMs !== null && !hasNewer)]
+  const chunks = pieces.flatMap(({ text, end }) => {
+    const kept = (stream === 'stderr' ? driver.removePlatformLines?.(`${text}\n`) : undefined) ?? `${text}\n`
+    if (kept === '') return []
+    return { position: offset + end, timeMs: null, serviceId, instanceId, stream, text: kept.slice(0, -1) }
+  })
+  const end = offset + (pieces.at(-1)?.end ?? 0)
+  return { source, chunks, end, isCut: hasOlder || (hasNewer && chunks.length > 0) }
 }

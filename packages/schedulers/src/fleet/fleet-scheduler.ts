@@ -1,8 +1,11 @@
 import { type CancelTimer, type Clock, type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
+import { schedulerClock } from '../clock.ts'
 import { schedulerError } from '../errors.ts'
+import { FailedPlaces } from '../failed-places.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import type {
+  FailedPlace,
   Fence,
   InstanceRef,
   KillRequest,
@@ -15,11 +18,9 @@ import type {
   SilentHost,
 } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
-import { schedulerClock } from '../clock.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { DataPlacement, type DataRecordSource } from './data-placement.ts'
 import { DataReconciler } from './data-reconciler.ts'
-import { FailedStarts } from './failed-starts.ts'
 import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
 import { FleetView } from './fleet-view.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
@@ -63,6 +64,7 @@ export class FleetScheduler implements Scheduler {
   readonly #followers = new Map<string, HostFollower>()
   readonly #view: FleetView
   readonly #reports: AwaitedReports
+  readonly #failedPlaces: FailedPlaces
   readonly #placement: Placement
   readonly #limit: FleetLimit
   readonly #mover: ServiceMover
@@ -87,10 +89,11 @@ export class FleetScheduler implements Scheduler {
     const data = new DataPlacement(options.dataRecords, this.#followers, this.#log)
     this.#view = new FleetView(this.#followers, data)
     this.#reports = new AwaitedReports(this.#clock)
+    this.#failedPlaces = new FailedPlaces(this.#clock)
     const shared = {
       followers: this.#followers,
       data,
-      failedStarts: new FailedStarts(),
+      failedPlaces: this.#failedPlaces,
       reports: this.#reports,
       clock: this.#clock,
       log: this.#log,
@@ -233,6 +236,10 @@ export class FleetScheduler implements Scheduler {
 
   countFitting(definition: ServiceDefinition): number {
     return this.#placement.countFitting(definition)
+  }
+
+  listFailedPlaces(id: ServiceId): readonly FailedPlace[] {
+    return this.#failedPlaces.list(id)
   }
 
   hasGivenUpHost(): boolean {

@@ -1,17 +1,17 @@
 import { type Clock, type Logger, type ServiceId, WaiterError } from '@waiter/base'
 import { isSingleInstance, type ServiceDefinition } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
+import type { FailedPlaces } from '../failed-places.ts'
 import type { Fence } from '../scheduler.ts'
-import { chooseHosts, holdsAnother, type HostLoad } from './choose-hosts.ts'
-import { type DataPlacement, hasData } from './data-placement.ts'
-import type { FailedStarts } from './failed-starts.ts'
 import type { AwaitedReports } from './awaited-reports.ts'
+import { chooseHosts, type HostLoad, holdsAnother } from './choose-hosts.ts'
+import { type DataPlacement, hasData } from './data-placement.ts'
 import type { HostFollower } from './host-follower.ts'
 
 export interface PlacementOptions {
   readonly followers: ReadonlyMap<string, HostFollower>
   readonly data: DataPlacement
-  readonly failedStarts: FailedStarts
+  readonly failedPlaces: FailedPlaces
   readonly reports: AwaitedReports
   readonly clock: Clock
   readonly log: Logger
@@ -28,6 +28,11 @@ export class Placement {
   /** Whether there is another host that has memory for the service, and on which it has not failed recently. */
   hasOther(than: HostFollower, id: ServiceId): boolean {
     return this.#alternatives(than, id).some(follower => !this.#isAvoided(id, follower))
+  }
+
+  /** Records that a service has failed to start on a host. @returns the number of consecutive failures */
+  noteFailure({ host: { hostId } }: HostFollower, id: ServiceId, reason: string): number {
+    return this.#options.failedPlaces.note(id, { id: hostId, name: `host ${hostId}` }, reason)
   }
 
   /** Counts the instances of a service that fit into the hosts' memory (see `Scheduler.countFitting`). */
@@ -56,12 +61,12 @@ export class Placement {
 
   /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
   findNext(after: HostFollower, id: ServiceId): HostFollower | undefined {
-    const { followers, failedStarts, clock } = this.#options
+    const { followers, failedPlaces } = this.#options
     const all = [...followers.values()]
     const at = all.indexOf(after)
     const candidates = new Set(this.#alternatives(after, id))
     return [...all.slice(at + 1), ...all.slice(0, at)].find(
-      follower => candidates.has(follower) && !failedStarts.isAvoided(id, follower.host.hostId, clock.nowMs()),
+      follower => candidates.has(follower) && !failedPlaces.isAvoided(id, follower.host.hostId),
     )
   }
 
@@ -94,8 +99,8 @@ export class Placement {
           { err: outcome.reason, serviceId: definition.id, hostId: place.follower.host.hostId },
           'cannot start a service on a host; trying another host',
         )
-        if (hasData(definition))
-          this.#options.failedStarts.note(definition.id, place.follower.host.hostId, this.#options.clock.nowMs())
+        if (hasData(definition) || isUnfit(outcome.reason))
+          this.noteFailure(place.follower, definition.id, outcome.reason.message)
         refusal = outcome.reason
         refusing.add(place.follower)
         missing += place.share
@@ -182,8 +187,7 @@ export class Placement {
   }
 
   #isAvoided(id: ServiceId, { host, mirror }: HostFollower): boolean {
-    const { failedStarts, clock } = this.#options
-    return failedStarts.isAvoided(id, host.hostId, clock.nowMs()) || mirror.find(id)?.startTrouble != null
+    return this.#options.failedPlaces.isAvoided(id, host.hostId) || mirror.find(id)?.startTrouble != null
   }
 
   /** Requests `share` more instances on this host. */

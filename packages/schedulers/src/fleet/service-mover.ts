@@ -39,9 +39,13 @@ export class ServiceMover {
   noteInstance(follower: HostFollower, record: InstanceRecord): void {
     const { hostId } = follower.host
     const { serviceId } = record
-    if (record.state === 'healthy') this.#options.failedStarts.clear(serviceId, hostId)
+    if (record.state === 'healthy') this.#options.failedPlaces.clear(serviceId, hostId)
     if (record.state !== 'failed' || record.healthyAtMs !== null || this.#options.followers.size < 2) return
-    const failures = this.#options.failedStarts.note(serviceId, hostId, this.#options.clock.nowMs())
+    const failures = this.#options.placement.noteFailure(
+      follower,
+      serviceId,
+      record.message ?? 'The host gave no reason',
+    )
     if (failures >= FAILURES_BEFORE_MOVE) void this.#inTurn(serviceId, fence => this.#move(follower, serviceId, fence))
   }
 
@@ -107,7 +111,7 @@ export class ServiceMover {
         return await limit.start(service.definition, count, fence)
       await this.#options.placement.startAt(to, service.definition, count, fence).catch(async error => {
         if (to.unconfirmedStarts.has(id)) throw error
-        this.#options.failedStarts.note(id, to.host.hostId, this.#options.clock.nowMs())
+        this.#options.placement.noteFailure(to, id, (error as Error).message)
         await limit.start(service.definition, count, fence)
       })
     })

@@ -1,6 +1,6 @@
 import { WarpClock } from '@waiter/testkit/clock'
-import t, { type Test } from 'tap'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
+import t, { type Test } from 'tap'
 import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import type { InstanceRecord } from '../../src/scheduler.ts'
 import { MemoryHost } from '../support/memory-host.ts'
@@ -218,6 +218,7 @@ t.test(
     const [healthy] = await view.untilHealthy('s', 1)
     test.not(healthy?.host, 'a')
     test.notOk(a.has('s'))
+    test.match(fleet.listFailedPlaces('s'), [{ place: 'host a', isAvoided: true }])
     const counts = view.history.flatMap(event => (event.kind === 'service' ? [event.requested] : []))
     test.strictSame([...new Set(counts)], [1])
   },

@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { chooseHosts, type HostLoad } from '../../src/fleet/choose-hosts.ts'
-import { FailedStarts } from '../../src/fleet/failed-starts.ts'
 import { judgeContact } from '../../src/fleet/host-contact.ts'
 
 const host = (hostId: string, changes: Partial<HostLoad> = {}): HostLoad => ({
@@ -88,18 +87,3 @@ for (const [silentSinceMs, nowMs, contact, nextMs] of CONTACTS)
   t.test(`silent since ${silentSinceMs}, at ${nowMs}: ${contact}`, async test => {
     test.strictSame(judgeContact(silentSinceMs, nowMs, LIMITS), { contact, nextMs })
   })
-
-t.test('a host where a service failed is avoided for 10 s, then twice as long, until it starts there', async test => {
-  const starts = new FailedStarts()
-  test.equal(starts.note('s', 'a', 0), 1)
-  test.ok(starts.isAvoided('s', 'a', 9_999))
-  test.notOk(starts.isAvoided('s', 'a', 10_000))
-  test.notOk(starts.isAvoided('t', 'a', 0))
-  test.notOk(starts.isAvoided('s', 'b', 0))
-  test.equal(starts.note('s', 'a', 10_000), 2)
-  test.ok(starts.isAvoided('s', 'a', 29_999))
-  for (let failures = 3; failures < 20; failures++) starts.note('s', 'a', 0)
-  test.notOk(starts.isAvoided('s', 'a', 300_000), 'never for more than five minutes')
-  starts.clear('s', 'a')
-  test.notOk(starts.isAvoided('s', 'a', 0))
-})

@@ -107,6 +107,16 @@ export interface Deployment {
   readonly instead: string | null
 }
 
+/** A host or a platform's machine at which a service has failed to start. `time` is that of the last failure. */
+export interface ExplainedFailedPlace extends Occurrence {
+  readonly place: string
+  readonly reason: string
+  /** The number of consecutive failures. */
+  readonly failures: number
+  /** Whether other places are preferred at present. */
+  readonly avoided: boolean
+}
+
 /** Explains the state of a token or a service. Lists cover all its recent versions, newest entry first. */
 export interface Explanation {
   readonly status: StatusRow
@@ -120,6 +130,8 @@ export interface Explanation {
   readonly decisions: readonly ExplainedDecision[]
   readonly events: readonly ExplainedEvent[]
   readonly 'cold-starts': readonly ExplainedColdStart[]
+  /** Where starts have failed lately. Releases before 0.3.0 omit it. */
+  readonly 'failed-places'?: readonly ExplainedFailedPlace[]
   /** The reasons why the explanation is incomplete. */
   readonly warnings: readonly string[]
 }

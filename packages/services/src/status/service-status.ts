@@ -5,6 +5,7 @@ import type {
   ExplainedColdStart,
   ExplainedDecision,
   ExplainedEvent,
+  ExplainedFailedPlace,
   ExplainedInstance,
   Occurrence,
   StatusState,
@@ -82,6 +83,8 @@ export interface ServiceHistory {
 export interface ServiceDetails extends ServiceHistory {
   readonly status: ServiceStatus
   readonly instances: readonly Timed<ExplainedInstance>[]
+  /** Leaders of earlier releases omit it. */
+  readonly failedPlaces?: readonly Timed<ExplainedFailedPlace>[]
   /** The latest failure, present while the service needs attention. `description` determines who may read `output`. */
   readonly failure?:
     | { readonly advice: string | null; readonly output: readonly string[]; readonly description: ServiceDescription }
