@@ -1,11 +1,14 @@
 // `npm run cluster`; README.md describes it.
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { buildWaiterImage } from './images/waiter-image.ts'
 import { STACKS, type Stack } from './layout.ts'
 import { enterCluster, startCluster, stopCluster } from './namespaces/cluster-process.ts'
 import { findObstacle } from './requirements.ts'
 
-const USAGE = 'Usage: start [--stack ipv4|ipv6|dual] | enter [COMMAND...] | stop. CLUSTER=NAME chooses one of several.'
+const USAGE =
+  'Usage: start [--stack ipv4|ipv6|dual] | enter [COMMAND...] | image | refresh | stop. CLUSTER=NAME chooses one of several.'
 
 const name = process.env['CLUSTER'] ?? 'dev'
 const [action, ...args] = process.argv.slice(2)
@@ -13,6 +16,7 @@ try {
   if (!/^[\w-]+$/.test(name)) throw new Error(USAGE)
   if (action === 'start') await start()
   else if (action === 'enter') await enter(args.length > 0 ? args : ['bash'])
+  else if (action === 'image' || action === 'refresh') await pushWaiter(action)
   else if (action === 'stop') stopCluster(name)
   else throw new Error(USAGE)
 } catch (error) {
@@ -28,6 +32,11 @@ async function start(): Promise<void> {
   await using cluster = await startCluster(name, stack as Stack)
   console.log('The cluster is ready. Use `npm run cluster -- enter` in another terminal. Ctrl-C ends it.')
   await cluster.ended
+}
+
+async function pushWaiter(how: 'image' | 'refresh'): Promise<void> {
+  if (how === 'image') await buildWaiterImage()
+  await enter([process.execPath, join(import.meta.dirname, 'images/push-main.ts'), how])
 }
 
 async function enter(command: readonly string[]): Promise<void> {

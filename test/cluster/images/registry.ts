@@ -48,11 +48,10 @@ export async function pushImage(image: string, { from, layers = [], config = {} 
   return digestOf(body)
 }
 
-/** Pushes the image in a folder that `buildah push --disable-compression IMAGE oci:FOLDER` has written. */
+/** Pushes the image in a folder that `buildah push --disable-compression IMAGE dir:FOLDER` has written. */
 export async function pushFolder(image: string, folder: string): Promise<string> {
-  const read = ({ digest }: Descriptor) => readFile(`${folder}/blobs/${digest.replace(':', '/')}`)
-  const index = JSON.parse(await readFile(`${folder}/index.json`, 'utf8'))
-  const manifest: Manifest = JSON.parse(String(await read(index.manifests[0])))
+  const read = ({ digest }: Descriptor) => readFile(`${folder}/${digest.replace('sha256:', '')}`)
+  const manifest: Manifest = JSON.parse(await readFile(`${folder}/manifest.json`, 'utf8'))
   const { config } = JSON.parse(String(await read(manifest.config)))
   return pushImage(image, { layers: await Promise.all(manifest.layers.map(read)), config })
 }
