@@ -161,3 +161,47 @@ t.test('at max-instances, a task that fails its checks is replaced only when it 
   t.equal(marathon.running().length, 1)
   t.notOk(view.history.some(event => event.kind === 'service' && event.requested !== 1))
 })
+
+t.test('a crash by a signal is named, and shows its output', async t => {
+  const { scheduler, view } = await start(t)
+  await scheduler.create(define({}, 'echo heap is too small >&2; ulimit -c 0; kill -ABRT $$'), 1, FENCE)
+  const failed = await view.until('a failure', () => view.inState('s', 'failed')[0])
+  t.has(failed, { message: 'Killed by signal SIGABRT', stderrTail: 'heap is too small' })
+})
+
+t.test('a task gets its ports under their usual names although Marathon adds a prefix', async t => {
+  const { marathon, scheduler, view } = await start(t)
+  marathon.flags.envVarsPrefix = 'MARATHON_'
+  const cmd = 'echo "$HOST $PORT $PORT0 $MARATHON_PORT0 $PORT1 $MARATHON_PORT1" >&2; exit 1'
+  await scheduler.create(define({ ports: 2, env: { ADMIN_PORT0: '1' } }, cmd), 1, FENCE)
+  const failed = await view.until('a failure', () => view.inState('s', 'failed')[0])
+  t.match(failed.stderrTail, /^localhost (\d{4,5}) \1 \1 (\d{4,5}) \2$/)
+})
+
+t.test("at Marathon's limit of deployments a change waits, and a service that cannot start makes room", async t => {
+  const { marathon, scheduler, view, clock, elect } = await start(t)
+  marathon.flags.maxRunningDeployments = 1
+  await scheduler.create(define({ cpus: 30 }), 1, FENCE)
+  clock.advance(11_000)
+  const web = createExampleDefinition('web', CONTRACT_COMMANDS.healthy)
+  const stopSkipping = clock.fastForward(t, 500)
+  const other = elect({ clusterName: 'the other' })
+  await t.rejects(other.scheduler.create(web, 1, FENCE), { code: 'WTR_MARATHON_BUSY', retryable: true })
+  t.ok(marathon.api.apps[0]?.deployment, 'the deployment of another cluster is left alone')
+  stopSkipping()
+  await scheduler.create(web, 1, FENCE)
+  await view.untilHealthy('web', 1)
+  t.equal(view.services.get('s')?.requested, 1)
+})
+
+t.test('the kill of a task that has just ended does not count as a scale-down', async t => {
+  const { marathon, scheduler, view } = await start(t)
+  await scheduler.create(define(), 2, FENCE)
+  const [victim] = await view.untilHealthy('s', 2)
+  marathon.beforeCall = call => {
+    if (call.startsWith('DELETE')) marathon.reportTask(taskOf(victim!), { state: 'TASK_FAILED' })
+    return undefined
+  }
+  t.strictSame(await scheduler.kill(orderFor(victim!), FENCE), { kind: 'no-such-instance' })
+  t.equal(marathon.api.apps[0]?.definition.instances, 2)
+})

@@ -2,7 +2,7 @@ import { type Clock, type ServiceId, sleep } from '@waiter/base'
 import { type KillRequest, schedulerError } from '@waiter/schedulers'
 import { computeRetryDelayMs, computeStopGraceMs, type Inventory } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
-import { appIdOf, type AppSettings, createAppSpec } from './app-spec.ts'
+import { type AppSettings, appIdOf, createAppSpec } from './app-spec.ts'
 import type { AppTable } from './app-table.ts'
 import type { MarathonApi } from './marathon-api.ts'
 import type { MarathonApp, TrackedTask } from './marathon-app.ts'
@@ -79,13 +79,7 @@ export class AppChanges {
       await api.killTask(appId, taskId, { scale: false })
       return
     }
-    await app.postponed.change(app.postponed.requested, async () => {
-      try {
-        task.isRemoved = await api.killTask(appId, taskId, { scale: true })
-      } finally {
-        await apps.refresh(appId)
-      }
-    })
+    await app.postponed.change(app.postponed.requested, () => this.#killAndScale(app, task))
     // Another change to the app would cancel the deployment that performs the kill.
     await inventory.until(() => !app.tasks.has(taskId) || task.state === 'TASK_KILLING', SETTLE_MS)
   }
@@ -107,7 +101,7 @@ export class AppChanges {
 
   /** Kills a task and lowers the count in one call. Returns undefined if the instance is not running. */
   async remove({ serviceId, instanceId, reason }: KillRequest): Promise<Removal | undefined> {
-    const { api, apps, inventory } = this.#options
+    const { apps, inventory } = this.#options
     const app = await apps.refresh(appIdOf(serviceId))
     if (app?.findTask(instanceId) === undefined) return undefined
     // Wait while the app has more tasks than requested, which means that a kill is in progress. If that kill is an
@@ -118,8 +112,7 @@ export class AppChanges {
     const task = app.findTask(instanceId)
     if (task === undefined) return undefined
     task.stopReason = reason
-    task.isRemoved ||= await api.killTask(app.id, task.id, { scale: true })
-    await apps.refresh(app.id)
+    if (!task.isRemoved) await this.#killAndScale(app, task)
     if (!task.isRemoved) return undefined
     // Wait until Marathon has begun to kill the task. Otherwise the next change to the app would cancel the deployment
     // that performs the kill, and Marathon could then kill a different task.
@@ -146,6 +139,33 @@ export class AppChanges {
     const deadlineMs = clock.nowMs() + stopMsMaxOf(app)
     for (let polls = 0; clock.nowMs() < deadlineMs && (await api.listDeployments(app.id)).length > 0; polls++)
       await sleep(clock, computeRetryDelayMs(polls), signal)
+  }
+
+  /**
+   * Makes room at Marathon's limit of running deployments. A deployment lasts for as long as its tasks fail or wait for
+   * offers, so failing services could otherwise block every change, even their own deletion. This cancels the oldest
+   * deployment of this cluster that only waits for tasks to start. Marathon keeps launching those tasks.
+   */
+  async cancelWaitingDeployment(): Promise<void> {
+    const { api, apps, clock } = this.#options
+    const onlyStarts = (appId: string): boolean => apps.get(appId)?.isShrinking === false
+    const [oldest] = (await api.listDeployments())
+      .filter(({ affectedApps }) => affectedApps.length > 0 && affectedApps.every(onlyStarts))
+      .toSorted((a, b) => Date.parse(a.version) - Date.parse(b.version))
+    if (oldest !== undefined && clock.wallMs() - Date.parse(oldest.version) > SETTLE_MS)
+      await api.cancelDeployment(oldest.id)
+  }
+
+  /** Kills a task and lowers the count. If the task has ended in the meantime, Marathon keeps the count. */
+  async #killAndScale(app: MarathonApp, task: TrackedTask): Promise<void> {
+    const { api, apps } = this.#options
+    const before = app.requested
+    try {
+      await api.killTask(app.id, task.id, { scale: true })
+    } finally {
+      await apps.refresh(app.id)
+    }
+    task.isRemoved = app.requested < before
   }
 
   /** Raises the app's count as far as `max-instances` allows, and postpones the other requested instances. */

@@ -3,6 +3,7 @@ import { schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { computeInstanceEnvironment, listPodParameters, type ServiceDefinition } from '@waiter/services'
 import { planFetch } from '../mesos/tasks/fetch-release.ts'
+import { assertLaunchSize } from '../mesos/tasks/launch-size.ts'
 import { assertDownloadable, type ReleaseSource } from '../release-download.ts'
 import type { App } from './messages.ts'
 
@@ -11,8 +12,6 @@ export const CLUSTER_LABEL = 'waiter-cluster'
  * The variable that stores the service definition for the next leader. A label would expose secrets in the Mesos UI.
  */
 const DEFINITION_VARIABLE = 'WAITER_DEFINITION'
-/** Linux cannot start a program that has an environment variable larger than 128 KiB. */
-export const DEFINITION_BYTES_MAX: number = 120 * 1024
 /** The longest restart back-off. It is the same as for local processes. */
 const LAUNCH_DELAY_SECS_MAX = 60
 /** A task on an unreachable agent is replaced after this time, which is enough for a restart of the agent. */
@@ -58,7 +57,9 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
   const env = Object.fromEntries(variables.filter(([name, value]) => !(/^PORT\d*$/.test(name) && value === '0')))
   const home = 'HOME' in env ? '' : ' HOME="$MESOS_SANDBOX"'
   const fetch = effective.release === undefined ? undefined : planFetch(effective.release, settings.releases)
-  const script = `unset ${DEFINITION_VARIABLE}; export WAITER_SANDBOX="$MESOS_SANDBOX"${home};${fetch?.script ?? ''} exec /bin/bash -c "$1"`
+  const script = `unset ${DEFINITION_VARIABLE}; export WAITER_SANDBOX="$MESOS_SANDBOX"${home};${restorePorts(ports.length)}${fetch?.script ?? ''} exec /bin/bash -c "$1"`
+  const stored = { ...env, [DEFINITION_VARIABLE]: JSON.stringify(definition) }
+  assertLaunchSize([script, effective.cmd], stored, 'Shorten env or metadata: each value counts six times.')
   return {
     id: appIdOf(definition.id),
     instances,
@@ -69,7 +70,7 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
     cpus: effective.cpus,
     mem: effective.mem,
     portDefinitions: ports.map(port => ({ port })),
-    env: { ...env, [DEFINITION_VARIABLE]: JSON.stringify(definition) },
+    env: stored,
     labels: { source: 'waiter', user: effective['run-as-user'], [CLUSTER_LABEL]: clusterName },
     backoffSeconds: 1,
     backoffFactor: effective['restart-backoff-factor'],
@@ -79,6 +80,21 @@ export function createAppSpec(definition: ServiceDefinition, instances: number, 
     // Marathon then kills it and keeps its replacement.
     unreachableStrategy: { inactiveAfterSeconds: UNREACHABLE_SECS, expungeAfterSeconds: UNREACHABLE_SECS },
   }
+}
+
+/**
+ * Returns Bash commands that undo Marathon's `--env_vars_prefix`, with which a task gets `PREFIX_PORT0` instead of
+ * `PORT0`. The prefix is recognized by the pair of `PORT0` and `PORTS`. Variables of the service's `env` are kept.
+ */
+function restorePorts(count: number): string {
+  const names = ['HOST', 'PORT', 'PORTS', ...Array.from({ length: count }, (_, index) => `PORT${index}`)]
+  return [
+    `[ -n "$PORT0" ] || for WAITER_ in $(compgen -e -X '!*PORT0'); do`,
+    `WAITER_FROM=\${WAITER_%0}S; [ -n "\${!WAITER_FROM}" ] || continue;`,
+    `for WAITER_TO in ${names.join(' ')}; do`,
+    `WAITER_FROM=\${WAITER_%PORT0}$WAITER_TO; [ -n "\${!WAITER_TO+set}" ] || export "$WAITER_TO=\${!WAITER_FROM}";`,
+    'done; done;',
+  ].join(' ')
 }
 
 /**
@@ -113,9 +129,4 @@ function assertSupported(definition: ServiceDefinition, settings: AppSettings): 
       `On Marathon, Waiter runs only shell commands. Remove ${names.join(', ')}, or choose another platform with scheduler.`,
     )
   assertDownloadable(effective, settings.releases)
-  if (Buffer.byteLength(JSON.stringify(definition)) > DEFINITION_BYTES_MAX)
-    throw schedulerError(
-      'WTR_UNSUPPORTED_SERVICE',
-      'The description is too large for Marathon. Shorten env or metadata.',
-    )
 }

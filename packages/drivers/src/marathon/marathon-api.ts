@@ -9,6 +9,11 @@ import type { App, Deployment, MarathonEvent, QueueEntry } from './messages.ts'
 const ATTEMPTS_MAX = 5
 /** The response size limit. Marathon has no paging, and this is enough for about 15,000 apps with their tasks. */
 export const ANSWER_BYTES_MAX: number = 128 * 1024 * 1024
+/**
+ * Marathon's text for its limit `--max_running_deployments`. Waiter matches the text, because the status is 403, as for
+ * a missing permission.
+ */
+const DEPLOYMENT_LIMIT = /Max number \(\d+\) of running deployments/
 const EVENT_TYPES = ['status_update_event', 'app_terminated_event', 'api_post_event']
 
 export interface MarathonApiOptions {
@@ -17,6 +22,8 @@ export interface MarathonApiOptions {
   readonly http: HttpClient
   readonly clock: Clock
   readonly signal: AbortSignal
+  /** Called after Marathon has refused a change because too many deployments run. Never rejects. */
+  onDeploymentLimit?(): Promise<void>
 }
 
 interface Call {
@@ -69,17 +76,18 @@ export class MarathonApi {
   }
 
   /**
-   * Kills a task. Returns false if it does not exist. With `scale`, Marathon also lowers the app's instance count, so
-   * the call is not retried: a retry could lower the count twice.
+   * Kills a task. With `scale`, Marathon also lowers the app's instance count, so the call is not retried: a retry could
+   * lower the count twice. Success does not prove that the count fell, because Marathon also accepts an unknown task.
    */
-  async killTask(appId: string, taskId: string, { scale }: { scale: boolean }): Promise<boolean> {
+  async killTask(appId: string, taskId: string, { scale }: { scale: boolean }): Promise<void> {
     const path = `/v2/apps${appId}/tasks/${encodeURIComponent(taskId)}?scale=${scale}&force=true`
-    return (await this.#call('DELETE', path, { tolerate: 404, attempts: scale ? 1 : ATTEMPTS_MAX })) !== undefined
+    await this.#call('DELETE', path, { tolerate: 404, attempts: scale ? 1 : ATTEMPTS_MAX })
   }
 
-  async listDeployments(appId: string): Promise<readonly Deployment[]> {
+  /** Lists the deployments of one app, or all. */
+  async listDeployments(appId?: string): Promise<readonly Deployment[]> {
     const all = await this.#call<Deployment[]>('GET', '/v2/deployments')
-    return all?.filter(({ affectedApps }) => affectedApps.includes(appId)) ?? []
+    return all?.filter(({ affectedApps }) => appId === undefined || affectedApps.includes(appId)) ?? []
   }
 
   /** Cancels a deployment. The call is forced, because Marathon would otherwise roll the deployment back. */
@@ -125,6 +133,7 @@ export class MarathonApi {
           return answer.status === tolerate ? undefined : parseAnswer<T>(`${method} ${url.pathname}`, answer)
         })
       } catch (error) {
+        if ((error as WaiterError).code === 'WTR_MARATHON_BUSY') await this.#options.onDeploymentLimit?.()
         if (failures >= attempts || signal.aborted || !(error as WaiterError).retryable) throw error
         await sleep(clock, computeRetryDelayMs(failures), signal)
       }
@@ -147,6 +156,11 @@ export class MarathonApi {
 }
 
 function parseAnswer<T>(call: string, answer: HttpAnswer): T {
+  if (answer.status === 403 && DEPLOYMENT_LIMIT.test(answer.text))
+    throw schedulerError(
+      'WTR_MARATHON_BUSY',
+      `Marathon is at its limit of running deployments (--max_running_deployments), so ${call} must wait.`,
+    )
   if ([400, 403, 422].includes(answer.status))
     throw schedulerError('WTR_MARATHON_REFUSED', `Marathon refused ${call} with ${describeAnswer(answer)}`)
   if (answer.status >= 300) throw new Error(describeAnswer(answer))

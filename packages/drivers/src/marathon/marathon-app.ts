@@ -8,6 +8,7 @@ import {
   type RemoteInstance,
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
+import { readTailOfEnd } from '../mesos/sandbox-files.ts'
 import { describeEnd } from '../mesos/tasks/describe-end.ts'
 import { findFetchError } from '../mesos/tasks/fetch-release.ts'
 import { appIdOf, instanceIdOf } from './app-spec.ts'
@@ -86,6 +87,11 @@ export class MarathonApp {
   /** The tasks that count towards `requested`. */
   get activeCount(): number {
     return [...this.tasks.values()].filter(task => !task.isRemoved && task.state !== 'TASK_KILLING').length
+  }
+
+  /** Whether Marathon is stopping a task of this app, or has yet to. */
+  get isShrinking(): boolean {
+    return this.tasks.size > this.#requested || this.#countStopping() > 0
   }
 
   /** Returns the highest count, up to `requested`, with which Marathon stays within `max-instances`. */
@@ -173,12 +179,13 @@ export class MarathonApp {
   }
 
   async #reportEnd(end: TaskEnd, instance: RemoteInstance | undefined): Promise<void> {
-    const { inventory, readStderrTail } = this.#context
+    const { inventory, clock, readStderrTail } = this.#context
     const facts = instance?.record ?? this.#factsOf({ ...end, id: end.taskId, startedAt: end.timestamp })
-    const ending = describeEnd(end, typeof facts.healthyAtMs === 'number')
+    const wasHealthy = typeof facts.healthyAtMs === 'number'
+    const ending = describeEnd(end, wasHealthy)
     instance?.detach()
     const fetchError = findFetchError(ending.message)
-    const stderrTail = ending.exitCode === undefined && fetchError === undefined ? '' : await readStderrTail(facts)
+    const stderrTail = await readTailOfEnd(ending, wasHealthy, clock, () => readStderrTail(facts))
     if (instance !== undefined) instance.end({ ...ending, stderrTail })
     else if (inventory.services.has(this.serviceId))
       inventory.addEnded(facts, { ...ending, stderrTail, atMs: facts.startedAtMs })

@@ -9,9 +9,9 @@ import {
   type LogPiece,
   type LogRange,
   type Scheduler,
-  schedulerError,
   type SchedulerEvent,
   schedulerClock,
+  schedulerError,
 } from '@waiter/schedulers'
 import {
   Inventory,
@@ -22,8 +22,9 @@ import {
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { HttpClient, type HttpClientOptions } from '../mesos/api/http-client.ts'
+import { removeMesosLines } from '../mesos/mesos-lines.ts'
 import { AppChanges } from './app-changes.ts'
-import { appIdOf, type AppSettings } from './app-spec.ts'
+import { type AppSettings, appIdOf } from './app-spec.ts'
 import { AppTable } from './app-table.ts'
 import { followMarathon } from './follow-marathon.ts'
 import { MarathonApi } from './marathon-api.ts'
@@ -70,7 +71,7 @@ export class MarathonScheduler implements Scheduler {
     this.#options = options
     this.#inventory = new Inventory(options)
     this.#reachability = new Reachability(options)
-    this.#api = new MarathonApi({ ...options, http })
+    this.#api = new MarathonApi({ ...options, http, onDeploymentLimit: () => this.#makeRoom() })
     this.#logs = new TaskLogs(this.#api, agents, options.agentUrl)
     const parts = { ...options, api: this.#api, inventory: this.#inventory, reachability: this.#reachability }
     this.#apps = new AppTable({
@@ -139,6 +140,10 @@ export class MarathonScheduler implements Scheduler {
     return await this.#logs.read(this.#requireRecord(instance), path, range)
   }
 
+  removePlatformLines(text: string): string {
+    return removeMesosLines(text)
+  }
+
   #requireRecord(instance: InstanceRef): InstanceRecord {
     const record = this.#inventory.findRecord(instance)
     if (record !== undefined) return record
@@ -163,6 +168,16 @@ export class MarathonScheduler implements Scheduler {
     } catch (error) {
       if (!signal.aborted)
         log.warn({ err: error, taskId }, 'cannot kill a task that has failed its health checks; retrying later')
+    }
+  }
+
+  /** If this fails, the next change that Marathon refuses tries again. */
+  async #makeRoom(): Promise<void> {
+    const { signal, log } = this.#options
+    try {
+      await this.#changes.cancelWaitingDeployment()
+    } catch (error) {
+      if (!signal.aborted) log.warn({ err: error }, "cannot make room at Marathon's limit of running deployments")
     }
   }
 

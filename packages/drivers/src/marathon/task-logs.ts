@@ -1,8 +1,7 @@
-import { isIPv6 } from 'node:net'
 import type { LogEntry, LogPiece, LogRange } from '@waiter/schedulers'
 import type { InstanceFacts } from '@waiter/schedulers/driver'
 import type { HttpClient } from '../mesos/api/http-client.ts'
-import { type Sandbox, SandboxFiles } from '../mesos/sandbox-files.ts'
+import { fillAgentUrl, type Sandbox, SandboxFiles } from '../mesos/sandbox-files.ts'
 import type { MarathonApi } from './marathon-api.ts'
 import { TASK_ID_FIELD } from './marathon-app.ts'
 
@@ -37,7 +36,7 @@ export class TaskLogs {
 
   async #locate({ host, extra }: InstanceFacts): Promise<Sandbox> {
     return {
-      agentUrl: this.#agentUrl.replace('{host}', isIPv6(host) ? `[${host}]` : host),
+      agentUrl: fillAgentUrl(this.#agentUrl, host),
       frameworkId: await this.#api.readFrameworkId(),
       taskId: String(extra[TASK_ID_FIELD]),
     }

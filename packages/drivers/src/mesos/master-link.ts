@@ -12,6 +12,7 @@ const STABLE_MS = 5_000
  * The master's error text for a removed framework. Waiter matches the text, because Mesos has no code for this error.
  */
 const FRAMEWORK_REMOVED = 'Framework has been removed'
+const PRINCIPAL_CHANGED = "Changing framework's principal is not allowed."
 
 export interface MasterLinkOptions {
   readonly masters: readonly string[]
@@ -33,6 +34,7 @@ export interface MasterLinkOptions {
  */
 export async function staySubscribed(options: MasterLinkOptions): Promise<void> {
   const { masters, store, reachability, clock, signal, log } = options
+  let isLockedOut = false
   for (let turn = 0, failures = 0; !signal.aborted; ) {
     // Mesos hands the framework to whoever subscribes last, so first confirm that this node still leads: rewriting the
     // framework id throws on a deposed leader, because only the leader can write to the store.
@@ -45,7 +47,11 @@ export async function staySubscribed(options: MasterLinkOptions): Promise<void> 
       if (signal.aborted) return
       if (error instanceof WaiterError && error.code === 'WTR_FENCED') throw error
       const { message, code } = error as NodeJS.ErrnoException
-      reachability.failed(`${subscription.master}: ${message === 'aborted' ? 'the connection broke' : message || code}`)
+      const reason = describeFailure(message || String(code), subscription.master, store.frameworkId)
+      reachability.failed(reason)
+      // Only the first failure of an outage is logged, and that may have been another one.
+      if (message === PRINCIPAL_CHANGED && !isLockedOut) log.error({ reason }, 'Mesos refuses the new principal')
+      isLockedOut ||= message === PRINCIPAL_CHANGED
       if (message === FRAMEWORK_REMOVED) {
         log.warn({ frameworkId: store.frameworkId }, 'Mesos has removed the framework and its tasks; registering again')
         await store.saveFrameworkId(undefined)
@@ -56,6 +62,12 @@ export async function staySubscribed(options: MasterLinkOptions): Promise<void> 
       await sleep(clock, computeRetryDelayMs(Math.floor(failures / masters.length)) / masters.length, signal)
     }
   }
+}
+
+function describeFailure(message: string, master: string, frameworkId: string | undefined): string {
+  if (message !== PRINCIPAL_CHANGED) return `${master}: ${message === 'aborted' ? 'the connection broke' : message}`
+  const teardown = `curl --fail --location-trusted -u OPERATOR -d frameworkId=${frameworkId} ${master}/teardown`
+  return `${master}: ${message} Restore the earlier mesos.credentials, or remove the framework, which restarts all instances: ${teardown}`
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Clock, Logger, ServiceId } from '@waiter/base'
 import {
+  type FailedPlace,
   type Fence,
   type InstanceRef,
   type KillRequest,
@@ -8,9 +9,9 @@ import {
   type LogPiece,
   type LogRange,
   type Scheduler,
-  schedulerError,
   type SchedulerEvent,
   schedulerClock,
+  schedulerError,
 } from '@waiter/schedulers'
 import { Inventory, KeyedLock, type PlatformOutage, Reachability } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -18,6 +19,8 @@ import { HttpClient, type HttpClientOptions } from './api/http-client.ts'
 import type { FrameworkSettings } from './api/subscribe-call.ts'
 import { EventHandler } from './event-handler.ts'
 import { staySubscribed } from './master-link.ts'
+import { removeMesosLines } from './mesos-lines.ts'
+import { AgentHistory } from './offers/agent-history.ts'
 import { Maintenance } from './offers/maintenance.ts'
 import { type Sandbox, SandboxFiles } from './sandbox-files.ts'
 import { FrameworkStore, type FrameworkStoreOptions } from './state/framework-store.ts'
@@ -30,6 +33,8 @@ export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'cloc
   /** The URLs of the masters. */
   readonly masters: readonly string[]
   readonly masterAccess?: HttpClientOptions
+  /** The URL of agents, with `{host}` in place of the host name. Default: derived from each offer. */
+  readonly agentUrl?: string | undefined
   readonly agentAccess?: HttpClientOptions
   readonly framework: FrameworkSettings
   readonly taskSettings: TaskSettings
@@ -49,6 +54,7 @@ export class MesosScheduler implements Scheduler {
   readonly #inventory: Inventory
   readonly #services: ServiceTable
   readonly #tracker: TaskTracker
+  readonly #agents: AgentHistory
   readonly #files: SandboxFiles
   readonly #reachability: Reachability
   readonly #taskSettings: TaskSettings
@@ -67,7 +73,14 @@ export class MesosScheduler implements Scheduler {
     this.#reachability = new Reachability(options)
     this.#files = new SandboxFiles(agentClient)
     this.#services = new ServiceTable(this.#inventory, clock, () => this.#handler?.noteDemand())
-    const parts = { ...options, store: this.#store, inventory: this.#inventory, services: this.#services }
+    this.#agents = new AgentHistory(clock)
+    const parts = {
+      ...options,
+      agents: this.#agents,
+      store: this.#store,
+      inventory: this.#inventory,
+      services: this.#services,
+    }
     this.#tracker = new TaskTracker({ ...parts, files: this.#files, sendKill: name => this.#handler?.kill(name) })
     const maintenance = new Maintenance(clock, (agentId, isDraining) => this.#tracker.setDraining(agentId, isDraining))
     const subscribe = (): Promise<void> =>
@@ -167,6 +180,10 @@ export class MesosScheduler implements Scheduler {
     this.#inventory.noteBusy(instance, forMs)
   }
 
+  listFailedPlaces(id: ServiceId): readonly FailedPlace[] {
+    return this.#agents.listFailures(id)
+  }
+
   outage(): PlatformOutage | null {
     return this.#reachability.outage
   }
@@ -177,6 +194,10 @@ export class MesosScheduler implements Scheduler {
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
     return await this.#files.read(this.#findSandbox(instance), path, range)
+  }
+
+  removePlatformLines(text: string): string {
+    return removeMesosLines(text)
   }
 
   async #load(): Promise<void> {

@@ -11,6 +11,7 @@ export interface MesosSettings {
   readonly masters: readonly string[]
   readonly roles: readonly string[]
   readonly credentials?: Credentials | undefined
+  readonly 'agent-url'?: string | undefined
   readonly 'agent-credentials'?: Credentials | undefined
   readonly 'ca-file'?: string | undefined
   readonly 'failover-timeout-secs': number
@@ -40,6 +41,7 @@ export function openMesosScheduler(settings: MesosSettings, context: MesosContex
     ...context,
     masters,
     masterAccess: { ca, credentials },
+    agentUrl: settings['agent-url'],
     agentAccess: { ca, credentials: settings['agent-credentials'] },
     framework: {
       name: clusterName,

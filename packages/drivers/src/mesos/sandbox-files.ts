@@ -1,9 +1,11 @@
 import { constants } from 'node:fs'
+import { isIPv6 } from 'node:net'
 import { posix } from 'node:path'
-import { excerptOutput } from '@waiter/base'
+import { type Clock, excerptOutput } from '@waiter/base'
 import { type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
-import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
+import { type Ending, LOG_PIECE_BYTES_MAX, waitAtMost } from '@waiter/schedulers/driver'
 import { describeAnswer, type HttpClient } from './api/http-client.ts'
+import { removeMesosLines } from './mesos-lines.ts'
 import { hideSignatures, SIGNED_URL_BYTES } from './tasks/fetch-release.ts'
 
 export const ENTRIES_MAX = 1_000
@@ -12,8 +14,11 @@ const TAIL_LIMITS = { linesMax: 100, bytesMax: 4_096 }
 const SEARCHED_BYTES_MAX = 32 * 1024
 /** The report of a failed instance waits at most this long for its output. */
 const TAIL_MS_MAX = 5_000
-/** Matches the log lines that the Mesos executor writes to a task's stderr, so that they can be removed. */
-const EXECUTOR_LOG_LINE = /^[IW]\d{4} [\d:.]+ +\d+ \w+\.[ch]pp:\d+\] .*\n?/gm
+/**
+ * How long to wait for the stderr of an instance that served requests. It is short, because routers keep using the
+ * instance until its end is reported.
+ */
+const SERVING_TAIL_MS_MAX = 250
 
 /** The working directory of a task on its agent. */
 export interface Sandbox {
@@ -78,7 +83,7 @@ export class SandboxFiles {
     try {
       const start = await readFrom(0)
       const { content } = start.size > SEARCHED_BYTES_MAX ? await readFrom(start.size - SEARCHED_BYTES_MAX) : start
-      return excerptOutput(Buffer.from(content).toString().replace(EXECUTOR_LOG_LINE, ''), TAIL_LIMITS)
+      return excerptOutput(removeMesosLines(Buffer.from(content).toString()), TAIL_LIMITS)
     } catch {
       return ''
     }
@@ -95,6 +100,24 @@ export class SandboxFiles {
     }
     throw schedulerError('WTR_BAD_PATH', `The sandbox of ${taskId} has no file ${JSON.stringify(path)}.`)
   }
+}
+
+/** Replaces `{host}` in the URL of agents. */
+export function fillAgentUrl(template: string, host: string): string {
+  return template.replace('{host}', () => (isIPv6(host) ? `[${host}]` : host))
+}
+
+/** Returns the stderr for the report of a task's end. Every failure has it, whether or not there is an exit code. */
+export async function readTailOfEnd(
+  { state }: Ending,
+  wasHealthy: boolean,
+  clock: Clock,
+  readTail: () => Promise<string>,
+): Promise<string> {
+  if (state !== 'failed') return ''
+  const tail = readTail()
+  if (!wasHealthy) return await tail
+  return await Promise.race([tail, waitAtMost(clock, SERVING_TAIL_MS_MAX, tail).then(() => '')])
 }
 
 /**

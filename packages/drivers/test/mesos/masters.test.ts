@@ -49,6 +49,19 @@ t.test("a rejected subscription is reported with the master's message", async t 
   t.match(scheduler.outage()?.reason, 'contains invalid role')
 })
 
+t.test('after a change of the principal, the outage names the way out, which works', async t => {
+  const { mesos, lead, skipUntil } = await startRig(t)
+  const first = lead()
+  const [old] = await first.serve(1)
+  first.stop()
+  const { scheduler, view } = lead({ framework: { ...FRAMEWORK, principal: 'waiter' } })
+  await skipUntil('an outage', () => scheduler.outage())
+  t.match(scheduler.outage()?.reason, `-d frameworkId=${old.extra['mesos/framework-id']} ${mesos.urls[0]}/teardown`)
+  for (const framework of [...mesos.master.frameworks.values()]) mesos.master.remove(framework)
+  await skipUntil('a new instance', () => view.inState('s', 'healthy').some(it => it.instanceId !== old.instanceId))
+  t.equal(scheduler.outage(), null)
+})
+
 t.test('without a master a new leader knows its instances, and its orders take effect later', async t => {
   const { mesos, lead, runningIds, skipUntil } = await startRig(t, { masters: 3 })
   const first = lead()

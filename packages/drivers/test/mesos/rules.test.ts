@@ -3,11 +3,14 @@ import t from 'tap'
 import { describeAnswer } from '../../src/mesos/api/http-client.ts'
 import type { Call, Offer, Resource } from '../../src/mesos/api/messages.ts'
 import { readRecords } from '../../src/mesos/api/record-io.ts'
+import { removeMesosLines } from '../../src/mesos/mesos-lines.ts'
 import { isMaintenanceDue } from '../../src/mesos/offers/maintenance.ts'
 import { placeTasks } from '../../src/mesos/offers/place-tasks.ts'
 import { ResourcePool } from '../../src/mesos/offers/resource-pool.ts'
 import { Acknowledger } from '../../src/mesos/tasks/acknowledger.ts'
 import { describeEnd } from '../../src/mesos/tasks/describe-end.ts'
+import { isRefusedByAgent } from '../../src/mesos/tasks/launch-failure.ts'
+import { locateAgent } from '../../src/mesos/tasks/task-records.ts'
 
 const scalar = (name: string, value: number, role = '*'): Resource => ({ name, scalar: { value }, role })
 const ports = (...pairs: [number, number][]): Resource => ({
@@ -64,6 +67,7 @@ t.test('places tasks on offers', async t => {
     missing,
     agentIds,
     needs: NEEDS,
+    rank: (agentId: string) => ({ failed: 1, worse: 2, barred: Number.POSITIVE_INFINITY })[agentId] ?? 0,
   })
   const place = (offers: Offer[], ...demands: ReturnType<typeof demand>[]) =>
     placeTasks(offers, demands, () => 0).map(it => `${it.offers[0].hostname}:${it.launches.map(one => one.service)}`)
@@ -77,6 +81,9 @@ t.test('places tasks on offers', async t => {
     ['b:s,s'],
     'spares GPUs',
   )
+  const mixed = ['barred', 'worse', 'failed', 'a'].map(agent => offer(agent, all))
+  t.strictSame(place(mixed, demand('s', 4, ['a'])), ['failed:s', 'a:s,s,s'], 'uses an agent with failures last')
+  t.strictSame(place([offer('barred', all)], demand('s', 1)), [], 'leaves an agent out')
 })
 
 t.test('an update is acknowledged again only if the agent repeats it later', async t => {
@@ -96,6 +103,38 @@ t.test('describes how a task ended', async t => {
   t.equal(describeEnd({ state: 'TASK_FINISHED' }, true).state, 'killed')
   t.equal(describeEnd({ state: 'TASK_FINISHED' }, false).state, 'failed')
   t.equal(describeEnd({ state: 'TASK_KILLED', healthy: false }, true).state, 'failed')
+  const aborted = describeEnd(
+    { state: 'TASK_FAILED', message: 'Command terminated with signal Aborted (core dumped)' },
+    true,
+  )
+  t.strictSame(aborted, { state: 'failed', message: 'Killed by signal SIGABRT' })
+  const long = describeEnd({ state: 'TASK_DROPPED', message: `${'/path'.repeat(200)}: the cause\nmore` }, false)
+  t.match(long.message, /^.{500,540}the cause$/)
+})
+
+t.test('a dropped task counts against its agent only if the agent has refused it', async t => {
+  for (const [source, reason, isRefused] of [
+    ['SOURCE_AGENT', 'REASON_EXECUTOR_TERMINATED', true],
+    ['SOURCE_AGENT', 'REASON_GC_ERROR', true],
+    ['SOURCE_AGENT', 'REASON_AGENT_RESTARTED', false],
+    ['SOURCE_AGENT', 'REASON_RECONCILIATION', false],
+    ['SOURCE_MASTER', 'REASON_INVALID_OFFERS', false],
+  ] as const)
+    t.equal(isRefusedByAgent({ source, reason }), isRefused, reason)
+})
+
+t.test('agents are reached with the scheme of the masters, unless agent-url is set', async t => {
+  const task = { agentUrl: 'http://[fd00::7]:5052', hostname: 'seven' }
+  t.equal(locateAgent(task, { masters: ['http://m'] }), 'http://[fd00::7]:5052')
+  t.equal(locateAgent(task, { masters: ['http://m', 'https://n'] }), 'https://seven:5052')
+  t.equal(locateAgent(task, { masters: ['https://m'], agentUrl: 'http://{host}:81' }), 'http://seven:81')
+})
+
+t.test("the executor's lines are removed from stderr, but not its errors or the service's lines", async t => {
+  const own = 'I0101 10:00:00.000001 7 server.cpp:9] Listening\n[\n]\nE0101 10:00:00.000001 7 fetcher.cpp:1] No\n'
+  const before = 'I20240101 10:00:00.000001  6 exec.cpp:164] Version: 1.12.0\n'
+  const after = 'I0101 10:00:01.000001 6 executor.cpp:969] Sent SIGTERM to the following process trees:\n'
+  t.equal(removeMesosLines(`${before}${own}${after}[ \n-+- 7 sh \n \\--- 8 server \n]\nlast\n`), `${own}last\n`)
 })
 
 t.test('maintenance is due from 15 minutes before its window to its end', async t => {

@@ -17,6 +17,8 @@ export interface FakeAppContext {
   readonly clock: Clock
   /** The free ports, least recently used first. */
   readonly ports: number[]
+  /** Marathon's command line flags `--max_running_deployments` and `--env_vars_prefix`. */
+  readonly flags: { maxRunningDeployments: number; envVarsPrefix: string }
   publish(eventType: string, fields: object): void
 }
 
@@ -122,12 +124,14 @@ export class FakeApp {
   }
 
   #launch(): void {
-    const { agent } = this.#context
-    const { id: appId, cmd = '', args, env, fetch, portDefinitions, taskKillGracePeriodSeconds } = this.definition
+    const { agent, flags } = this.#context
+    const { id: appId, cmd = '', args, user, env, fetch, portDefinitions, taskKillGracePeriodSeconds } = this.definition
     const id = `${appId.slice(1).replaceAll('/', '_')}.instance-${randomUUID()}._app.1`
     const ports = this.#context.ports.splice(0, portDefinitions.length)
     const portVariables = Object.fromEntries(ports.map((port, index) => [`PORT${index}`, port]))
-    const all = { HOST, PORT: ports[0], ...portVariables, MARATHON_APP_ID: appId, MESOS_TASK_ID: id, ...env }
+    const addresses = Object.entries({ HOST, PORT: ports[0], PORTS: ports.join(), ...portVariables })
+    const prefixed = Object.fromEntries(addresses.map(([name, value]) => [flags.envVarsPrefix + name, value]))
+    const all = { ...prefixed, MARATHON_APP_ID: appId, MESOS_TASK_ID: id, ...env }
     const variables = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }))
     this.tasks.set(id, { id, host: HOST, ports, state: 'TASK_STAGING' })
     agent.launch(FRAMEWORK_ID, {
@@ -138,6 +142,7 @@ export class FakeApp {
         shell: args === undefined,
         value: args?.[0] ?? cmd,
         arguments: args ?? [],
+        ...(user !== undefined && { user }),
         uris: fetch.map(({ uri, extract, destPath }) => ({ value: uri, extract, output_file: destPath })),
         environment: { variables },
       },

@@ -8,6 +8,7 @@ import type { TaskChange } from '../mesos/messages.ts'
 import { TimerGroup } from '../mesos/timer-group.ts'
 import { type ClaimedPorts, claimPorts } from '../waiter/claim-ports.ts'
 import { refuse } from './app-definition.ts'
+import type { FakeAppContext } from './fake-app.ts'
 import { RestApi } from './rest-api.ts'
 
 export interface FakeMarathonOptions extends FakeAgentOptions {
@@ -28,6 +29,7 @@ export class FakeMarathon implements AsyncDisposable {
   readonly api: RestApi
   /** The probabilities of seeded faults. */
   readonly rates = { failedCall: 0, lostEvent: 0, brokenStream: 0 }
+  readonly flags: FakeAppContext['flags'] = { maxRunningDeployments: 100, envVarsPrefix: '' }
   /** A hook that can inject a fault into a call. `call` has the form `GET /v2/apps`. */
   beforeCall: (call: string) => MarathonFault | undefined = () => undefined
   /** A hook that runs after each call has taken effect and before its response is sent. */
@@ -51,6 +53,7 @@ export class FakeMarathon implements AsyncDisposable {
     this.api = new RestApi({
       agent,
       ports,
+      flags: this.flags,
       clock: this.#clock,
       publish: (type, fields) => this.#publish(type, fields),
     })

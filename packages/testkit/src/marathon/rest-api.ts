@@ -59,6 +59,7 @@ export class RestApi {
 
   #create(body: object, query: URLSearchParams): object {
     const definition = readAppDefinition(body)
+    this.#requireRoom()
     for (const app of this.apps.filter(other => other.definition.id === definition.id)) {
       if (!app.isDeleted) throw refuse(409, `An app with id [${definition.id}] already exists.`)
       requireUnlocked(app, query)
@@ -70,6 +71,7 @@ export class RestApi {
 
   /** Updates an app's definition. Any change except scaling restarts all its tasks. */
   #patch(app: FakeApp, body: object, query: URLSearchParams): object {
+    this.#requireRoom()
     requireUnlocked(app, query)
     const definition = readAppDefinition({ ...app.definition, ...body })
     const isScaling = isDeepStrictEqual(definition, { ...app.definition, instances: definition.instances })
@@ -78,21 +80,34 @@ export class RestApi {
   }
 
   #delete(app: FakeApp, query: URLSearchParams): object {
+    this.#requireRoom()
     requireUnlocked(app, query)
     app.isDeleted = true
     return app.deploy({ ...app.definition, instances: 0 })
   }
 
-  /** Kills a task. Each call with `scale` lowers the instance count, even if the task is already being killed. */
+  /**
+   * Kills a task. Each call with `scale` lowers the instance count, even if the task is already being killed. For an
+   * unknown task, such a call succeeds and keeps the count.
+   */
   #kill(app: FakeApp, taskId: string, query: URLSearchParams): object {
     const task = app.tasks.get(taskId)
-    if (task === undefined) throw refuse(404, `Task '${taskId}' does not exist`)
     if (query.get('scale') !== 'true') {
+      if (task === undefined) throw refuse(404, `Task '${taskId}' does not exist`)
       app.kill(taskId)
       return { task }
     }
+    this.#requireRoom()
     requireUnlocked(app, query)
+    if (task === undefined) return app.deploy(app.definition)
     return app.deploy({ ...app.definition, instances: Math.max(0, app.definition.instances - 1) }, [taskId])
+  }
+
+  /** At the limit of running deployments, Marathon refuses every change, even a forced one. */
+  #requireRoom(): void {
+    const max = this.#context.flags.maxRunningDeployments
+    if (this.apps.filter(({ deployment }) => deployment !== undefined).length >= max)
+      throw refuse(403, `Max number (${max}) of running deployments is achieved.`)
   }
 
   #cancel(id: string): object {

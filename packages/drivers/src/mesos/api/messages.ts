@@ -30,7 +30,8 @@ export interface Offer {
   readonly id: Id
   readonly agent_id: Id
   readonly hostname: string
-  readonly url?: { readonly scheme: string; readonly address: { readonly ip?: string; readonly port: number } }
+  /** The URL also has a `scheme`, but a master always writes `http` there, whatever the agent speaks. */
+  readonly url?: { readonly address: { readonly ip?: string; readonly port: number } }
   readonly resources?: readonly Resource[]
   readonly allocation_info?: { readonly role?: string }
   readonly unavailability?: Unavailability
@@ -49,6 +50,8 @@ export interface TaskName {
 
 export interface TaskStatus extends TaskName {
   readonly state: string
+  /** Who created the update: `SOURCE_MASTER`, `SOURCE_AGENT` or `SOURCE_EXECUTOR`. */
+  readonly source?: string
   readonly reason?: string
   readonly message?: string
   readonly healthy?: boolean

@@ -6,6 +6,7 @@ import type { Reconciler } from '../tasks/reconciler.ts'
 import { createTaskInfo, type TaskSettings } from '../tasks/task-info.ts'
 import { createStoredTask } from '../tasks/task-records.ts'
 import type { TaskTracker } from '../tasks/task-tracker.ts'
+import type { AgentHistory } from './agent-history.ts'
 import { isMaintenanceDue } from './maintenance.ts'
 import { type Demand, LAUNCHES_PER_ROUND_MAX, type Placement, placeTasks } from './place-tasks.ts'
 import { ResourcePool } from './resource-pool.ts'
@@ -15,10 +16,18 @@ import { ResourcePool } from './resource-pool.ts'
  * instances, and the filter does not apply to newly freed resources.
  */
 const FILTERS = { refuse_seconds: 30 }
+/**
+ * How long a service waits for an offer of another agent before it uses one on which it has failed. The offers of
+ * different agents need not arrive together.
+ */
+const BETTER_OFFER_MS = 1_000
+/** While a service waits for a better offer, declined resources must come back soon, in case none arrives. */
+const BRIEF_FILTERS = { refuse_seconds: 0.5 }
 
 export interface OfferLoopOptions {
   readonly services: ServiceTable
   readonly tracker: TaskTracker
+  readonly agents: AgentHistory
   readonly taskSettings: TaskSettings
   readonly clock: Clock
 }
@@ -49,7 +58,10 @@ export class OfferLoop {
   }
 
   add(offers: readonly Offer[]): void {
-    for (const offer of offers) this.#offers.set(offer.id.value, offer)
+    for (const offer of offers) {
+      this.#offers.set(offer.id.value, offer)
+      this.#options.agents.noteOffer(offer.agent_id.value)
+    }
     this.wake()
   }
 
@@ -79,12 +91,12 @@ export class OfferLoop {
     const offers = [...this.#offers.values()]
     this.#offers.clear()
     const postponed = this.#askAboutReturnedTasks(offers)
-    const demands = services
-      .waiting()
-      .flatMap(service => (postponed.has(service) ? [] : toDemand(service, services.countMissing(service))))
+    const demands = services.waiting().flatMap(service => (postponed.has(service) ? [] : this.#toDemand(service)))
     const usable = offers.filter(offer => !isMaintenanceDue(offer.unavailability, clock.wallMs()))
     const placements = placeTasks(usable, demands, Math.random)
-    const calls = placements.map(placement => this.#launch(placement))
+    const isPassingOver = demands.some(({ rank }) => usable.some(offer => !Number.isFinite(rank(offer.agent_id.value))))
+    const filters = isPassingOver ? BRIEF_FILTERS : FILTERS
+    const calls = placements.map(placement => this.#launch(placement, filters))
 
     const isCutShort = placements.flatMap(({ launches }) => launches).length === LAUNCHES_PER_ROUND_MAX
     const unserved = isCutShort ? [] : services.waiting()
@@ -96,9 +108,20 @@ export class OfferLoop {
       unserved,
       usable.filter(offer => !used.has(offer)),
     )
-    if (offer_ids.length > 0)
-      calls.push(this.#subscription.send({ type: 'DECLINE', decline: { offer_ids, filters: FILTERS } }))
+    if (offer_ids.length > 0) calls.push(this.#subscription.send({ type: 'DECLINE', decline: { offer_ids, filters } }))
     await Promise.all(calls)
+  }
+
+  #toDemand(service: Service): Demand<Service> {
+    const { services, agents } = this.#options
+    const { id, effective: needs } = service.definition
+    const isChoosy = services.measureWaitMs(service) < BETTER_OFFER_MS && agents.hasAlternative(id)
+    const rank = (agentId: string): number => {
+      const failures = agents.rank(id, agentId)
+      return isChoosy && failures > 0 ? Number.POSITIVE_INFINITY : failures
+    }
+    const agentIds = Array.from(service.tasks, ({ stored }) => stored.agentId)
+    return { service, needs, missing: services.countMissing(service), agentIds, rank }
   }
 
   #noteLacks(unserved: readonly Service[], declined: readonly Offer[]): void {
@@ -126,7 +149,7 @@ export class OfferLoop {
     return new Set(returned.map(({ service }) => service))
   }
 
-  async #launch({ offers, launches }: Placement<Service>): Promise<void> {
+  async #launch({ offers, launches }: Placement<Service>, filters: typeof FILTERS): Promise<void> {
     const { tracker, taskSettings, clock } = this.#options
     const common = { frameworkId: this.#subscription.frameworkId, launchedAtMs: clock.wallMs() }
     const storing = launches.map(async ({ service, share: { ports, resources } }) => {
@@ -138,7 +161,7 @@ export class OfferLoop {
     const task_infos = wanted.map(({ task, resources }) => createTaskInfo(task, resources, taskSettings))
     const operations = [{ type: 'LAUNCH', launch: { task_infos } }] as const
     const offer_ids = offers.map(({ id }) => id)
-    await this.#subscription.send({ type: 'ACCEPT', accept: { offer_ids, operations, filters: FILTERS } })
+    await this.#subscription.send({ type: 'ACCEPT', accept: { offer_ids, operations, filters } })
     for (const { task } of wanted) this.#reconciler.review(task.stored.id)
   }
 
@@ -149,9 +172,4 @@ export class OfferLoop {
     this.#isSuppressed = waiting.length === 0
     if (!isKnown) await this.#subscription.send({ type: this.#isSuppressed ? 'SUPPRESS' : 'REVIVE' })
   }
-}
-
-function toDemand(service: Service, missing: number): Demand<Service> {
-  const agentIds = Array.from(service.tasks, ({ stored }) => stored.agentId)
-  return { service, needs: service.definition.effective, missing, agentIds }
 }

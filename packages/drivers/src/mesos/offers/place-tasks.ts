@@ -10,6 +10,8 @@ export interface Demand<S> {
   readonly missing: number
   /** The agent id of each existing task of the service. */
   readonly agentIds: readonly string[]
+  /** Ranks an agent by the service's recent failures there. 0 is best, and Infinity rules the agent out. */
+  rank(agentId: string): number
 }
 
 /** The content of one ACCEPT call. Mesos combines offers only if they have the same agent and role. */
@@ -45,22 +47,25 @@ export function placeTasks<S>(
 }
 
 /**
- * Places one task per iteration, on the agent with the fewest tasks of this service. Agents with free GPUs are used
- * last.
+ * Places one task per iteration, on the agent with the fewest tasks of this service. Agents with free GPUs come after
+ * the others, and agents on which the service has failed come last.
  */
 function* placeService<S>(
-  { service, needs, missing, agentIds }: Demand<S>,
+  { service, needs, missing, agentIds, rank }: Demand<S>,
   candidates: readonly Candidate<S>[],
 ): Generator<void> {
   const counts = new Map<string, number>()
   const count = (agentId: string): void => void counts.set(agentId, (counts.get(agentId) ?? 0) + 1)
+  const ranks = new Map(candidates.map(({ agentId }) => [agentId, rank(agentId)]))
+  const rankOf = ({ agentId }: Candidate<S>): number => ranks.get(agentId) ?? 0
   const compare = (a: Candidate<S>, b: Candidate<S>): number =>
+    rankOf(a) - rankOf(b) ||
     Number(a.pool.hasGpus) - Number(b.pool.hasGpus) ||
     (counts.get(a.agentId) ?? 0) - (counts.get(b.agentId) ?? 0) ||
     a.launches.length - b.launches.length
   agentIds.forEach(count)
   for (let placed = 0; placed < missing; placed++) {
-    const fitting = candidates.filter(({ pool }) => pool.fits(needs))
+    const fitting = candidates.filter(one => Number.isFinite(rankOf(one)) && one.pool.fits(needs))
     if (fitting.length === 0) return
     const best = fitting.reduce((a, b) => (compare(a, b) <= 0 ? a : b))
     best.launches.push({ service, share: best.pool.take(needs) })

@@ -14,6 +14,7 @@ export interface StoredTask {
   readonly serviceId: ServiceId
   readonly frameworkId: string
   readonly agentId: string
+  /** The agent's address from the offer. `locateAgent` decides which URL is used. */
   readonly agentUrl: string
   readonly hostname: string
   /** The address that routers connect to. */

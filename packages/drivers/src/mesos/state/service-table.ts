@@ -27,6 +27,10 @@ export interface Service {
   readonly tasks: Set<Task>
   /** The number of consecutive failed starts. */
   streak: number
+  /** True if a task has become healthy since the last failure. */
+  hasRecovered?: boolean
+  /** Why Mesos keeps losing the service's launches. Set until a task runs. */
+  lossTrouble?: string | undefined
   /** The time at which the restart back-off ends. */
   startsFromMs: Millis
   /** Why Mesos could not launch the service's latest task. */
@@ -70,6 +74,12 @@ export class ServiceTable {
     return [...this.#waiting.keys()]
   }
 
+  /** Returns how long the service has been waiting for offers. */
+  measureWaitMs(service: Service): number {
+    const nowMs = this.#clock.nowMs()
+    return nowMs - (this.#waiting.get(service) ?? nowMs)
+  }
+
   add({ definition, requested }: StoredService): Service {
     const service: Service = { definition, requested, tasks: new Set(), streak: 0, startsFromMs: 0, startError: null }
     this.#services.set(definition.id, service)
@@ -106,7 +116,7 @@ export class ServiceTable {
 
   /** Must be called after each change of a service or its tasks. */
   refresh(service: Service): void {
-    const { definition, requested, startsFromMs, startError } = service
+    const { definition, requested, startsFromMs, startError, lossTrouble } = service
     if (this.#services.get(definition.id) !== service) return
     const nowMs = this.#clock.nowMs()
     const isShort = this.countMissing(service) > 0
@@ -123,7 +133,9 @@ export class ServiceTable {
         this.#clock.schedule(dueInMs, () => this.refresh(service)),
       )
     const trouble =
-      isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: startError?.message ?? null }
+      isWaiting && dueInMs <= 0
+        ? describeShortage(service)
+        : { startTrouble: startError?.message ?? lossTrouble ?? null }
     const stopping = this.#countStopping(service)
     const counts = { requested, placed: countActive(service), ...(stopping > 0 && { stopping }) }
     this.#inventory.setService({ definition, ...counts, ...trouble, startError })

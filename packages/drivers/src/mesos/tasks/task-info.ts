@@ -5,6 +5,7 @@ import { assertDownloadable, type ReleaseSource } from '../../release-download.t
 import type { Resource } from '../api/messages.ts'
 import type { Task } from '../state/service-table.ts'
 import { planFetch } from './fetch-release.ts'
+import { assertLaunchSize } from './launch-size.ts'
 import { nameOf } from './task-records.ts'
 
 /**
@@ -29,7 +30,8 @@ export interface TaskSettings {
 }
 
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` */
-export function assertLaunchable({ effective }: ServiceDefinition, settings: TaskSettings): void {
+export function assertLaunchable(definition: ServiceDefinition, settings: TaskSettings): void {
+  const { effective } = definition
   const foreign = listPodParameters(effective).filter(name => name !== 'gpus')
   if (foreign.length > 0)
     throw schedulerError(
@@ -47,6 +49,19 @@ export function assertLaunchable({ effective }: ServiceDefinition, settings: Tas
   assertDownloadable(effective, settings.releases)
   if (effective.release !== undefined && !effective.cmd)
     throw schedulerError('WTR_UNSUPPORTED_SERVICE', "On Mesos, a release cannot use an image's entry point. Set cmd.")
+  // Docker gets each variable as an argument of its own.
+  if (effective.image !== undefined && settings.containerizer === 'docker') return
+  const { command, variables } = shellOf(definition, new Array(effective.ports).fill(0), settings)
+  assertLaunchSize(command, variables, 'Shorten env: each value counts twice.')
+}
+
+function shellOf(
+  definition: ServiceDefinition,
+  ports: readonly number[],
+  settings: TaskSettings,
+): ReturnType<typeof carryDottedNames> {
+  const given = { command: definition.effective.cmd, variables: settings.environmentFor(definition, ports) }
+  return definition.effective.image === undefined ? given : carryDottedNames(given)
 }
 
 /**
@@ -73,8 +88,7 @@ export function createTaskInfo(
   settings: TaskSettings,
 ): object {
   const { effective, id } = definition
-  const given = { command: effective.cmd, variables: settings.environmentFor(definition, stored.ports) }
-  const shell = effective.image === undefined ? given : carryDottedNames(given)
+  const shell = shellOf(definition, stored.ports, settings)
   const variables = Object.entries(shell.variables).map(([name, value]) => ({
     name,
     value,

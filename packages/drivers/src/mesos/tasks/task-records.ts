@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { InstanceFacts } from '@waiter/schedulers/driver'
 import type { Offer, TaskName } from '../api/messages.ts'
-import type { Sandbox } from '../sandbox-files.ts'
+import { fillAgentUrl, type Sandbox } from '../sandbox-files.ts'
 import type { StoredTask } from '../state/framework-store.ts'
 
 const DEFAULT_AGENT_PORT = 5051
@@ -11,11 +11,8 @@ export function createStoredTask(
   { agent_id, hostname, url }: Offer,
   launch: Pick<StoredTask, 'serviceId' | 'frameworkId' | 'ports' | 'launchedAtMs'>,
 ): StoredTask {
-  const { scheme = 'http', address } = url ?? {}
-  const host = address?.ip ?? hostname
-  // Use the host name for HTTPS, because certificates are issued for names, not IP addresses.
-  const agentHost = scheme === 'https' ? hostname : host
-  const agentUrl = `${scheme}://${agentHost.includes(':') ? `[${agentHost}]` : agentHost}:${address?.port ?? DEFAULT_AGENT_PORT}`
+  const host = url?.address.ip ?? hostname
+  const agentUrl = fillAgentUrl(`http://{host}:${url?.address.port ?? DEFAULT_AGENT_PORT}`, host)
   const id = `${launch.serviceId}.${randomBytes(8).toString('hex')}`
   return { ...launch, id, agentId: agent_id.value, agentUrl, hostname, host }
 }
@@ -24,13 +21,35 @@ export function nameOf({ id, agentId }: StoredTask): TaskName {
   return { task_id: { value: id }, agent_id: { value: agentId } }
 }
 
-export function factsOf(task: StoredTask): InstanceFacts {
+/** How Waiter reaches the agents. */
+export interface AgentAddressing {
+  /** The URL of every agent, with `{host}` in place of its host name. */
+  readonly agentUrl?: string | undefined
+  /** Without `agentUrl`, agents are taken to use TLS if a master does. */
+  readonly masters: readonly string[]
+}
+
+/**
+ * Returns the URL at which Waiter reads a task's sandbox. It is computed on each use, so that it also follows the
+ * present settings for tasks that an earlier leader has stored.
+ */
+export function locateAgent(
+  task: Pick<StoredTask, 'agentUrl' | 'hostname'>,
+  { agentUrl, masters }: AgentAddressing,
+): string {
+  if (agentUrl !== undefined) return fillAgentUrl(agentUrl, task.hostname)
+  if (!masters.some(master => /^https:/i.test(master))) return task.agentUrl
+  // Use the host name for HTTPS, because certificates are issued for names, not IP addresses.
+  return fillAgentUrl(`https://{host}${task.agentUrl.slice(task.agentUrl.lastIndexOf(':'))}`, task.hostname)
+}
+
+export function factsOf(task: StoredTask, addressing: AgentAddressing): InstanceFacts {
   const { id: instanceId, serviceId, host, startedAtMs = task.launchedAtMs, healthyAtMs = null } = task
   const [port = 0, ...extraPorts] = task.ports
   const extra = {
     'mesos/framework-id': task.frameworkId,
     'mesos/agent-id': task.agentId,
-    'mesos/agent-url': task.agentUrl,
+    'mesos/agent-url': locateAgent(task, addressing),
     'mesos/hostname': task.hostname,
   }
   return { instanceId, serviceId, host, port, extraPorts, startedAtMs, healthyAtMs, extra }

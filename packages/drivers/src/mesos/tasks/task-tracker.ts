@@ -2,39 +2,36 @@ import type { Clock, Logger } from '@waiter/base'
 import {
   computeBackoffMs,
   computeStopGraceMs,
-  type Ending,
+  type InstanceFacts,
   type Inventory,
   SUCCESS_HEALTHY_MS,
-  waitAtMost,
 } from '@waiter/schedulers/driver'
 import type { TaskName, TaskStatus } from '../api/messages.ts'
-import type { SandboxFiles } from '../sandbox-files.ts'
+import type { AgentHistory } from '../offers/agent-history.ts'
+import { readTailOfEnd, type SandboxFiles } from '../sandbox-files.ts'
 import type { FrameworkStore, StoredTask } from '../state/framework-store.ts'
 import { countActive, type Service, type ServiceTable, type Task } from '../state/service-table.ts'
 import { describeEnd } from './describe-end.ts'
-import { findFetchError } from './fetch-release.ts'
+import { describeLaunchFailure, isRefusedByAgent } from './launch-failure.ts'
 import { isKillable, phaseOf } from './task-phase.ts'
-import { factsOf, nameOf, sandboxOf } from './task-records.ts'
+import { type AgentAddressing, factsOf, nameOf, sandboxOf } from './task-records.ts'
 
 /** The launch timeout in minutes. It is long enough to pull a large image. */
 export const LAUNCH_MINS_MAX = 15
-/**
- * The delay before replacing a task that Mesos failed to launch. It prevents a busy loop if an agent drops every task.
- */
+/** The shortest delay before replacing a task that Mesos has lost or dropped. */
 const RELAUNCH_MS = 500
 /**
  * How long to wait, beyond the grace period, for Mesos to confirm a kill. After that, the agent or the master is
  * assumed to be down.
  */
 const CONFIRMATION_MS_MAX = 10_000
-/**
- * How long to wait for the stderr of an instance that served requests. It is short, because routers keep using the
- * instance until its end is reported.
- */
-const SERVING_TAIL_MS_MAX = 250
-const LAUNCH_ADVICE = 'Check the image and the run-as-user of the service.'
+/** Requests fail after launches have failed this many times in a row, even if other agents have not been tried. */
+const FAILED_LAUNCHES_MAX = 2
+/** Users are told about lost launches after this many in a row. A single loss is normal. */
+const LOSSES_TOLERATED = 3
 
-export interface TaskTrackerOptions {
+export interface TaskTrackerOptions extends AgentAddressing {
+  readonly agents: AgentHistory
   readonly inventory: Inventory
   readonly services: ServiceTable
   readonly store: FrameworkStore
@@ -142,14 +139,19 @@ export class TaskTracker {
   #onRunning(task: Task): void {
     task.stored = { ...task.stored, startedAtMs: this.#options.clock.wallMs() }
     task.service.startError = null
+    task.service.lossTrouble = undefined
     this.#options.services.refresh(task.service)
     this.#startChecks(task)
   }
 
   #startChecks(task: Task): void {
-    task.instance = this.#options.inventory.addRunning(factsOf(task.stored), {
-      onHealthy: ({ record }) => this.#amend(task, { healthyAtMs: record.healthyAtMs }),
-      onGivenUp: () => this.#giveUp(task),
+    task.instance = this.#options.inventory.addRunning(this.#factsOf(task), {
+      onHealthy: ({ record }) => {
+        this.#amend(task, { healthyAtMs: record.healthyAtMs })
+        this.#options.agents.noteSuccess(task.stored)
+        task.service.hasRecovered = true
+      },
+      onGivenUp: ({ record }) => this.#giveUp(task, record.message ?? 'The health checks failed'),
     })
     if (task.stored.isUnreachable) task.instance.setHostContact('given-up')
   }
@@ -182,54 +184,87 @@ export class TaskTracker {
     const { inventory, clock } = this.#options
     if (clock.wallMs() - task.stored.launchedAtMs < LAUNCH_MINS_MAX * 60_000) return
     const message = `Mesos did not start the task within ${LAUNCH_MINS_MAX} minutes`
-    inventory.addEnded(factsOf(task.stored), { state: 'failed', message })
-    this.#giveUp(task)
+    inventory.addEnded(this.#factsOf(task), { state: 'failed', message })
+    this.#giveUp(task, message)
   }
 
-  #giveUp(task: Task): void {
+  #giveUp(task: Task, reason: string): void {
+    this.#blameAgent(task, reason)
     this.#backOff(task)
     this.#kill(nameOf(task.stored), task.stored.isUnreachable)
     this.#forget(task)
   }
 
-  /** Retries a lost launch, for example after a rescinded offer. This does not count as a failure of the service. */
-  #relaunch(task: Task, { state, message }: TaskStatus): void {
+  /**
+   * Replaces a task that was gone before it ran. That is harmless if an offer was rescinded, but not if the agent has
+   * refused the task, or if it keeps happening.
+   */
+  #relaunch(task: Task, status: TaskStatus): void {
     const { log, clock } = this.#options
-    log.info({ instanceId: task.stored.id, state, reason: message }, 'Mesos did not launch a task; launching another')
-    task.service.startsFromMs = Math.max(task.service.startsFromMs, clock.nowMs() + RELAUNCH_MS)
+    const { service, stored } = task
+    const { message } = describeEnd(status, false)
+    const isRefused = isRefusedByAgent(status)
+    this.#backOff(task)
+    service.startsFromMs = Math.max(service.startsFromMs, clock.nowMs() + RELAUNCH_MS)
+    const isTrouble = isRefused || service.streak >= LOSSES_TOLERATED
+    const fields = { instanceId: stored.id, agent: stored.hostname, state: status.state, reason: message }
+    log[isTrouble ? 'warn' : 'info'](fields, 'Mesos did not launch a task; launching another')
+    if (isTrouble) {
+      this.#blameAgent(task, message)
+      service.lossTrouble = `The agent ${stored.hostname} did not launch a task. ${message}`
+    }
+    if (isRefused) this.#failLaunch(task, status, message)
     this.#forget(task)
   }
 
   async #onEnded(task: Task, status: TaskStatus): Promise<void> {
-    const { inventory, services } = this.#options
+    const { inventory, services, files, clock } = this.#options
     const { service, stored, instance } = task
-    const ending = describeEnd(status, Boolean(stored.healthyAtMs))
-    if (status.state === 'TASK_ERROR' || status.reason === 'REASON_CONTAINER_LAUNCH_FAILED')
-      service.startError = findFetchError(ending.message) ?? {
-        code: 'launch-failed',
-        message: ending.message,
-        advice: LAUNCH_ADVICE,
-      }
+    const wasHealthy = Boolean(stored.healthyAtMs)
+    const ending = describeEnd(status, wasHealthy)
+    const isFailure = ending.state === 'failed'
     instance?.detach()
     this.#backOff(task)
+    // TASK_ERROR means that the master has rejected the task, so another agent would not help.
+    if (status.state === 'TASK_ERROR') service.startError = describeLaunchFailure(status, ending.message)
+    else if (isFailure) {
+      this.#blameAgent(task, ending.message)
+      if (instance === undefined && status.source === 'SOURCE_AGENT' && ending.exitCode === undefined)
+        this.#failLaunch(task, status, ending.message)
+    }
     this.#forget(task)
-    const stderrTail = await this.#readTail(stored, ending)
-    if (services.get(stored.serviceId) === service) inventory.addEnded(factsOf(stored), { ...ending, stderrTail })
+    const facts = this.#factsOf(task)
+    const stderrTail = await readTailOfEnd(ending, wasHealthy, clock, () => files.readStderrTail(sandboxOf(facts)))
+    if (services.get(stored.serviceId) === service) inventory.addEnded(facts, { ...ending, stderrTail })
   }
 
-  async #readTail(stored: StoredTask, { state }: Ending): Promise<string> {
-    if (state !== 'failed') return ''
-    const tail = this.#options.files.readStderrTail(sandboxOf(factsOf(stored)))
-    if (!stored.healthyAtMs) return await tail
-    return await Promise.race([tail, waitAtMost(this.#options.clock, SERVING_TAIL_MS_MAX, tail).then(() => '')])
+  /** Lets requests fail with the reason of a failed launch, unless another agent deserves a try first. */
+  #failLaunch({ service }: Task, status: TaskStatus, message: string): void {
+    if (service.streak >= FAILED_LAUNCHES_MAX || !this.#options.agents.hasAlternative(service.definition.id))
+      service.startError = describeLaunchFailure(status, message)
   }
 
-  #backOff({ service, streak, stored: { healthyAtMs } }: Task): void {
-    const { clock } = this.#options
-    const healthyMs = healthyAtMs ? clock.wallMs() - healthyAtMs : 0
-    service.streak = healthyMs >= SUCCESS_HEALTHY_MS ? 1 : Math.max(service.streak, streak + 1)
+  /** Counts a failure against the task's agent, unless the task had proved that it can run there. */
+  #blameAgent(task: Task, reason: string): void {
+    if (!this.#hasSucceeded(task)) this.#options.agents.noteFailure(task.stored, reason)
+  }
+
+  #hasSucceeded({ stored: { healthyAtMs } }: Task): boolean {
+    return healthyAtMs ? this.#options.clock.wallMs() - healthyAtMs >= SUCCESS_HEALTHY_MS : false
+  }
+
+  #backOff(task: Task): void {
+    const { service, streak, stored } = task
+    // A failed start after a successful one begins a new count, so that one bad agent does not slow the service down.
+    const isFirst = this.#hasSucceeded(task) || (!stored.healthyAtMs && service.hasRecovered)
+    service.streak = isFirst ? 1 : Math.max(service.streak, streak + 1)
+    service.hasRecovered = false
     const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
-    service.startsFromMs = Math.max(service.startsFromMs, clock.nowMs() + delayMs)
+    service.startsFromMs = Math.max(service.startsFromMs, this.#options.clock.nowMs() + delayMs)
+  }
+
+  #factsOf({ stored }: Task): InstanceFacts {
+    return factsOf(stored, this.#options)
   }
 
   #forget(task: Task): void {

@@ -12,7 +12,20 @@ export interface Execution {
   signal(name: 'SIGTERM' | 'SIGKILL'): void
 }
 
-const SIGNAL_NAMES: Readonly<Record<string, string>> = { SIGTERM: 'Terminated', SIGKILL: 'Killed' }
+const SIGNAL_NAMES: Readonly<Record<string, string>> = {
+  SIGTERM: 'Terminated',
+  SIGKILL: 'Killed',
+  SIGSEGV: 'Segmentation fault',
+  SIGABRT: 'Aborted (core dumped)',
+}
+/** The executor's own lines in stderr. The date has eight digits if Mesos was built with glog 0.6 or newer. */
+const EXECUTOR_LINES = [
+  'I0101 00:00:00.000000  4711 exec.cpp:164] Version: 1.11.0\n',
+  'I20240101 00:00:00.000000  4711 executor.cpp:190] Received LAUNCH event\n',
+].join('')
+/** Linux's limit on one argument, and the error number with which Mesos's child process then exits. */
+const ARGUMENT_BYTES_MAX = 128 * 1024
+const E2BIG = 7
 
 export function imageOf({ container }: TaskInfo): string | undefined {
   return container?.docker?.image ?? container?.mesos?.image?.docker?.name
@@ -29,7 +42,10 @@ export function execute(task: TaskInfo, sandbox: string, images: Images): Execut
   if (program === undefined) return { ended, signal: endBy }
 
   mkdirSync(sandbox, { recursive: true })
-  appendFileSync(join(sandbox, 'stderr'), 'I0101 00:00:00.000000  4711 exec.cpp:164] Version: 1.11.0\n')
+  appendFileSync(join(sandbox, 'stderr'), EXECUTOR_LINES)
+  // The executor passes the command, which has the variables, and the variables again to its launcher in one argument.
+  if (Buffer.byteLength(JSON.stringify([task.command, task.command?.environment])) > ARGUMENT_BYTES_MAX)
+    return { ended: Promise.resolve(`exited with status ${E2BIG}`), signal: () => undefined }
   const outputs = ['stdout', 'stderr'].map(name => openSync(join(sandbox, name), 'a'))
   const env = {
     PATH: process.env.PATH,

@@ -40,6 +40,8 @@ export class FakeAgent implements AsyncDisposable {
   readonly tasks: Map<string, AgentTask> = new Map()
   /** Receives the status updates. Each must be acknowledged before the task's next one is sent. */
   onUpdate: (status: TaskStatus, frameworkId: string) => void = () => undefined
+  /** The users that have no account on this agent. It drops their tasks. */
+  readonly missingUsers: Set<string> = new Set()
   readonly #directory: string
   readonly #images: Images
   readonly #clock: TimerGroup
@@ -71,6 +73,17 @@ export class FakeAgent implements AsyncDisposable {
     const updates = new UpdateStream(this.#clock, status => this.onUpdate(status, frameworkId))
     const task: AgentTask = { frameworkId, info, updates, state: 'TASK_STAGING' }
     this.tasks.set(info.task_id.value, task)
+    const sandbox = join(this.#directory, 'frameworks', frameworkId, 'executors', info.task_id.value, 'runs/latest')
+    const user = info.command?.user ?? ''
+    if (this.missingUsers.has(user)) {
+      this.#report(task, {
+        state: 'TASK_DROPPED',
+        source: 'SOURCE_AGENT',
+        reason: 'REASON_EXECUTOR_TERMINATED',
+        message: `Failed to create executor directory '${sandbox}': Failed to chown directory to '${user}': No such user '${user}'`,
+      })
+      return
+    }
     const image = imageOf(info)
     if (image !== undefined && !Object.hasOwn(this.#images, image)) {
       this.#report(task, {
@@ -81,7 +94,6 @@ export class FakeAgent implements AsyncDisposable {
       })
       return
     }
-    const sandbox = join(this.#directory, 'frameworks', frameworkId, 'executors', info.task_id.value, 'runs/latest')
     if (info.command?.uris?.length) this.#fetch(task, sandbox)
     else this.#execute(task, sandbox)
   }
