@@ -19,6 +19,7 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/parameters.md': renderParameters,
   'docs/operations/security.md': withPermissions,
   'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
+  'deploy/kubernetes/base/waitertokens.yaml': renderObjectDefinition,
 }
 
 const isCheck = process.argv.includes('--check')

@@ -14,6 +14,18 @@ configMapGenerator:
     namespace: waiter
     files:
       - waiter.yaml
+  # The next two objects keep their names, so that a change restarts no pod.
+  - name: waiter-access
+    namespace: waiter
+    files:
+      - access.yaml
+    options: { disableNameSuffixHash: true }
+secretGenerator:
+  - name: waiter-users
+    namespace: waiter
+    files:
+      - users.yaml
+    options: { disableNameSuffixHash: true }
 # With the Prometheus Operator:
 # components:
 #   - prometheus

@@ -2,15 +2,18 @@
 
 # Names of the API. Any other host name is the name of a token.
 hostname: [localhost, waiter.waiter, waiter.waiter.svc, waiter.waiter.svc.cluster.local]
-host: 0.0.0.0
+# This address stands for IPv4, IPv6 or both.
+host: "::"
 cluster-config:
-  host: 0.0.0.0
+  host: "::"
 # Routers scale by pods, not by processes.
 workers: 1
 
-# The keys are in the Secret `waiter`.
 authenticator-config:
   kind: api-keys
+  # The key of `admin` is in the Secret with the passwords. This file has the keys of further users.
+  api-keys:
+    key-files: [/etc/waiter/users/users.yaml]
 entitlement-config:
   simple:
     administrators: [admin]
@@ -18,9 +21,12 @@ entitlement-config:
 scheduler-config:
   kind: kubernetes
   kubernetes:
-    namespace: waiter-services
+    namespace: "waiter-services"
+    access-file: /etc/waiter/access/access.yaml
     # Pods download the code of `waiter deploy` from the routers.
     release-url: http://waiter.waiter.svc
+    router-service: waiter.waiter.svc.cluster.local
+    dns-names: true
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

@@ -46,7 +46,7 @@ import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/out
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
 import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
 import { LOG_COPIES_KEPT } from '../../packages/drivers/src/process/log-files.ts'
-import { VALUE_FILE_BYTES_MAX } from '../../packages/server/src/config/environment.ts'
+import { VALUE_FILE_BYTES_MAX, WATCHED_FILE_BYTES_MAX } from '../../packages/server/src/config/file-limits.ts'
 import { CONFIG_BYTES_MAX } from '../../packages/server/src/config/load-settings.ts'
 import { WORKERS_MAX } from '../../packages/server/src/count-workers.ts'
 import { NODES_DEFAULT, NODES_MAX } from '../../packages/server/src/launcher/options.ts'
@@ -370,6 +370,7 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       ['configuration file', bytes(CONFIG_BYTES_MAX), REFUSED_START, FIXED],
       ['file that a variable `WAITER_…_FILE` names', bytes(VALUE_FILE_BYTES_MAX), REFUSED_START, FIXED],
+      ['`access-file`, and each of the `key-files`', bytes(WATCHED_FILE_BYTES_MAX), REFUSED_START, FIXED],
       [
         'log file of Waiter',
         bytes(numberOf('log.file-bytes-max')),

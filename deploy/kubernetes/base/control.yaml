@@ -1,8 +1,37 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: waiter-control
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/component: control }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: waiter-control
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+spec:
+  clusterIP: None
+  # Control nodes must find each other to get ready.
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/component: control }
+  ports:
+    - { name: http, port: 9091 }
+    - { name: grpc, port: 9190 }
+    - { name: raft, port: 9191 }
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: waiter-control
-  namespace: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
 spec:
   serviceName: waiter-control
   replicas: 3
@@ -14,9 +43,17 @@ spec:
     matchLabels: { app.kubernetes.io/component: control }
   template:
     metadata:
-      labels: { app.kubernetes.io/component: control }
+      labels: { app.kubernetes.io/name: waiter, app.kubernetes.io/component: control }
     spec:
       serviceAccountName: waiter-control
+      enableServiceLinks: false
+      # The pod meets the Pod Security Standard `restricted`.
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      terminationGracePeriodSeconds: 130
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -25,7 +62,12 @@ spec:
             matchLabels: { app.kubernetes.io/component: control }
       containers:
         - name: waiter
-          image: waiter
+          image: "waiter"
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ ALL ] }
           args:
             - up
             - --bootstrap=waiter-control-0
@@ -39,38 +81,69 @@ spec:
             - --config=/etc/waiter/config/waiter.yaml
             - --data-dir=/var/lib/waiter
             - --json
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - name: CONTROL_DOMAIN
+              value: waiter-control.$(POD_NAMESPACE).svc
+            - name: WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE
+              value: /etc/waiter/secret/passwords
+            - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
+              value: /etc/waiter/secret/api-keys
+            # A control pod is not behind the Service `waiter`, so it need not wait until it is removed from it.
+            - name: WAITER_SHUTDOWN_NOTICE_MS
+              value: "0"
+          ports:
+            - { name: http, containerPort: 9091 }
           resources:
-            requests: { cpu: 250m, memory: 512Mi }
-            limits: { memory: 2Gi }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 250m
+              memory: 512Mi
+          # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+          readinessProbe:
+            # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
+            exec:
+              command:
+                - sh
+                - -c
+                - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+            periodSeconds: 5
+            # Removing a slow router would overload the others. A terminating pod is removed without this probe.
+            timeoutSeconds: 17
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/waiter }
+            - { name: config, mountPath: /etc/waiter/config, readOnly: true }
+            - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
+            - { name: users, mountPath: /etc/waiter/users, readOnly: true }
+            - { name: access, mountPath: /etc/waiter/access, readOnly: true }
+            - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
+      volumes:
+        - name: config
+          configMap: { name: waiter-config }
+        - name: secret
+          secret:
+            secretName: "waiter"
+            items:
+              - { key: passwords, path: passwords }
+              - { key: api-keys, path: api-keys }
+        # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+        - name: users
+          secret: { secretName: waiter-users, optional: true }
+        - name: access
+          configMap: { name: waiter-access, optional: true }
+        - name: scripts
+          configMap: { name: waiter-scripts }
   volumeClaimTemplates:
     - metadata:
         name: data
+        labels: { app.kubernetes.io/name: waiter }
       spec:
-        accessModes: [ReadWriteOnce]
+        accessModes: [ ReadWriteOnce ]
         resources:
           requests: { storage: 5Gi }
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: waiter-control
-  namespace: waiter
-spec:
-  clusterIP: None
-  # Control nodes must find each other to get ready.
-  publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/component: control }
-  ports:
-    - { name: http, port: 9091 }
-    - { name: grpc, port: 9190 }
-    - { name: raft, port: 9191 }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: waiter-control
-  namespace: waiter
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app.kubernetes.io/component: control }

@@ -1,29 +1,20 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
+  - waitertokens.yaml
   - namespaces.yaml
   - rbac.yaml
+  - scripts.yaml
   - secret-job.yaml
   - control.yaml
   - router.yaml
   - network-policies.yaml
-labels:
-  - pairs:
-      app.kubernetes.io/name: waiter
-    includeTemplates: true
-patches:
-  - path: node-patch.yaml
-    target:
-      kind: StatefulSet|Deployment
-  - path: security-patch.yaml
-    target:
-      kind: StatefulSet|Deployment|Job
+# job-name.yaml explains this ConfigMap.
+configurations:
+  - job-name.yaml
 configMapGenerator:
-  - name: waiter-create-secret
+  - name: waiter-create-secret-8573ef9a
     namespace: waiter
-    files:
-      - create-secret.mjs
-  - name: waiter-check-ready
-    namespace: waiter
-    files:
-      - check-ready.mjs
+    literals:
+      - job-image=waiter

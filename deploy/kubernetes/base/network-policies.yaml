@@ -1,13 +1,15 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
 # Anyone may reach the HTTP port. Only Waiter's own pods reach the ports between nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: waiter
-  namespace: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
 spec:
   podSelector:
     matchLabels: { app.kubernetes.io/name: waiter }
-  policyTypes: [Ingress]
+  policyTypes: [ Ingress ]
   ingress:
     - ports:
         - port: 9091
@@ -20,14 +22,15 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: waiter-instances
-  namespace: waiter-services
+  namespace: "waiter-services"
+  labels: { app.kubernetes.io/name: waiter }
 spec:
   podSelector:
     matchLabels: { app.kubernetes.io/managed-by: waiter }
-  policyTypes: [Ingress]
+  policyTypes: [ Ingress ]
   ingress:
     - from:
         - namespaceSelector:
-            matchLabels: { kubernetes.io/metadata.name: waiter }
+            matchLabels: { kubernetes.io/metadata.name: "waiter" }
           podSelector:
             matchLabels: { app.kubernetes.io/name: waiter }

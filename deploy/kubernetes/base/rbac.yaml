@@ -1,45 +1,72 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
 # Control nodes manage the pods of services. Routers have no access to the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: waiter-control
-  namespace: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+---
+# Whoever may create pods in a namespace may also write its WaiterToken objects.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: waiter:waitertokens-edit
+  labels:
+    app.kubernetes.io/name: waiter
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [ waiter.internal ]
+    resources: [ waitertokens ]
+    verbs: [ create, update, patch, delete, deletecollection ]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: waiter:waitertokens-view
+  labels:
+    app.kubernetes.io/name: waiter
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [ waiter.internal ]
+    resources: [ waitertokens ]
+    verbs: [ get, list, watch ]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: waiter-control
-  namespace: waiter-services
+  namespace: "waiter-services"
+  labels: { app.kubernetes.io/name: waiter }
 rules:
-  - apiGroups: [apps]
-    resources: [replicasets]
-    verbs: [get, list, watch, create, patch, delete]
-  - apiGroups: [""]
-    resources: [secrets] # for `waiter secrets`; Waiter never reads a Secret
-    verbs: [create, update, delete]
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [list, watch, patch, delete]
-  - apiGroups: [""]
-    resources: [pods/log]
-    verbs: [get]
-  - apiGroups: [""]
-    resources: [events]
-    verbs: [list]
-  - apiGroups: [coordination.k8s.io]
-    resources: [leases]
-    verbs: [get, create, update]
+  - apiGroups: [ apps ]
+    resources: [ replicasets ]
+    verbs: [ get, list, watch, create, patch, delete ]
+  - apiGroups: [ "" ]
+    resources: [ secrets ] # for `waiter secrets`; Waiter never reads a Secret
+    verbs: [ create, update, delete ]
+  - apiGroups: [ "" ]
+    resources: [ pods ]
+    verbs: [ list, watch, patch, delete ]
+  - apiGroups: [ "" ]
+    resources: [ pods/log ]
+    verbs: [ get ]
+  - apiGroups: [ "" ]
+    resources: [ events ]
+    verbs: [ list ]
+  - apiGroups: [ "" ]
+    resources: [ services ] # for the DNS names of tokens
+    verbs: [ list, watch, create, patch, delete ]
+  - apiGroups: [ coordination.k8s.io ]
+    resources: [ leases ]
+    verbs: [ get, create, update ]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: waiter-control
-  namespace: waiter-services
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: waiter-control
+  namespace: "waiter-services"
+  labels: { app.kubernetes.io/name: waiter }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-control }
 subjects:
-  - kind: ServiceAccount
-    name: waiter-control
-    namespace: waiter
+  - { kind: ServiceAccount, name: waiter-control, namespace: "waiter" }

@@ -1,8 +1,34 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: waiter-router
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/component: router }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+spec:
+  type: ClusterIP
+  ipFamilyPolicy: PreferDualStack
+  selector: { app.kubernetes.io/component: router }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: waiter-router
-  namespace: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
 spec:
   # The HorizontalPodAutoscaler sets the replicas.
   minReadySeconds: 5
@@ -12,9 +38,17 @@ spec:
     matchLabels: { app.kubernetes.io/component: router }
   template:
     metadata:
-      labels: { app.kubernetes.io/component: router }
+      labels: { app.kubernetes.io/name: waiter, app.kubernetes.io/component: router }
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false
+      # The pod meets the Pod Security Standard `restricted`.
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      terminationGracePeriodSeconds: 130
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -23,7 +57,12 @@ spec:
             matchLabels: { app.kubernetes.io/component: router }
       containers:
         - name: waiter
-          image: waiter
+          image: "waiter"
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ ALL ] }
           args:
             - up
             - --roles=router
@@ -35,29 +74,69 @@ spec:
             - --config=/etc/waiter/config/waiter.yaml
             - --data-dir=/var/lib/waiter
             - --json
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - name: CONTROL_DOMAIN
+              value: waiter-control.$(POD_NAMESPACE).svc
+            - name: WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE
+              value: /etc/waiter/secret/passwords
+            - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
+              value: /etc/waiter/secret/api-keys
+          ports:
+            - { name: http, containerPort: 9091 }
           resources:
-            requests: { cpu: 250m, memory: 256Mi }
-            limits: { memory: 1Gi }
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 250m
+              memory: 256Mi
+          # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+          readinessProbe:
+            # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
+            exec:
+              command:
+                - sh
+                - -c
+                - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+            periodSeconds: 5
+            # Removing a slow router would overload the others. A terminating pod is removed without this probe.
+            timeoutSeconds: 17
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/waiter }
+            - { name: config, mountPath: /etc/waiter/config, readOnly: true }
+            - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
+            - { name: users, mountPath: /etc/waiter/users, readOnly: true }
+            - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
       volumes:
         # Room for the request log, and for a backup that is being restored.
         - name: data
-          emptyDir: { sizeLimit: 5Gi }
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: waiter
-  namespace: waiter
-spec:
-  selector: { app.kubernetes.io/component: router }
-  ports:
-    - { name: http, port: 80, targetPort: http }
+          emptyDir:
+            sizeLimit: 5Gi
+        - name: config
+          configMap: { name: waiter-config }
+        - name: secret
+          secret:
+            secretName: "waiter"
+            items:
+              - { key: passwords, path: passwords }
+              - { key: api-keys, path: api-keys }
+        # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+        - name: users
+          secret: { secretName: waiter-users, optional: true }
+        - name: scripts
+          configMap: { name: waiter-scripts }
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   name: waiter-router
-  namespace: waiter
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
 spec:
   scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: waiter-router }
   minReplicas: 2
@@ -68,13 +147,3 @@ spec:
       resource:
         name: cpu
         target: { type: AverageValue, averageValue: 500m }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: waiter-router
-  namespace: waiter
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app.kubernetes.io/component: router }

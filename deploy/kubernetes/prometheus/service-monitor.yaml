@@ -1,8 +1,9 @@
+# Generated from deploy/helm/waiter by `npm run gen:manifests`.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: waiter
-  namespace: waiter
+  namespace: "waiter"
 spec:
   selector:
     matchLabels:
@@ -11,4 +12,4 @@ spec:
     - port: http
       path: /metrics
       params:
-        format: [prometheus]
+        format: [ prometheus ]

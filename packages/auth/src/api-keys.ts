@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { BoundedMap } from '@waiter/base'
-import type { IdentityFactory } from './client/identity.ts'
 import { type Authentication, type Authenticator, unauthorized } from './authenticator.ts'
+import type { IdentityFactory } from './client/identity.ts'
 import { keyProof } from './login-test.ts'
 
 /** A random key that one user holds; only its digest is configured. */
@@ -9,6 +9,12 @@ export interface ApiKey {
   readonly principal: string
   /** The SHA-256 of the key, in hex. A fast hash is enough for a random key, though it would not be for a password. */
   readonly sha256: string
+}
+
+/** API keys that may change while the router runs. */
+export interface KeySource {
+  readonly current: readonly ApiKey[]
+  onChange(listener: () => void): void
 }
 
 /** The size of the cache of checked credentials. With it, authenticating a returning client takes one map lookup. */

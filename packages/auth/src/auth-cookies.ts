@@ -1,7 +1,7 @@
 import { BoundedMap } from '@waiter/base'
 import { findCookies, readAuthCookie, writeAuthCookie } from '@waiter/services'
-import type { Identity, IdentityFactory } from './client/identity.ts'
 import type { Authentication } from './authenticator.ts'
+import type { Identity, IdentityFactory } from './client/identity.ts'
 import { type Login, PROOF } from './login-test.ts'
 import type { SealedBox } from './sealed-box.ts'
 
@@ -96,6 +96,11 @@ export class AuthCookies {
   ): readonly (readonly [name: string, value: string])[] {
     const { maxAgeSecs, sameSite } = this.#options
     return this.#render(this.#sealFor(principal, proof, this.#bind(browserHost)), { maxAgeSecs, sameSite, isHttps })
+  }
+
+  /** Makes `read` ask `isValid` about every cookie again. */
+  forgetOpened(): void {
+    this.#opened.clear()
   }
 
   /** Makes the next `issue` encrypt a new login cookie for this user, instead of reusing a recently issued one. */

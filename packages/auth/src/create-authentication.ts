@@ -1,13 +1,13 @@
 import type { Logger } from '@waiter/base'
 import type { Entitlements } from '@waiter/services'
+import { type ApiKey, createApiKeys, type KeySource } from './api-keys.ts'
+import { AuthCookies, COOKIE_CHARS_MAX, type SameSite } from './auth-cookies.ts'
+import type { Authenticator } from './authenticator.ts'
 import { createAddressTest } from './client/address-list.ts'
 import type { ClientFacts } from './client/client-facts.ts'
 import { createIdentityFactory, type IdentityFactory } from './client/identity.ts'
-import { type ApiKey, createApiKeys } from './api-keys.ts'
-import { AuthCookies, COOKIE_CHARS_MAX, type SameSite } from './auth-cookies.ts'
-import type { Authenticator } from './authenticator.ts'
 import { IdentityProvider, type IdentityProviderSettings } from './identity-provider.ts'
-import { createLoginTest } from './login-test.ts'
+import { createLoginTest, type Login } from './login-test.ts'
 import { NOBODY } from './nobody.ts'
 import { createOneUser } from './one-user.ts'
 import { RequestAuthentication } from './request-authentication.ts'
@@ -24,6 +24,8 @@ export type AuthenticatorSpec =
 
 export interface AuthenticationSettings {
   readonly authenticator: AuthenticatorSpec
+  /** If present, the authenticator is `api-keys` with the keys of this source. */
+  readonly keySource?: KeySource | undefined
   /** The user of the `one-user` mode. This user's login cookies become invalid when another mode is configured. */
   readonly oneUser?: string | undefined
   /** The provider whose web tokens are also accepted. It does not apply in `one-user` mode. */
@@ -47,22 +49,33 @@ export function createAuthentication(
   settings: AuthenticationSettings,
   parts: AuthenticationParts,
 ): RequestAuthentication {
-  const { secrets, clusterName, authenticator, identityProvider } = settings
+  const { secrets, clusterName, keySource, identityProvider } = settings
   const createIdentity = createIdentityFactory(parts.renderHeader, parts.entitlements.nameOf)
   const box = createSealedBox({ secrets, clusterName, purpose: 'auth cookie', charsMax: COOKIE_CHARS_MAX })
-  const isValid = createLoginTest({
-    authenticator,
-    oneUser: settings.oneUser,
-    entitlements: parts.entitlements,
-    hasOpenId: identityProvider?.openId !== undefined,
-  })
+  const createChecks = () => {
+    const spec: AuthenticatorSpec = keySource ? { kind: 'api-keys', keys: keySource.current } : settings.authenticator
+    const isValid = createLoginTest({
+      authenticator: spec,
+      oneUser: settings.oneUser,
+      entitlements: parts.entitlements,
+      hasOpenId: identityProvider?.openId !== undefined,
+    })
+    return { authenticator: createAuthenticator(spec, createIdentity), isValid }
+  }
+  let checks = createChecks()
+  const isValid = (login: Login): boolean => checks.isValid(login)
   const isTokenHost = (host: string): boolean => !parts.isWaiterHost(host) && parts.isServedHost(host)
   const cookies = new AuthCookies({ ...settings.cookie, box, createIdentity, isValid, isTokenHost, nowMs: Date.now })
-  const isOnlyWay = authenticator.kind === 'jwt'
+  const isOnlyWay = settings.authenticator.kind === 'jwt'
   const provider =
     identityProvider &&
     new IdentityProvider(identityProvider, { ...parts, secrets, clusterName, isOnlyWay, cookies, createIdentity })
-  return new RequestAuthentication(cookies, createAuthenticator(authenticator, createIdentity), provider)
+  const authentication = new RequestAuthentication(cookies, checks.authenticator, provider)
+  keySource?.onChange(() => {
+    checks = createChecks()
+    authentication.replaceAuthenticator(checks.authenticator)
+  })
+  return authentication
 }
 
 function createAuthenticator(spec: AuthenticatorSpec, createIdentity: IdentityFactory): Authenticator {

@@ -4,6 +4,7 @@
  * - `open-id/`: logins through an identity provider. `web-token/`: verifies JSON web tokens.
  * - `client/`: the client's address, scheme and identity. `http/`: Waiter's cookies and header values.
  */
+export type { ApiKey, KeySource } from './api-keys.ts'
 export type { Authentication } from './authenticator.ts'
 export { createAddressTest, findAddressProblem } from './client/address-list.ts'
 export { type ClientFacts, createClientFacts } from './client/client-facts.ts'

@@ -16,7 +16,7 @@ const ASYNC_PATH = '/waiter-async/'
 /** Authenticates a request: first by its explicit credential, then by its cookie, then by the remaining methods. */
 export class RequestAuthentication {
   readonly #cookies: AuthCookies
-  readonly #authenticator: Authenticator
+  #authenticator: Authenticator
   /** The provider of web tokens and logins, if there is one. */
   readonly identityProvider: IdentityProvider | undefined
 
@@ -24,6 +24,12 @@ export class RequestAuthentication {
     this.#cookies = cookies
     this.#authenticator = authenticator
     this.identityProvider = identityProvider
+  }
+
+  /** Uses another authenticator from the next request on, and checks login cookies again. */
+  replaceAuthenticator(authenticator: Authenticator): void {
+    this.#authenticator = authenticator
+    this.#cookies.forgetOpened()
   }
 
   get isOneUser(): boolean {

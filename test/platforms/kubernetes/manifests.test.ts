@@ -22,8 +22,8 @@ const POD_VARIABLES: Readonly<Record<string, string>> = {
   CONTROL_DOMAIN: 'waiter-control.waiter.svc',
 }
 
-/** Stands for the volumes of the service account and of the Secret. */
-const directory = t.testdir()
+/** Stands for the volumes of the service account, of the Secret and of the scripts. */
+const directory = t.testdir(readManifest('scripts.yaml', 'ConfigMap').data)
 let adminKey = ''
 
 t.test('the Job creates the Secret once', async t => {
@@ -36,7 +36,7 @@ t.test('the Job creates the Secret once', async t => {
   const env = { KUBERNETES_SERVICE_HOST: hostname, KUBERNETES_SERVICE_PORT: port }
   const runJob = async (rules = readRules('secret-job.yaml')): Promise<Record<string, string>> => {
     writeFileSync(join(directory, 'token'), addAccount(cluster, rules))
-    await promisify(execFile)(process.execPath, [deployPath('base/create-secret.mjs'), directory], { env })
+    await promisify(execFile)(process.execPath, [join(directory, 'create-secret.mjs'), directory], { env })
     return JSON.parse((await client.call('GET', '/api/v1/namespaces/default/secrets/waiter')).text).data
   }
 
@@ -49,11 +49,11 @@ t.test('the Job creates the Secret once', async t => {
 
 for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deployment: 'router.yaml' }))
   t.test(`Waiter accepts the arguments, configuration and Secret of the ${kind}`, async t => {
-    const pod = readManifest('node-patch.yaml', 'Deployment').spec.template.spec
+    const pod = readManifest(file, kind).spec.template.spec
     const variables: { name: string; value: string }[] = pod.containers[0].env
     const files = variables.filter(({ name }) => name.endsWith('_FILE'))
     const environment = Object.fromEntries(files.map(({ name, value }) => [name, join(directory, basename(value))]))
-    const args: string[] = readManifest(file, kind).spec.template.spec.containers[0].args
+    const args: string[] = pod.containers[0].args
     const expanded = args.map(word => word.replaceAll(/\$\((\w+)\)/g, (whole, name) => POD_VARIABLES[name] ?? whole))
     const options = parseOptions(expanded.slice(1)) as StartOptions
     const settings = loadSettings(deployPath('waiter.yaml'), environment, overridesOf(options))
@@ -72,31 +72,35 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
 
 t.test('the readiness probe removes a pod that fails /ready only if another router passes it', async t => {
   let statuses: Readonly<Record<string, number>> = {}
-  const server = createServer(({ url = '' }, response) => {
-    const status = statuses[url] ?? 0
-    if (status === 0) response.destroy()
-    else response.writeHead(status).end()
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.teardown(() => void server.close())
-  const { port } = server.address() as AddressInfo
-  const [container] = readManifest('node-patch.yaml', 'Deployment').spec.template.spec.containers
-  const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'probe')
+  const listen = async (prefix: string): Promise<number> => {
+    const server = createServer(({ url = '' }, response) => {
+      const status = statuses[prefix + url] ?? 0
+      if (status === 0) response.destroy()
+      else response.writeHead(status).end()
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => void server.close())
+    return (server.address() as AddressInfo).port
+  }
+  const [podPort, servicePort] = [await listen(''), await listen('/service')]
+  const [container] = readManifest('router.yaml', 'Deployment').spec.template.spec.containers
+  const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'scripts')
   const [shell, flag, line] = container.readinessProbe.exec.command
   const local = line
-    .replace(`node ${mountPath}`, `'${process.execPath}' '${deployPath('base')}'`)
-    .replace(/ 9091 "http:[^"]+"$/, ` ${port} http://127.0.0.1:${port}/service`)
-  if (!local.endsWith('/service')) throw new Error(`cannot point this probe at the test's server: ${line}`)
+    .replace(mountPath, `'${directory}'`)
+    .replace(/ 9091 "waiter[^"]+" 80$/, ` ${podPort} 127.0.0.1 ${servicePort}`)
+  if (!local.endsWith(` ${servicePort}`)) throw new Error(`cannot point this probe at the test's server: ${line}`)
   for (const [story, status, ready, others, isReady] of [
     ['a ready pod', 200, 200, 200, true],
     ['a pod of release 0.2.0', 200, 401, 200, true],
+    ['a pod that does not answer', 0, 0, 200, false],
     ['a draining pod', 503, 503, 503, false],
     ['the only pod that fails /ready', 200, 503, 200, false],
     ['all pods fail /ready', 200, 503, 503, true],
     ['the Service does not answer', 200, 503, 0, true],
   ] as const) {
     statuses = { '/status': status, '/ready': ready, '/service/ready': others }
-    const probe = promisify(execFile)(shell, [flag, local], { env: { POD_IP: '127.0.0.1' } })
+    const probe = promisify(execFile)(shell, [flag, local], { env: { POD_IP: '127.0.0.1', PATH: process.env.PATH } })
     t.equal(await probe.then(Boolean, () => false), isReady, story)
   }
 })

@@ -13,11 +13,16 @@ export function deployPath(file: string): string {
   return fileURLToPath(new URL(`../../../deploy/kubernetes/${file}`, import.meta.url))
 }
 
-/** The first object of this kind in a file of `deploy/kubernetes/base`. */
 // biome-ignore lint/suspicious/noExplicitAny: a wrong guess about the shape fails the test.
-export function readManifest(file: string, kind: string): any {
-  const documents = parseAllDocuments(readFileSync(deployPath(`base/${file}`), 'utf8'))
-  return documents.map(document => document.toJS()).find(object => object.kind === kind)
+export type Manifest = any
+
+export function parseManifests(text: string): Manifest[] {
+  return parseAllDocuments(text).flatMap(document => document.toJS() ?? [])
+}
+
+/** The first object of this kind in a file of `deploy/kubernetes/base`. */
+export function readManifest(file: string, kind: string): Manifest {
+  return parseManifests(readFileSync(deployPath(`base/${file}`), 'utf8')).find(object => object.kind === kind)
 }
 
 /** The rules of the Role in a file. Tests give Waiter these rights and no others. */

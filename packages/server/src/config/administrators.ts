@@ -33,6 +33,7 @@ export function findIdleAdministrators(settings: Settings): readonly string[] {
     if (known.some(mayAdminister)) return []
     const name = `the administrator ${JSON.stringify(entry)} (entitlement-config.simple.administrators)`
     if (config.kind === 'one-user') return [`${name} matches nobody: everybody is ${known[0]}`]
+    if (config.kind === 'api-keys' && config['api-keys']['key-files'].length > 0) return []
     if (config.kind === 'api-keys' && config.jwt === undefined)
       return [`${name} matches nobody: no key under authenticator-config.api-keys is of this user`]
     if (/[@/]/.test(entry) || domain !== undefined) return []

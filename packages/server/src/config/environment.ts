@@ -1,12 +1,11 @@
 import { readFileSync, statSync } from 'node:fs'
 import { decodeText, WaiterError } from '@waiter/base'
 import { parse } from 'yaml'
+import { VALUE_FILE_BYTES_MAX } from './file-limits.ts'
 import { SETTINGS_SHAPE, type SettingShape, shapeOfKey } from './settings-shape.ts'
 
 const PREFIX = 'WAITER_'
 const FILE_SUFFIX = '_FILE'
-/** The size limit of a `_FILE` value. Secrets and lists are small. */
-export const VALUE_FILE_BYTES_MAX: number = 64 * 1024
 
 /**
  * The `WAITER_*` variables that Waiter sets for its instances. They are not read as configuration, because this Waiter
@@ -84,9 +83,10 @@ function isForeign(variable: string, text: string): boolean {
 }
 
 function readOverride(variable: string, text: string): Override {
-  const exact = findKey(variable)
-  if (exact !== undefined) return { variable, path: exact.path, value: toValue(variable, exact.shape, text) }
   const inFile = variable.endsWith(FILE_SUFFIX) ? findKey(variable.slice(0, -FILE_SUFFIX.length)) : undefined
+  // `…ACCESS_FILE` names a file with the value of `access`, as it did before the key `access-file` existed.
+  const exact = inFile === undefined ? findKey(variable) : undefined
+  if (exact !== undefined) return { variable, path: exact.path, value: toValue(variable, exact.shape, text) }
   if (inFile === undefined)
     throw problem(variable, 'no such key: misspelt, or not supported (docs/reference/configuration.md lists them all)')
   const content = readValueFile(

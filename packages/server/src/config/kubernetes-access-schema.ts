@@ -37,6 +37,22 @@ export const kubernetesAccess = z
     '[Rules](../guides/kubernetes-pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.',
   )
 
+/** A namespace name, which must be a DNS label. */
+export const kubernetesName = z
+  .string()
+  .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')
+
+export const objectNamespaces = z
+  .array(kubernetesName)
+  .max(ENTRIES_MAX)
+  .default([])
+  .describe('The namespaces whose [`WaiterToken` objects](../guides/kubernetes-objects.md) become tokens.')
+
+/** The content of the `access-file`. */
+export const accessFileContent = z
+  .strictObject({ access: kubernetesAccess, 'object-namespaces': objectNamespaces })
+  .transform(file => ({ access: file.access, objectNamespaces: file['object-namespaces'] }))
+
 const extraPodField = z.string().superRefine((field, context) => {
   const message = findExtraFieldProblem(field)
   if (message !== undefined) context.addIssue({ code: 'custom', message })

@@ -1,16 +1,11 @@
 import { z } from 'zod'
-import { extraPodFields, kubernetesAccess } from './kubernetes-access-schema.ts'
+import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
 /** A pair `[from, to]` of ports, both included. */
 const portRange = z
   .tuple([z.int().min(1024).max(65_535), z.int().min(1024).max(65_535)])
   .refine(([from, to]) => from <= to, 'the first port must not be above the last')
-
-/** A namespace name, which must be a DNS label. */
-const kubernetesName = z
-  .string()
-  .regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, 'lower-case letters, digits and dashes, at most 63')
 
 const releaseUrl = httpUrl('http://waiter.example.com:9091')
   .refine(text => /^https?:\/\/[^/@?#]+\/?$/.test(text), 'only a scheme, a host and a port')
@@ -46,12 +41,13 @@ const kubernetes = section('Instances as pods.', {
     .describe('An image with Node and tar. It downloads releases, and runs those that have no other image.'),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
+  'access-file': z
+    .string()
+    .min(1)
+    .optional()
+    .describe('A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.'),
   'extra-pod-fields': extraPodFields,
-  'object-namespaces': z
-    .array(kubernetesName)
-    .max(1_000)
-    .default([])
-    .describe('The namespaces whose [`WaiterToken` objects](../guides/kubernetes-objects.md) become tokens.'),
+  'object-namespaces': objectNamespaces,
   'capacity-wait-secs': z
     .int()
     .min(0)

@@ -2,6 +2,7 @@ import { findAddressProblem, MESSAGE_KEYS, SUPPORT_FIELDS } from '@waiter/router
 import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
+import { apiKeys } from './api-keys-schema.ts'
 import { entitlementConfig } from './entitlement-schema.ts'
 import { identityProvider } from './identity-provider-schema.ts'
 import { kvConfig } from './kv-schema.ts'
@@ -98,21 +99,7 @@ const authenticator = section('How Waiter recognises users ([security.md](../ope
       .default(false)
       .describe('Start although other machines can reach `host`. Anyone who reaches it can run commands.'),
   }),
-  'api-keys': section('Users send a random key, as `Bearer KEY` or as the password of `Basic`.', {
-    keys: z
-      .array(
-        z.strictObject({
-          user: userName,
-          sha256: z
-            .string()
-            .regex(/^[0-9a-f]{64}$/, 'the SHA-256 of the key: 64 hexadecimal digits in lower case')
-            .meta({ secret: true }),
-        }),
-      )
-      .max(10_000)
-      .default([])
-      .describe('Entries `{user, sha256}`, with the SHA-256 of the key in hex. One user may have several keys.'),
-  }),
+  'api-keys': apiKeys,
   'trusted-header': section('A proxy in front of Waiter has authenticated the user and names him in a header.', {
     header: headerName
       .default('x-forwarded-user')

@@ -42,7 +42,8 @@ function findAccessProblems(settings: Settings): readonly ServicesProblem[] {
   const origins = settings['cors-config'].patterns['allowed-origins']
   const problems = findPatternProblems(origins, ['cors-config', 'patterns', 'allowed-origins'])
   const key = ['authenticator-config', 'kind']
-  if (config.kind === 'api-keys' && config['api-keys'].keys.length === 0)
+  const { keys, 'key-files': keyFiles } = config['api-keys']
+  if (config.kind === 'api-keys' && keys.length + keyFiles.length === 0)
     problems.push({ key, message: 'without any key under api-keys.keys nobody gets in' })
   if (config.kind === 'trusted-header' && config['trusted-header'].addresses.length === 0)
     problems.push({ key, message: 'without any address under trusted-header.addresses nobody is believed' })

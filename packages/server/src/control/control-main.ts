@@ -10,9 +10,9 @@ import {
   HostDeparture,
   HostKeeper,
   keepMembers,
+  type LeaderSession,
   Leadership,
   RaftMember,
-  type LeaderSession,
   type Releases,
   watchRecordFormat,
 } from '@waiter/cluster'
@@ -42,21 +42,22 @@ import { RELEASE_PREFIX } from '@waiter/releases'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DATA_FOLDER } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
-import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
+import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
 import { toServicesConfig } from '../config/services-config.ts'
+import { openNodeAuth } from '../node-security.ts'
+import type { Bind, ControlStart } from '../process/messages.ts'
+import { runChild } from '../process/run-child.ts'
+import { openSecretSealer } from '../secret-sealer.ts'
+import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
+import { VERSION } from '../version.ts'
 import { asClusterNode, followMembers, selfOf } from './group-node.ts'
+import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
 import { SecretsReader } from './secrets-reader.ts'
-import { openSecretSealer } from '../secret-sealer.ts'
-import { openNodeAuth } from '../node-security.ts'
-import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
-import { VERSION } from '../version.ts'
-import type { Bind, ControlStart } from '../process/messages.ts'
-import { runChild } from '../process/run-child.ts'
 
 /** The components that run while this node is the leader. */
 interface ControlSession extends LeaderSession {
@@ -68,6 +69,7 @@ interface ControlSession extends LeaderSession {
 runChild<ControlStart>('start-control', async (message, log, parent) => {
   const { nodeId } = message
   await checkLeaderScheduler(message.settings)
+  const accessFiles = await openAccessFiles(message.settings, log)
   const tokenStore = await openTokenStore(message.settings, log)
   const forwarder = await openOutputForwarder(message, log)
   const auth = openNodeAuth(message)
@@ -117,7 +119,21 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const leadership: Leadership<ControlSession> = new Leadership<ControlSession>({
     begin: (term, signal) =>
       beginSession(
-        { message, member, store, releases, keeper, capacity, auth, drains, hostParts, secrets, dataRecords, log },
+        {
+          message,
+          member,
+          store,
+          releases,
+          keeper,
+          capacity,
+          auth,
+          drains,
+          hostParts,
+          secrets,
+          dataRecords,
+          accessFiles,
+          log,
+        },
         term,
         signal,
       ),
@@ -233,6 +249,7 @@ interface SessionParts {
   readonly releases: Releases
   readonly keeper: HostKeeper
   readonly hostParts: HostParts
+  readonly accessFiles: AccessFiles
   readonly dataRecords: DataRecords
   readonly secrets: SecretsReader
   /** The capacity of this host. */
@@ -276,6 +293,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   const scheduler = await openLeaderScheduler({
     hosts: fleet.scheduler,
     settings,
+    accessFiles: parts.accessFiles,
     term,
     signal: end.signal,
     log,

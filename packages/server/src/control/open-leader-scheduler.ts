@@ -4,6 +4,7 @@ import type { Scheduler } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
 import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
+import type { AccessFiles } from '../config/access-files.ts'
 import { listPlatforms, releaseUrlOf } from '../config/platforms.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
@@ -18,6 +19,7 @@ export interface LeaderSchedulerOptions {
   /** The combined scheduler of all hosts. */
   readonly hosts: Scheduler
   readonly settings: Settings
+  readonly accessFiles?: AccessFiles
   readonly store: LeaderStore
   readonly term: Term
   /** The Raft group that elected this leader. */
@@ -145,6 +147,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     extraPodFields: kubernetes['extra-pod-fields'],
     servicesConfig: toServicesConfig(settings),
     access: kubernetes.access,
+    accessSource: options.accessFiles?.get(options.platform),
     objectNamespaces: kubernetes['object-namespaces'],
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>

@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
 import {
-  confirmTerm,
   type BuildCall,
-  callBuild,
   ControlDirectory,
+  callBuild,
+  confirmTerm,
   createClusterCalls,
   createRemoteStore,
   createRpcClients,
@@ -19,8 +19,8 @@ import {
 import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
 import {
   AccessLog,
-  chooseWitnesses,
   ClusterContact,
+  chooseWitnesses,
   createMeasureHandler,
   pingRouter,
   RouterAgent,
@@ -28,24 +28,25 @@ import {
   SlotExchange,
   type Tracer,
 } from '@waiter/router'
-import { type Router, startRouter } from './start-router.ts'
 import { toEntitlements } from '../config/administrators.ts'
+import { openKeyFiles } from '../config/key-files.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
 import { isLoopback } from '../host.ts'
 import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
 import { LogFile } from '../log-file.ts'
 import { openNodeAuth } from '../node-security.ts'
+import type { RouterStart } from '../process/messages.ts'
+import { type ParentLink, runChild } from '../process/run-child.ts'
+import { openSecretSealer } from '../secret-sealer.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles } from '../tls/certificate-files.ts'
-import { openSecretSealer } from '../secret-sealer.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
-import type { RouterStart } from '../process/messages.ts'
-import { type ParentLink, runChild } from '../process/run-child.ts'
+import { type Router, startRouter } from './start-router.ts'
 
 const nowMs = (): number => performance.now()
 
@@ -65,6 +66,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const routerId = createRouterId(message)
   const tls =
     message.tls === undefined ? undefined : await openTls(message, certs => router.setCertificates(certs), log)
+  const keyFiles = await openKeyFiles(settings, process.env, log)
   let securePort: number | undefined
   let contact: ClusterContact | undefined
   const router: Router = await startRouter({
@@ -75,7 +77,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     readEventLoopDelay: createEventLoopProbe(),
     services,
     entitlements: toEntitlements(settings),
-    authentication: toAuthentication(settings, clusterSecrets),
+    authentication: { ...toAuthentication(settings, clusterSecrets), keySource: keyFiles },
     secretSealer: openSecretSealer(message),
     cors: toCors(settings),
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
@@ -104,7 +106,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     webSocketAgeMsMax: settings['websocket-config']['max-age-ms'],
     handshakesMax: settings['server-options']['handshakes-max'],
     tlsState: tls && (() => tls.files.state()),
-    warnings: () => tls?.files.warnings() ?? [],
+    warnings: () => [tls?.files, keyFiles].flatMap(files => files?.warnings() ?? []),
     findContactProblem: () => contact?.findProblem(),
     settings: message.shownSettings,
     version: VERSION,

@@ -1,6 +1,6 @@
-import { stat } from 'node:fs/promises'
 import { type Logger, WaiterError } from '@waiter/base'
 import { type Certificate, type Certificates, loadCertificate, type TlsVersion } from '@waiter/proxy'
+import { FileChanges } from '../file-changes.ts'
 import { readPem } from './read-pem.ts'
 
 /** How long before a certificate expires the warnings begin. */
@@ -24,12 +24,9 @@ export interface CertificateFilesOptions {
 
 interface Entry {
   readonly source: CertificateSource
+  readonly changes: FileChanges
   certificate: Certificate
   loadedAtMs: number
-  /** The change stamp (inode, size, times) of the files at the last load attempt. */
-  triedStamp: string
-  /** The change stamp of the files at the last check. */
-  seenStamp: string
   /** Why the current files are not in use, or null if they are. */
   problem: string | null
 }
@@ -55,16 +52,9 @@ export class CertificateFiles {
     const entries: Entry[] = []
     for (const [index, source] of options.sources.entries()) {
       try {
-        const triedStamp = await stampOf(source)
+        const changes = await FileChanges.open([source.cert, source.key])
         const certificate = await load(source, options.minVersion)
-        entries.push({
-          source,
-          certificate,
-          loadedAtMs: Date.now(),
-          triedStamp,
-          seenStamp: triedStamp,
-          problem: null,
-        })
+        entries.push({ source, changes, certificate, loadedAtMs: Date.now(), problem: null })
       } catch (error) {
         throw new WaiterError(`server-options.certificates.${index}: ${(error as Error).message}`, {
           code: 'WTR_CERTIFICATE',
@@ -134,11 +124,7 @@ export class CertificateFiles {
   async #checkOne(entry: Entry): Promise<boolean> {
     const { log, minVersion } = this.#options
     const { source } = entry
-    const stamp = await stampOf(source)
-    const isSettled = stamp === entry.seenStamp
-    entry.seenStamp = stamp
-    if (stamp === entry.triedStamp || !isSettled) return false
-    entry.triedStamp = stamp
+    if (!(await entry.changes.check())) return false
     try {
       entry.certificate = await load(source, minVersion)
     } catch (error) {
@@ -152,21 +138,6 @@ export class CertificateFiles {
     log.info({ cert: source.cert, names, fingerprint, validTo: new Date(validToMs) }, 'reloaded a certificate')
     return true
   }
-}
-
-/** Returns a stamp that changes whenever the files do, also when a symlink gets a new target. */
-async function stampOf({ cert, key }: CertificateSource): Promise<string> {
-  const stamps = await Promise.all(
-    [cert, key].map(async file => {
-      try {
-        const { ino, size, mtimeNs, ctimeNs } = await stat(file, { bigint: true })
-        return `${ino} ${size} ${mtimeNs} ${ctimeNs}`
-      } catch (error) {
-        return String((error as NodeJS.ErrnoException).code)
-      }
-    }),
-  )
-  return stamps.join(' | ')
 }
 
 async function load({ cert, key, names }: CertificateSource, minVersion: TlsVersion): Promise<Certificate> {

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: waiter
+description: Runs HTTP services when, and only when, there is traffic.
+type: application
+version: 0.3.0
+appVersion: 0.3.0

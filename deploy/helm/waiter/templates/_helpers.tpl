@@ -1,0 +1,53 @@
+{{- define "waiter.labels" -}}
+labels: { app.kubernetes.io/name: waiter }
+{{- end }}
+
+{{/* The metadata of an object in the release's namespace. The argument is a list of the root context and the name. */}}
+{{- define "waiter.metadata" -}}
+metadata:
+  name: {{ index . 1 }}
+  namespace: {{ (first .).Release.Namespace | quote }}
+  {{ include "waiter.labels" . }}
+{{- end }}
+
+{{- define "waiter.image" -}}
+{{ .Values.image.repository }}{{ with .Values.image.tag | toString }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{- define "waiter.servicesNamespace" -}}
+{{ .Values.services.namespace | default (printf "%s-services" .Release.Namespace) }}
+{{- end }}
+
+{{/* The text of the configuration file. */}}
+{{- define "waiter.config" -}}
+{{- $text := tpl (.Files.Get "files/waiter.yaml") . }}
+{{- range $key, $value := dict "namespace" "services.namespace" "access" "access" "object-namespaces" "objectNamespaces" "access-file" "access" "dns-names" "dnsNames" }}
+{{- if hasKey (dig "scheduler-config" "kubernetes" dict $.Values.config) $key }}
+{{- fail (printf "Set the value %s instead of config.scheduler-config.kubernetes.%s, so that the chart creates the Roles for it." $value $key) }}
+{{- end }}
+{{- end }}
+{{- if .Values.config }}{{ mergeOverwrite (fromYaml $text) .Values.config | toYaml }}{{ else }}{{ trim $text }}{{ end }}
+{{- end }}
+
+{{/* A JSON object with all namespaces in which services run (`names`), and with the patterns of access rules (`patterns`). */}}
+{{- define "waiter.namespaces" -}}
+{{- $names := prepend .Values.objectNamespaces (include "waiter.servicesNamespace" .) }}
+{{- $patterns := list }}
+{{- range .Values.access }}
+{{- range .namespaces }}
+{{- if regexMatch "[*{]" . }}{{ $patterns = append $patterns . }}{{ else }}{{ $names = append $names . }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if has .Release.Namespace $names }}
+{{- fail (printf "Services cannot run in Waiter's own namespace %s, where they could read its Secret. Remove it from services.namespace, objectNamespaces and access." .Release.Namespace) }}
+{{- end }}
+{{- if has (first $names) .Values.objectNamespaces }}
+{{- fail (printf "All users share the namespace %s, so it cannot have objects. Remove it from objectNamespaces." (first $names)) }}
+{{- end }}
+{{- dict "names" (uniq $names) "patterns" $patterns | toJson }}
+{{- end }}
+
+{{/* The host names of the Ingress and the HTTPRoute, as a YAML list. */}}
+{{- define "waiter.hosts" -}}
+{{- concat .Values.hosts.api .Values.hosts.services | default nil | required "An Ingress or an HTTPRoute needs host names. Set hosts.api or hosts.services." | toYaml }}
+{{- end }}

@@ -1,0 +1,177 @@
+{{/* What all pods have in common. The argument is a list of the root context and the values `control` or `router`. */}}
+{{- define "waiter.pod" -}}
+enableServiceLinks: false
+# The pod meets the Pod Security Standard `restricted`.
+securityContext:
+  runAsNonRoot: true
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+{{- range $key, $value := merge (pick (last .) "nodeSelector" "tolerations" "affinity" "priorityClassName") (pick (first .).Values "imagePullSecrets") }}
+{{- with $value }}
+{{ dict $key . | toYaml }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "waiter.container" -}}
+name: waiter
+image: {{ include "waiter.image" . | quote }}
+{{- with .Values.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* The pod template of a node. The argument is a list of the root context and the word `control` or `router`. */}}
+{{- define "waiter.nodeTemplate" -}}
+{{- $root := first . }}
+{{- $component := last . }}
+{{- $own := get $root.Values $component }}
+{{- $isControl := eq $component "control" }}
+{{- $text := include "waiter.config" $root }}
+{{- $config := fromYaml $text }}
+{{- $noticeMs := max (get $config "shutdown-notice-ms") (dig "scheduler-config" "hosts" "move-timeout-ms" 30000 $config) }}
+metadata:
+  labels: { app.kubernetes.io/name: waiter, app.kubernetes.io/component: {{ $component }} }
+  annotations:
+    {{- merge (dict "checksum/config" (toJson $config | sha256sum)) $own.podAnnotations | toYaml | nindent 4 }}
+spec:
+  {{- if $isControl }}
+  serviceAccountName: waiter-control
+  {{- else }}
+  automountServiceAccountToken: false
+  {{- end }}
+  {{- include "waiter.pod" (list $root $own) | nindent 2 }}
+  terminationGracePeriodSeconds: {{ div (add $noticeMs (get $config "shutdown-grace-ms") 10000) 1000 }}
+  topologySpreadConstraints:
+    {{- with $own.topologySpreadConstraints }}
+    {{- toYaml . | nindent 4 }}
+    {{- else }}
+    - topologyKey: kubernetes.io/hostname
+      maxSkew: 1
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector:
+        matchLabels: { app.kubernetes.io/component: {{ $component }} }
+    {{- end }}
+  containers:
+    - {{ include "waiter.container" $root | indent 6 | trim }}
+      args:
+        - up
+        {{- if $isControl }}
+        {{- if $own.bootstrap }}
+        - --bootstrap=waiter-control-0
+        {{- end }}
+        # This also makes the pod IP a name of the API. The kubelet and Prometheus use it.
+        - --host=$(POD_IP)
+        - --advertise=$(POD_NAME).$(CONTROL_DOMAIN)
+        {{- else }}
+        - --roles=router
+        - --advertise=$(POD_IP)
+        {{- end }}
+        - --name=$(POD_NAME)
+        {{- range until 3 }}
+        - --join=waiter-control-{{ . }}.$(CONTROL_DOMAIN):9190
+        {{- end }}
+        - --config=/etc/waiter/config/waiter.yaml
+        - --data-dir=/var/lib/waiter
+        - --json
+      env:
+        - name: POD_NAME
+          valueFrom: { fieldRef: { fieldPath: metadata.name } }
+        - name: POD_NAMESPACE
+          valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+        - name: POD_IP
+          valueFrom: { fieldRef: { fieldPath: status.podIP } }
+        - name: CONTROL_DOMAIN
+          value: waiter-control.$(POD_NAMESPACE).svc
+        - name: WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE
+          value: /etc/waiter/secret/passwords
+        - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
+          value: /etc/waiter/secret/api-keys
+        {{- if $isControl }}
+        # A control pod is not behind the Service `waiter`, so it need not wait until it is removed from it.
+        - name: WAITER_SHUTDOWN_NOTICE_MS
+          value: "0"
+        {{- end }}
+        {{- with $root.Values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      ports:
+        - { name: http, containerPort: 9091 }
+      resources:
+        {{- toYaml $own.resources | nindent 8 }}
+      # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+      readinessProbe:
+        # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
+        exec:
+          command:
+            - sh
+            - -c
+            - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+        periodSeconds: 5
+        # Removing a slow router would overload the others. A terminating pod is removed without this probe.
+        timeoutSeconds: 17
+      volumeMounts:
+        - { name: data, mountPath: /var/lib/waiter }
+        - { name: config, mountPath: /etc/waiter/config, readOnly: true }
+        - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
+        - { name: users, mountPath: /etc/waiter/users, readOnly: true }
+        {{- if $isControl }}
+        - { name: access, mountPath: /etc/waiter/access, readOnly: true }
+        {{- end }}
+        - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
+        {{- with $root.Values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumes:
+    {{- if not $isControl }}
+    # Room for the request log, and for a backup that is being restored.
+    - name: data
+      {{- $own.volume | default (dict "emptyDir" (dict "sizeLimit" "5Gi")) | toYaml | nindent 6 }}
+    {{- end }}
+    - name: config
+      configMap: { name: waiter-config }
+    - name: secret
+      secret:
+        secretName: {{ $root.Values.existingSecret | default "waiter" | quote }}
+        items:
+          - { key: passwords, path: passwords }
+          - { key: api-keys, path: api-keys }
+    # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
+    - name: users
+      secret: { secretName: waiter-users, optional: true }
+    {{- if $isControl }}
+    - name: access
+      configMap: { name: waiter-access, optional: true }
+    {{- end }}
+    - name: scripts
+      configMap: { name: waiter-scripts }
+    {{- with $root.Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
+
+{{- define "waiter.secretJobTemplate" -}}
+metadata:
+  {{ include "waiter.labels" . }}
+spec:
+  serviceAccountName: waiter-create-secret
+  restartPolicy: OnFailure
+  {{- include "waiter.pod" (list . (omit .Values.control "affinity")) | nindent 2 }}
+  containers:
+    - {{ include "waiter.container" . | indent 6 | trim }}
+      command: [node, /etc/waiter/scripts/create-secret.mjs, /var/run/secrets/kubernetes.io/serviceaccount]
+      resources:
+        requests: { cpu: 50m, memory: 64Mi }
+        limits: { memory: 128Mi }
+      volumeMounts:
+        - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
+  volumes:
+    - name: scripts
+      configMap: { name: waiter-scripts }
+{{- end }}

@@ -1,0 +1,112 @@
+{{- $namespaces := include "waiter.namespaces" . | fromJson }}
+# Control nodes manage the pods of services. Routers have no access to the Kubernetes API.
+apiVersion: v1
+kind: ServiceAccount
+{{ include "waiter.metadata" (list . "waiter-control") }}
+{{- range $namespace := $namespaces.names }}
+{{- $isDefault := eq $namespace (first $namespaces.names) }}
+{{- $hasObjects := has $namespace $.Values.objectNamespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: waiter-control
+  namespace: {{ quote $namespace }}
+  {{ include "waiter.labels" $ }}
+rules:
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [secrets] # for `waiter secrets`; Waiter never reads a Secret
+    verbs: [create, update, delete]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch, patch, delete]
+  - apiGroups: [""]
+    resources: [pods/log]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
+  {{- if and $.Values.dnsNames (or $isDefault $hasObjects) }}
+  - apiGroups: [""]
+    resources: [services] # for the DNS names of tokens
+    verbs: [list, watch, create, patch, delete]
+  {{- end }}
+  {{- if $isDefault }}
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, create, update]
+  {{- end }}
+  {{- if $hasObjects }}
+  - apiGroups: [waiter.internal]
+    resources: [waitertokens]
+    verbs: [list, watch]
+  - apiGroups: [waiter.internal]
+    resources: [waitertokens/status]
+    verbs: [patch]
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: waiter-control
+  namespace: {{ quote $namespace }}
+  {{ include "waiter.labels" $ }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-control }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote $.Release.Namespace }} }
+{{- end }}
+{{- if $namespaces.patterns }}
+---
+# An access rule has a pattern for namespaces, so Waiter watches the whole cluster.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ .Release.Namespace }}:waiter-control
+  {{ include "waiter.labels" . }}
+rules:
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ .Release.Namespace }}:waiter-control
+  {{ include "waiter.labels" . }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "{{ .Release.Namespace }}:waiter-control" }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote .Release.Namespace }} }
+{{- end }}
+{{- if .Values.aggregateRoles }}
+---
+# Whoever may create pods in a namespace may also write its WaiterToken objects.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ .Release.Namespace }}:waitertokens-edit
+  labels:
+    app.kubernetes.io/name: waiter
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [waiter.internal]
+    resources: [waitertokens]
+    verbs: [create, update, patch, delete, deletecollection]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ .Release.Namespace }}:waitertokens-view
+  labels:
+    app.kubernetes.io/name: waiter
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [waiter.internal]
+    resources: [waitertokens]
+    verbs: [get, list, watch]
+{{- end }}

@@ -1,0 +1,8 @@
+apiVersion: v1
+kind: ConfigMap
+{{ include "waiter.metadata" (list . "waiter-scripts") }}
+data:
+  {{- range list "check-ready.sh" "create-secret.mjs" }}
+  {{ . }}: |
+    {{- $.Files.Get (printf "files/%s" .) | trim | nindent 4 }}
+  {{- end }}

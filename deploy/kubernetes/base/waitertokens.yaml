@@ -1,0 +1,498 @@
+# Generated from the code by `npm run gen:docs`.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: waitertokens.waiter.internal
+spec:
+  group: waiter.internal
+  scope: Namespaced
+  names:
+    kind: WaiterToken
+    plural: waitertokens
+    singular: waitertoken
+    shortNames:
+      - wt
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: URL
+          type: string
+          jsonPath: .status.url
+        - name: Serving
+          type: string
+          jsonPath: .status.servingVersion
+        - name: Instances
+          type: integer
+          jsonPath: .status.instances
+        - name: Ready
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+        - name: Message
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].message
+          priority: 1
+      schema:
+        openAPIV3Schema:
+          description: An HTTP service that Waiter runs while it has requests. Its token is named NAME.NAMESPACE.
+          type: object
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+              properties:
+                name:
+                  type: string
+                  pattern: ^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$
+            spec:
+              description: The keys of the token.
+              type: object
+              required:
+                - image
+              properties:
+                always-on:
+                  description: "The service starts without a request, and never stops. Default: true if min-instances is at least 1."
+                  type: boolean
+                authentication:
+                  description: "disabled lets everybody use the service without a login. Then permitted-user must be *. Default: standard."
+                  type: string
+                  maxLength: 256
+                backend-proto:
+                  description: "What instances speak: http, https, or HTTP/2 with TLS (h2) or without (h2c). Default: http."
+                  type: string
+                  enum:
+                    - http
+                    - https
+                    - h2
+                    - h2c
+                cmd:
+                  description: The shell command that starts the server. It listens on $PORT. With image it may be absent.
+                  type: string
+                  maxLength: 16384
+                concurrency-level:
+                  description: "How many requests an instance gets at a time. Default: 1."
+                  type: integer
+                  minimum: 1
+                  maximum: 10000
+                config-maps:
+                  description: ConfigMaps that pods get as variables or files.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                      key:
+                        type: string
+                      env:
+                        type: string
+                      path:
+                        type: string
+                cors-rules:
+                  description: Which origins may call which paths with which methods.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - origin-regex
+                    properties:
+                      origin-regex:
+                        type: string
+                      target-path-regex:
+                        type: string
+                      methods:
+                        type: array
+                        items:
+                          type: string
+                cpus:
+                  description: "Processors that each pod requests. Default: 0.1."
+                  type: number
+                env:
+                  description: Environment variables of the instances.
+                  type: object
+                  additionalProperties:
+                    type: string
+                expired-instance-restart-rate:
+                  description: "Which share of the instances may be replaced at once when they are too old. Default: 0.1."
+                  type: number
+                fallback-period-secs:
+                  description: For so long after a change, the previous version answers while the new one starts.
+                  type: integer
+                  minimum: 0
+                  maximum: 86400
+                forward-authorization:
+                  description: If false, the service does not get the client's authorization header.
+                  type: boolean
+                gpus:
+                  description: GPUs (nvidia.com/gpu) that each pod gets. On Mesos, the resource gpus of each task.
+                  type: integer
+                grace-period-secs:
+                  description: "How long an instance may take to start. 0: as long as it takes. Default: 30."
+                  type: integer
+                  minimum: 0
+                  maximum: 3600
+                health-check-authentication:
+                  description: "standard: health checks carry WAITER_USERNAME and WAITER_PASSWORD. Default: disabled."
+                  type: string
+                  enum:
+                    - disabled
+                    - standard
+                health-check-host:
+                  description: The Host of health checks. Without it they ask for localhost with the port.
+                  type: string
+                health-check-interval-secs:
+                  description: "Time between health checks. It is 60 while nobody uses the service, unless it is set. Default: 10."
+                  type: integer
+                  minimum: 5
+                  maximum: 600
+                health-check-max-consecutive-failures:
+                  description: "An instance is stopped after so many failed checks in a row. With grace-period-secs 0 it never is. Default: 5."
+                  type: integer
+                  minimum: 1
+                  maximum: 36
+                health-check-port-index:
+                  description: "Which port health checks ask: 0 is $PORT, 1 is $PORT1. Default: 0."
+                  type: integer
+                  minimum: 0
+                  maximum: 9
+                health-check-proto:
+                  description: "What health checks speak. null: the same as backend-proto."
+                  type: string
+                  enum:
+                    - http
+                    - https
+                    - h2
+                    - h2c
+                health-check-url:
+                  description: "The path that tells whether an instance is healthy. Default: /status."
+                  type: string
+                hosts:
+                  description: Further host names of the service. Each may have a path prefix.
+                  type: array
+                  items:
+                    type: string
+                https-redirect:
+                  description: Requests without TLS are redirected to HTTPS.
+                  type: boolean
+                idle-timeout-mins:
+                  description: "The service is stopped after so long without a request. 0: never. Default: 30."
+                  type: integer
+                  minimum: 0
+                  maximum: 43200
+                image:
+                  description: The container image. It must listen on $PORT, which is 8080 unless env sets it.
+                  type: string
+                  maxLength: 1024
+                instance-expiry-mins:
+                  description: "Older instances are replaced. 0: never. Default: 7200."
+                  type: integer
+                  minimum: 0
+                interstitial-secs:
+                  description: "While the service starts, for so long at most, browsers see a page that says so. 0: they wait for the answer. Default: 0."
+                  type: integer
+                  minimum: 0
+                  maximum: 3600
+                jitter-threshold:
+                  description: "The number of instances changes only if the wanted number differs from it by this or more. Default: 0.5."
+                  type: number
+                kpa-activation-scale:
+                  description: "With kpa: the fewest instances while there is load. Default: 1."
+                  type: integer
+                  minimum: 1
+                  maximum: 2000
+                kpa-initial-scale:
+                  description: "With kpa: how many instances a new service starts. Default: 1."
+                  type: integer
+                  minimum: 1
+                  maximum: 2000
+                kpa-max-scale-down-rate:
+                  description: "With kpa: one decision divides the instances by at most this. Default: 2."
+                  type: number
+                kpa-max-scale-up-rate:
+                  description: "With kpa: one decision multiplies the instances by at most this. Default: 1000."
+                  type: number
+                kpa-metric:
+                  description: "With kpa: concurrency (the default) or rps, requests per second."
+                  type: string
+                  enum:
+                    - concurrency
+                    - rps
+                kpa-metric-aggregation-algorithm:
+                  description: "With kpa: how a window is averaged: linear (the default) or weighted-exponential."
+                  type: string
+                  enum:
+                    - linear
+                    - weighted-exponential
+                kpa-panic-threshold-percentage:
+                  description: "With kpa: panic begins when the load is this percentage of the target. Default: 200."
+                  type: number
+                kpa-panic-window-percentage:
+                  description: "With kpa: the panic window as a percentage of the stable window. Default: 10."
+                  type: number
+                kpa-scale-down-delay-secs:
+                  description: "With kpa: how long the load must be lower before instances stop. Default: 0."
+                  type: integer
+                  minimum: 0
+                  maximum: 3600
+                kpa-scale-to-zero-retention-secs:
+                  description: "With kpa: how much longer the last instance stays. Default: 0."
+                  type: integer
+                  minimum: 0
+                  maximum: 3600
+                kpa-target:
+                  description: "With kpa: the metric of a full instance. Default: concurrency-level, or 200 for rps."
+                  type: number
+                kpa-target-utilization-percentage:
+                  description: "With kpa: the percentage of kpa-target to aim at. Default: 70."
+                  type: number
+                kpa-window-secs:
+                  description: "With kpa: the stable window. Default: 60."
+                  type: integer
+                  minimum: 6
+                  maximum: 3600
+                load-balancing:
+                  description: "Which instance gets a request: oldest, youngest, random, least-loaded, round-robin. Default: oldest."
+                  type: string
+                  enum:
+                    - oldest
+                    - youngest
+                    - random
+                    - least-loaded
+                    - round-robin
+                maintenance:
+                  description: Requests get 503 with this message.
+                  type: object
+                  required:
+                    - message
+                  properties:
+                    message:
+                      type: string
+                max-instances:
+                  description: "There are never more instances, except on unreachable hosts. Default: 500."
+                  type: integer
+                  minimum: 1
+                  maximum: 2000
+                max-queue-length:
+                  description: "How many requests may wait for an instance. Further ones get 503. Default: 1000000."
+                  type: integer
+                  minimum: 1
+                mem:
+                  description: "MiB that each pod may use. Default: 256."
+                  type: number
+                metadata:
+                  description: Labels of your own, by which /apps and /tokens can filter.
+                  type: object
+                  additionalProperties:
+                    type: string
+                metric-group:
+                  description: A label of its metrics. Without it metric-group-mappings decides, else it is other.
+                  type: string
+                min-instances:
+                  description: "The fewest instances. Default: 0, or 1 with the scaling policy waiter."
+                  type: integer
+                  minimum: 0
+                  maximum: 2000
+                name:
+                  description: "A name for people. It is part of the names of the pods. Default: the name of the object."
+                  type: string
+                  maxLength: 256
+                node-selector:
+                  description: Labels that a Kubernetes node must have to run the pods.
+                  type: object
+                  additionalProperties:
+                    type: string
+                own-paths:
+                  description: The application also serves the paths that Waiter otherwise answers on its host, such as /token.
+                  type: boolean
+                permitted-user:
+                  description: "Who may use the service. *: everybody who is logged in. Default: *."
+                  type: string
+                  maxLength: 256
+                pod-template:
+                  description: "Further fields of the pods: volumes, sidecars, affinity."
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                ports:
+                  description: "How many ports an instance gets: $PORT, $PORT1 … Default: 1."
+                  type: integer
+                  minimum: 1
+                  maximum: 10
+                price:
+                  description: "With adaptive: how many instance-seconds you pay to save one second of waiting. Default: 15."
+                  type: number
+                queue-timeout-ms:
+                  description: How long a request may wait for an instance.
+                  type: integer
+                  minimum: 0
+                  maximum: 3600000
+                restart-backoff-factor:
+                  description: "The pause between failed starts grows by this factor, up to a minute. Default: 2."
+                  type: number
+                routing-mode:
+                  description: "headless and the two ingress- modes: clients connect to the instances directly. Default: default."
+                  type: string
+                  enum:
+                    - default
+                    - waiter-router
+                    - headless
+                    - ingress-distributed
+                    - ingress-centralized
+                scale-down-factor:
+                  description: "When scaling down, the fraction of the gap to the wanted number that is closed each second. Default: 0.001."
+                  type: number
+                scale-factor:
+                  description: "Wanted instances = outstanding requests × scale-factor / concurrency-level. Default: 1."
+                  type: number
+                scale-up-factor:
+                  description: "When scaling up, the fraction of the gap to the wanted number that is closed each second. Default: 0.1."
+                  type: number
+                scaling-policy:
+                  description: adaptive, kpa or waiter. The default depends on the token.
+                  type: string
+                  enum:
+                    - adaptive
+                    - kpa
+                    - waiter
+                scaling-priority:
+                  description: "Its weight among the services of its user in a full cluster. Default: 1."
+                  type: integer
+                  minimum: 1
+                  maximum: 100
+                secrets:
+                  description: Secrets that pods get as variables or files.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                      key:
+                        type: string
+                      env:
+                        type: string
+                      path:
+                        type: string
+                service-account:
+                  description: The Kubernetes service account of the pods. Without it they get no API token.
+                  type: string
+                socket-timeout-ms:
+                  description: How long an instance may stay silent before it responds.
+                  type: integer
+                  minimum: 0
+                  maximum: 3600000
+                stale-timeout-mins:
+                  description: How long the service of a replaced version is kept.
+                  type: integer
+                  minimum: 0
+                  maximum: 240
+                stream-close-secs:
+                  description: How long streams stay open on an instance that must end before the next one starts.
+                  type: integer
+                  minimum: 0
+                  maximum: 3600
+                streaming-timeout-ms:
+                  description: How long the transfer of a body may stall.
+                  type: integer
+                  minimum: 0
+                  maximum: 3600000
+                termination-grace-period-secs:
+                  description: "Time between SIGTERM and SIGKILL, at least 3 s. Default: 0."
+                  type: integer
+                  minimum: 0
+                  maximum: 300
+                tolerations:
+                  description: Taints of Kubernetes nodes that the pods tolerate, written as in a pod spec.
+                  type: array
+                  items:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                traffic-split:
+                  description: The share of requests that the newest version gets. The previous version gets the rest.
+                  type: object
+                  required:
+                    - percent
+                  properties:
+                    percent:
+                      type: number
+                      minimum: 0
+                      maximum: 100
+                    sticky:
+                      type: string
+                version:
+                  description: "Any text. Another version is another service. Default: the image's tag and a hash of the parameters."
+                  type: string
+                  maxLength: 256
+                wear:
+                  description: "With adaptive: what a start costs besides its time, in instance-seconds. Default: 10."
+                  type: number
+                withdraw-bad-versions:
+                  description: If false, a bad version is not withdrawn and keeps its requests.
+                  type: boolean
+            status:
+              description: What Waiter has made of the spec.
+              default:
+                observedGeneration: -1
+              type: object
+              properties:
+                observedGeneration:
+                  type: integer
+                  description: The generation of the spec that this status describes.
+                token:
+                  type: string
+                  description: The name of the token, for the waiter command and the header x-waiter-token.
+                url:
+                  type: string
+                  description: The address of the service.
+                servingVersion:
+                  type: string
+                  description: The version that gets the requests.
+                instances:
+                  type: integer
+                  description: The healthy instances of the serving version.
+                conditions:
+                  description: Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type

@@ -1,0 +1,107 @@
+import { readFile, stat } from 'node:fs/promises'
+import { decodeText, type Logger, WaiterError } from '@waiter/base'
+import { parse } from 'yaml'
+import type { z } from 'zod'
+import { FileChanges } from '../file-changes.ts'
+import { WATCHED_FILE_BYTES_MAX } from './file-limits.ts'
+
+const CHECK_INTERVAL_MS = 1_000
+const ISSUES_SHOWN_MAX = 5
+
+export interface WatchedFileOptions<T> {
+  readonly path: string
+  /** The configuration key or variable that names the file, for messages. */
+  readonly key: string
+  readonly schema: z.ZodType<T>
+  /** The content to use if the file is unusable from the start. Without it, `open` fails then. */
+  readonly fallback?: T
+  readonly bytesMax?: number
+  readonly checkIntervalMs?: number | undefined
+  readonly log: Logger
+}
+
+/** A YAML file that is read again whenever it changes. If the new content is unusable, the previous content stays. */
+export class WatchedFile<T> {
+  readonly #options: WatchedFileOptions<T>
+  readonly #changes: FileChanges
+  readonly #listeners = new Set<() => void>()
+  #current!: T
+  #isOutdated = false
+
+  private constructor(options: WatchedFileOptions<T>, changes: FileChanges) {
+    this.#options = options
+    this.#changes = changes
+  }
+
+  /**
+   * Reads the file, and watches it for as long as the process runs.
+   *
+   * @throws WaiterError `WTR_CONFIG` if the file is unusable and there is no fallback
+   */
+  static async open<T>(options: WatchedFileOptions<T>): Promise<WatchedFile<T>> {
+    const file = new WatchedFile(options, await FileChanges.open([options.path]))
+    file.#current = options.fallback ?? (await read(options))
+    if (options.fallback !== undefined) await file.#reload()
+    file.#schedule()
+    return file
+  }
+
+  get current(): T {
+    return this.#current
+  }
+
+  /** Whether the file is unusable, so that `current` is its earlier content. */
+  get isOutdated(): boolean {
+    return this.#isOutdated
+  }
+
+  /** Calls the listener after each change of `current`, until the signal aborts. */
+  onChange(listener: () => void, signal?: AbortSignal): void {
+    if (signal?.aborted) return
+    this.#listeners.add(listener)
+    signal?.addEventListener('abort', () => this.#listeners.delete(listener), { once: true })
+  }
+
+  #schedule(): void {
+    setTimeout(() => void this.#check(), this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS).unref()
+  }
+
+  async #check(): Promise<void> {
+    if ((await this.#changes.check()) && (await this.#reload())) {
+      this.#options.log.info({ file: this.#options.path }, 'read a changed file')
+      for (const listener of this.#listeners) listener()
+    }
+    this.#schedule()
+  }
+
+  /** @returns whether the file was usable */
+  async #reload(): Promise<boolean> {
+    try {
+      this.#current = await read(this.#options)
+      this.#isOutdated = false
+    } catch (error) {
+      this.#isOutdated = true
+      this.#options.log.warn({ problem: (error as Error).message }, 'cannot use a file; keeping its previous content')
+    }
+    return !this.#isOutdated
+  }
+}
+
+async function read<T>({ path, key, schema, bytesMax = WATCHED_FILE_BYTES_MAX }: WatchedFileOptions<T>): Promise<T> {
+  const refuse = (problem: string) => new WaiterError(`${key}: ${path}: ${problem}`, { code: 'WTR_CONFIG' })
+  const document = await readYaml(path, bytesMax).catch((error: Error) => {
+    // The further lines of a syntax error quote the file, which may hold digests of keys.
+    throw refuse(error.message.replace(/:?\n.*/s, ''))
+  })
+  const result = schema.safeParse(document)
+  if (result.success) return result.data
+  const issues = result.error.issues.slice(0, ISSUES_SHOWN_MAX)
+  throw refuse(issues.map(issue => `${issue.path.join('.') || 'the document'}: ${issue.message}`).join('; '))
+}
+
+async function readYaml(path: string, bytesMax: number): Promise<unknown> {
+  const stats = await stat(path)
+  if (!stats.isFile()) throw new Error('not a regular file')
+  if (stats.size > bytesMax) throw new Error(`larger than ${bytesMax} bytes`)
+  return parse(decodeText(await readFile(path)), { logLevel: 'error' })
+}
