@@ -1,0 +1,159 @@
+/** Renders the Helm chart and the kustomization without a cluster. `test/cluster` installs them. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { parse } from 'yaml'
+import { apiKeyList } from '../../../packages/server/src/config/api-keys-schema.ts'
+import { accessFileContent, kubernetesAccess } from '../../../packages/server/src/config/kubernetes-access-schema.ts'
+import { loadSettings } from '../../../packages/server/src/config/load-settings.ts'
+import { missing, runProgram } from '../../support/programs.ts'
+import { type Manifest, parseManifests } from './manifests.ts'
+
+const CHART = 'deploy/helm/waiter'
+const DIGEST = 'a'.repeat(64)
+const skip = missing('helm', 'kubectl')
+
+function template(values: object) {
+  return runProgram('helm', ['template', 'any', CHART, '--namespace=edge', '--values=-'], JSON.stringify(values))
+}
+
+async function render(values: object): Promise<Manifest[]> {
+  const { code, stdout, stderr } = await template(values)
+  if (code !== 0) throw new Error(stderr)
+  return parseManifests(stdout)
+}
+
+const find = (objects: Manifest[], kind: string, name: string): Manifest =>
+  objects.find(object => object.kind === kind && object.metadata.name.startsWith(name))
+const podsOf = (objects: Manifest[]): Manifest[] => objects.flatMap(({ spec }) => spec?.template ?? [])
+
+t.test('the kustomize files match the chart', { skip }, async t => {
+  const { code, stderr } = await runProgram(process.execPath, ['scripts/generate-manifests.ts', '--check'])
+  t.strictSame([code, stderr], [0, ''])
+})
+
+t.test('the chart has the version of Waiter, and its schema has all grants', async t => {
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+  t.has(parse(readFileSync(`${CHART}/Chart.yaml`, 'utf8')), { version, appVersion: version })
+  const { access } = JSON.parse(readFileSync(`${CHART}/values.schema.json`, 'utf8')).properties
+  t.strictSame(Object.keys(access.items.properties).sort(), Object.keys(kubernetesAccess.unwrap().element.shape).sort())
+})
+
+t.test(
+  'users, grants and namespaces change no pod, and each namespace gets only the rights it needs',
+  { skip },
+  async t => {
+    const access = [{ users: ['alice'], namespaces: ['ml'], secrets: ['db'] }]
+    const users = [{ name: 'alice', sha256: DIGEST }]
+    const [plain, objects] = await Promise.all([render({}), render({ users, access, objectNamespaces: ['team'] })])
+    t.strictSame(podsOf(objects), podsOf(plain))
+    const keys = parse(atob(find(objects, 'Secret', 'waiter-users').data['users.yaml']))
+    t.strictSame(apiKeyList.parse(keys), [{ user: 'alice', sha256: DIGEST }])
+    const lists = parse(find(objects, 'ConfigMap', 'waiter-access').data['access.yaml'])
+    t.strictSame(accessFileContent.parse(lists), { access, objectNamespaces: ['team'] })
+
+    const common = ['replicasets', 'secrets', 'pods', 'pods/log', 'events']
+    for (const [namespace, more] of Object.entries({
+      'edge-services': ['services', 'leases'],
+      team: ['services', 'waitertokens', 'waitertokens/status'],
+      ml: [],
+    })) {
+      const there = objects.filter(({ metadata }) => metadata.namespace === namespace)
+      t.strictSame(there.map(({ kind }) => kind).sort(), ['NetworkPolicy', 'Role', 'RoleBinding'], namespace)
+      const resources = find(there, 'Role', 'waiter-control').rules.flatMap((rule: Manifest) => rule.resources)
+      t.strictSame(resources, [...common, ...more])
+      t.equal(find(there, 'RoleBinding', 'waiter-control').subjects[0].namespace, 'edge')
+    }
+    t.equal(find(objects, 'ClusterRoleBinding', ''), undefined)
+    t.notMatch(
+      JSON.stringify(objects),
+      /waiter\.waiter\b|waiter-services|"namespace":"waiter"/,
+      'no namespace is fixed',
+    )
+  },
+)
+
+t.test('the other values reach the pods and the configuration', { skip }, async t => {
+  const placement = { nodeSelector: { pool: 'system' }, tolerations: [{ key: 'system', operator: 'Exists' }] }
+  const [plain, objects] = await Promise.all([
+    render({}),
+    render({
+      image: { repository: 'registry.example.com/waiter', tag: 1, digest: `sha256:${DIGEST}` },
+      imagePullSecrets: [{ name: 'registry' }],
+      access: [{ users: ['*'], namespaces: ['team-*'] }],
+      config: { 'shutdown-grace-ms': 3_600_000, 'authenticator-config': { 'public-metrics': false } },
+      clusterDomain: 'example.internal',
+      control: { ...placement, bootstrap: false, storage: { className: 'fast' } },
+      router: { ...placement, volume: { ephemeral: { volumeClaimTemplate: {} } } },
+      hosts: { api: ['waiter.example.com'], services: ['*.apps.example.com'] },
+      ingress: { enabled: true },
+      httpRoute: { enabled: true, parentRefs: [{ name: 'public' }] },
+    }),
+  ])
+  t.equal(podsOf(objects).length, 3)
+  for (const { spec } of podsOf(objects)) {
+    t.has(spec, { ...placement, imagePullSecrets: [{ name: 'registry' }] })
+    t.equal(spec.containers[0].image, `registry.example.com/waiter:1@sha256:${DIGEST}`)
+  }
+  const control = find(objects, 'StatefulSet', 'waiter-control').spec
+  t.notSame(control.template.metadata, find(plain, 'StatefulSet', 'waiter-control').spec.template.metadata)
+  t.not(find(objects, 'Job', '').metadata.name, find(plain, 'Job', '').metadata.name)
+  t.equal(control.template.spec.terminationGracePeriodSeconds, 3_640)
+  t.equal(control.volumeClaimTemplates[0].spec.storageClassName, 'fast')
+  t.notMatch(JSON.stringify(podsOf(objects)), /--bootstrap|emptyDir/)
+  t.equal(find(objects, 'ClusterRoleBinding', '').roleRef.name, 'edge:waiter-control')
+
+  const hosts = ['waiter.example.com', '*.apps.example.com']
+  t.strictSame(
+    find(objects, 'Ingress', '').spec.rules.map((rule: Manifest) => rule.host),
+    hosts,
+  )
+  t.strictSame(find(objects, 'HTTPRoute', '').spec.hostnames, hosts)
+
+  const file = join(t.testdir(), 'waiter.yaml')
+  writeFileSync(file, find(objects, 'ConfigMap', 'waiter-config').data['waiter.yaml'])
+  const settings = loadSettings(file)
+  t.has(settings['authenticator-config'], { kind: 'api-keys', 'public-metrics': false })
+  t.equal(settings['shutdown-grace-ms'], 3_600_000)
+  t.equal(settings.hostname[0], 'waiter.example.com')
+  t.ok(settings.hostname.includes('waiter.edge.svc.example.internal'))
+})
+
+t.test('an existing Secret replaces the Job and its rights', { skip }, async t => {
+  const objects = await render({ existingSecret: 'mine' })
+  t.strictSame(
+    objects.filter(({ metadata }) => metadata.name.includes('create-secret')),
+    [],
+  )
+  for (const { spec } of podsOf(objects))
+    t.equal(spec.volumes.find(({ name }: Manifest) => name === 'secret').secret.secretName, 'mine')
+})
+
+t.test('the chart refuses values that cannot work', { skip }, async t => {
+  for (const [values, message] of [
+    [{ objectNamespace: ['team'] }, /objectNamespace/],
+    [{ users: [{ name: 'alice', sha256: 'a password' }] }, /sha256/],
+    [{ objectNamespaces: ['edge'] }, /cannot run in Waiter's own namespace edge/],
+    [{ access: [{ users: ['alice'], namespaces: ['edge'] }] }, /cannot run in Waiter's own namespace edge/],
+    [{ objectNamespaces: ['edge-services'] }, /All users share the namespace edge-services/],
+    [{ config: { 'scheduler-config': { kubernetes: { 'object-namespaces': [] } } } }, /Set the value objectNamespaces/],
+    [{ ingress: { enabled: true } }, /Set hosts\.api or hosts\.services/],
+    [{ httpRoute: { enabled: true }, hosts: { api: ['waiter.example.com'] } }, /Set httpRoute\.parentRefs/],
+  ] as const) {
+    const { code, stderr } = await template(values)
+    t.match(code === 0 ? 'accepted' : stderr, message)
+  }
+})
+
+t.test(
+  'the files of the kustomization are valid, and only the configuration has a name that changes',
+  { skip },
+  async t => {
+    const objects = parseManifests((await runProgram('kubectl', ['kustomize', 'deploy/kubernetes'])).stdout)
+    const [access, users] = [find(objects, 'ConfigMap', 'waiter-access'), find(objects, 'Secret', 'waiter-users')]
+    t.strictSame([access.metadata.name, users.metadata.name], ['waiter-access', 'waiter-users'])
+    t.match(find(objects, 'ConfigMap', 'waiter-config').metadata.name, /^waiter-config-\w+$/)
+    t.strictSame(accessFileContent.parse(parse(access.data['access.yaml'])), { access: [], objectNamespaces: [] })
+    t.strictSame(apiKeyList.parse(parse(atob(users.data['users.yaml']))), [])
+  },
+)
