@@ -1,0 +1,81 @@
+/** Follows docs/operations/kubernetes-install.md. `installation.ts` has already run its `helm install`. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { eventually } from '@waiter/testkit'
+import t from 'tap'
+import { missingLines, readExamples } from '../support/console-examples.ts'
+import { run } from './commands.ts'
+import { apply, findWaiter, get, helm, IMAGES, kubectl, pushImage } from './fixture.ts'
+
+const TEST_MS_MAX = 240_000
+const OBJECT_FILE = 'examples/kubernetes/web.yaml'
+const NGINX = 'registry.test/nginx:stable'
+const POLL = { everyMs: 1_000, timeoutMs: 120_000 }
+const serve = (text: string, port: string): string =>
+  `require('node:http').createServer((_, response) => response.end(${text})).listen(${port})`
+
+t.setTimeout(TEST_MS_MAX)
+t.jobs = 2
+const examples = readExamples(readFileSync('docs/operations/kubernetes-install.md', 'utf8'))
+const indexOf = (start: string): number => examples.findIndex(({ command }) => command.startsWith(start))
+
+/** Runs the commands in one shell, which ends at the first failure and then stops its background jobs. */
+function follow(commands: readonly string[]): Promise<string> {
+  return run('bash', ['-ec', ["trap 'jobs -p | xargs -r kill' EXIT", ...commands].join('\n')])
+}
+
+t.test('the commands after the installation lead to a first response', { timeout: TEST_MS_MAX }, async t => {
+  // The cluster reaches no public registry, so another image stands in for nginx.
+  const page = JSON.stringify('<title>Welcome to nginx!</title>\n')
+  await pushImage(NGINX, { from: IMAGES.shell, config: { Cmd: ['node', '-e', serve(page, '80')] } })
+  const file = join(t.testdir(), 'web.yaml')
+  writeFileSync(file, readFileSync(OBJECT_FILE, 'utf8').replace('image: nginx:stable', `image: ${NGINX}`))
+  t.teardown(() => kubectl(['delete', '--ignore-not-found', `--filename=${file}`]))
+
+  const steps = examples.slice(indexOf('helm install') + 1, indexOf('curl') + 1)
+  const printed = await follow(steps.map(({ command }) => command.replace(OBJECT_FILE, `'${file}'`)))
+  const documented = steps.flatMap(({ output }) => output)
+  t.strictSame([documented.length, missingLines(documented, printed)], [2, []], printed)
+})
+
+t.test(
+  'the installation matches its manifests, and gets a user and a grant without a restart',
+  { timeout: TEST_MS_MAX },
+  async t => {
+    const diff = async (): Promise<string> =>
+      kubectl(['diff', '--filename=-'], { input: await helm(['get', 'manifest', 'waiter', '--namespace=waiter']) })
+    const listStarts = async (): Promise<string[]> => {
+      const { items } = await get('pods', '--namespace=waiter', '--selector=app.kubernetes.io/component')
+      return items.map(
+        ({ status }: { status: { containerStatuses: { containerID: string }[] } }) =>
+          status.containerStatuses[0]?.containerID,
+      )
+    }
+    t.equal(await diff(), '')
+    const before = await listStarts()
+    const { url, key: adminKey } = await findWaiter()
+    const call = (key: string, path: string, init: RequestInit = {}) =>
+      fetch(url + path, { ...init, headers: { authorization: `Bearer ${key}`, 'x-waiter-token': 'guide' } })
+
+    const steps = examples.slice(indexOf('alice='), indexOf('helm upgrade') + 1).map(({ command }) => command)
+    const key = (await follow([...steps, 'echo "$alice"'])).trim().split('\n').at(-1) as string
+    const metadata = { name: 'alice.db', namespace: 'waiter-services' }
+    await apply({ apiVersion: 'v1', kind: 'Secret', metadata, stringData: { password: 'granted' } })
+    const env = [{ name: 'DB', valueFrom: { secretKeyRef: { name: 'alice.db', key: 'password' } } }]
+    const token = {
+      ...{ name: 'guide', version: '1', 'run-as-user': 'alice', image: IMAGES.shell, cpus: 0.01, mem: 128 },
+      cmd: `exec node -e "${serve('process.env.DB', 'process.env.PORT')}"`,
+      'pod-template': { spec: { containers: [{ name: 'app', env }] } },
+    }
+    const succeed = async (path: string, init?: RequestInit): Promise<string> => {
+      const response = await call(key, path, init)
+      const text = await response.text()
+      if (!response.ok) throw new Error(`${response.status} ${text}`)
+      return text
+    }
+    await eventually(() => succeed('/token', { method: 'POST', body: JSON.stringify(token) }), 'the new user', POLL)
+    t.teardown(() => call(adminKey, '/token', { method: 'DELETE' }))
+    t.equal(await eventually(() => succeed('/db'), 'the new grant', POLL), 'granted')
+    t.strictSame(await listStarts(), before, 'no container was restarted')
+  },
+)
