@@ -6,6 +6,7 @@ import {
   findSecretsProblems,
   isPermitted,
   openSecrets,
+  refuseOtherWriter,
   roleTowardsToken,
   type SecretsChange,
   type SecretsChanged,
@@ -51,7 +52,7 @@ export class TokenSecrets {
   }
 
   async list(): Promise<readonly ListedSecret[]> {
-    const { live, record } = await this.#read()
+    const { live, record } = await this.#read({ isChange: false })
     if (record === undefined || record.id !== live['secrets-id']) return []
     const { unreadable } = openSecrets(this.#token, record, this.#parts.options.secretSealer)
     return record.secrets.map(({ name, 'last-update-time': time, 'last-update-user': user }) => ({
@@ -68,7 +69,7 @@ export class TokenSecrets {
     const sealer = options.secretSealer
     const user = options.entitlements.nameOf(this.#requester)
     for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
-      const stored = await this.#read()
+      const stored = await this.#read({ isChange: true })
       const ref = { token: this.#token, id: stored.live['secrets-id'] ?? randomBytes(ID_BYTES).toString('hex') }
       const changed = changeSecrets({ ...change, ref, stored: stored.record, sealer, user, nowMs: Date.now() })
       if (!changed.ok) throw tokenFailure(changed.error)
@@ -123,13 +124,15 @@ export class TokenSecrets {
     await requireUpgradedMembers(this.#parts, this.#token, 'secrets')
   }
 
-  async #read(): Promise<Stored> {
+  async #read({ isChange }: { readonly isChange: boolean }): Promise<Stored> {
     const token = this.#token
     const { tokenService, options } = this.#parts
     // Read the secrets first. If the token is deleted in between, the write of its secrets then conflicts.
     const entry = await options.store.get(STORE_PREFIXES.secrets + token)
     const { record: live, version: tokenVersion } = await tokenService.read(token)
     if (live === undefined || live.deleted === true) throw this.#refusal(404, `Couldn't find token ${token}`)
+    const otherWriter = isChange ? refuseOtherWriter(token, live) : undefined
+    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
     if (!isPermitted('change-token', roleTowardsToken(this.#requester, live, options.entitlements)))
       throw this.#refusal(
         403,

@@ -4,6 +4,7 @@ import {
   findUnmetCondition,
   isPermitted,
   type JsonObject,
+  refuseOtherWriter,
   roleTowards,
   roleTowardsToken,
   tokenEtag,
@@ -17,6 +18,7 @@ import {
   type HistoryEntry,
   historyOf,
   planRollback,
+  planSuccession,
   resolveVersion,
   type Restart,
   type ServiceStatus,
@@ -162,7 +164,8 @@ export class Deployments {
     return view?.summary.isOnTheFly === false && sources.every(({ token }) => token === this.#call.token)
   }
 
-  #start({ token, record, latest, predecessor, percent, withdrawsBadVersions }: TokenStanding): void {
+  #start(standing: TokenStanding): void {
+    const { token, record } = standing
     const { requester } = this.#call
     const { services: config, entitlements } = this.#parts.options
     const resolved = resolveVersion(record, { token, requester, config, entitlements })
@@ -174,18 +177,9 @@ export class Deployments {
         `Only ${effective['run-as-user']} may start ${token}, because it names no permitted-user`,
       )
     const { link } = this.#inspector
-    const predecessorId = predecessor?.serviceId
-    if (predecessorId === undefined) link.needService(definition, sourceTokens)
-    else
-      link.wantSuccession({
-        definition,
-        sourceTokens,
-        predecessorId,
-        share: percent / 100,
-        withdrawIfBad: withdrawsBadVersions,
-        token,
-        version: latest.etag,
-      })
+    const succession = planSuccession(standing, resolved.value)
+    if (succession === undefined) link.needService(definition, sourceTokens)
+    else link.wantSuccession(succession)
   }
 
   async #write(read: TokenRecord, body: JsonObject, { isRetry }: { isRetry: boolean }): Promise<TokenPostDecision> {
@@ -207,6 +201,8 @@ export class Deployments {
   async #readToChange(): Promise<TokenRecord> {
     const { token, requester } = this.#call
     const record = await this.#read()
+    const otherWriter = refuseOtherWriter(token, record)
+    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
     if (!isPermitted('change-token', roleTowardsToken(requester, record, this.#parts.options.entitlements)))
       throw this.#refusal(
         403,

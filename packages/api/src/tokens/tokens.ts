@@ -151,7 +151,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Delete a token',
       tag: 'tokens',
       access: 'hand-over',
-      query: { token: tokenName, 'hard-delete': flag('Forget it with its history; needs `if-match`.') },
+      query: { token: tokenName, 'hard-delete': flag('Forget it with its history; needs `if-match`.'), orphan: flag('For administrators: delete a token that a Kubernetes object has left behind.') },
       answers: {
         200: {
           description: 'It is deleted.',
@@ -171,6 +171,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const decision = await tokenService.delete({
         token,
         isHardDelete: call.req.query('hard-delete') === 'true',
+        isOrphan: call.req.query('orphan') === 'true',
         ...conditions,
         requester: call.env.requester,
         nowMs: Date.now(),

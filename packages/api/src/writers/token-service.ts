@@ -8,7 +8,7 @@ import {
   type TokenFit,
   type TokenReplica,
   withToken,
-} from '@waiter/router'
+} from '@waiter/router/tokens'
 import {
   decideTokenDelete,
   decideTokenPost,
@@ -51,6 +51,8 @@ export interface StoredToken {
 
 type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findNamed' | 'findOverlaps'
 type PlanGates = (existing: TokenRecord | undefined) => GatePlan
+/** Runs between a decision and its write, and throws to cancel the write. */
+type Confirm = () => Promise<void>
 type PostInput = Omit<Parameters<typeof decideTokenPost>[0], Known>
 type DeleteInput = Omit<Parameters<typeof decideTokenDelete>[0], 'existing' | 'entitlements' | 'config'>
 
@@ -74,7 +76,7 @@ export class TokenService {
     return { record, version: entry.version }
   }
 
-  async post(input: PostInput): Promise<TokenPostDecision> {
+  async post(input: PostInput, confirm?: Confirm): Promise<TokenPostDecision> {
     const { services, entitlements, replica } = this.#options
     const known = {
       entitlements,
@@ -84,7 +86,7 @@ export class TokenService {
       findOverlaps: (name: string) => replica.findOverlaps(name),
     }
     const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
-    return await this.#write({ name: input.token, planGates }, existing => {
+    return await this.#write({ name: input.token, planGates, confirm }, existing => {
       const decision = decideTokenPost({ ...input, ...known, existing })
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
@@ -97,10 +99,10 @@ export class TokenService {
     })
   }
 
-  async delete(input: DeleteInput): Promise<TokenDeleteDecision> {
+  async delete(input: DeleteInput, confirm?: Confirm): Promise<TokenDeleteDecision> {
     const { services, entitlements } = this.#options
     const planGates: PlanGates = existing => planDeleteGates(input.token, existing, input.isHardDelete)
-    return await this.#write({ name: input.token, planGates }, existing => {
+    return await this.#write({ name: input.token, planGates, confirm }, existing => {
       const decision = decideTokenDelete({ ...input, existing, entitlements, config: services })
       if (!decision.ok) throw tokenFailure(decision.error)
       const { value: decided } = decision
@@ -145,7 +147,7 @@ export class TokenService {
   }
 
   async #write<T>(
-    { name, planGates }: { readonly name: string; readonly planGates: PlanGates },
+    { name, planGates, confirm }: { name: string; planGates: PlanGates; confirm: Confirm | undefined },
     decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
   ): Promise<T> {
     const { store, replica } = this.#options
@@ -160,6 +162,7 @@ export class TokenService {
       await Promise.all([...others].map(other => this.read(other)))
       const { result, change } = decide(stored.record)
       if (change === 'none') return result
+      await confirm?.()
       const write = { key: TOKEN_PREFIX + name, expected: stored.version, value: change.value }
       const removal = await this.#findSecretsRemoval(name, stored.record, change.value)
       // A token in Redis cannot be written atomically with an entry of the cluster's own store.

@@ -199,6 +199,18 @@ export class RaftMember implements MemberNode {
     return [...byHost].flatMap(([host, all]) => (all.every(({ record }) => record.state === 'leaving') ? [host] : []))
   }
 
+  /** Returns a member that runs one of these releases. */
+  findMemberOf(releases: readonly string[]): { readonly nodeId: string; readonly release: string } | undefined {
+    const { voters, votersOutgoing, learners } = this.store.node.conf
+    const id = [...voters, ...votersOutgoing, ...learners].find(one => releases.includes(this.#releaseOf(one)))
+    return id === undefined ? undefined : { nodeId: this.book.get(id)?.nodeId ?? '', release: this.#releaseOf(id) }
+  }
+
+  #releaseOf(id: NodeId): string {
+    if (id === this.store.node.id) return this.release
+    return this.releases.get(id) ?? this.records.get(id)?.record.release ?? ''
+  }
+
   async members(): Promise<Omit<MembersView, 'hosts' | 'routers'>> {
     const { node } = this.store
     const reachable = await this.findReachable()
@@ -218,7 +230,7 @@ export class RaftMember implements MemberNode {
         leads: id === node.leader,
         matchIndex: known?.match ?? 0,
         active: known !== undefined && reachable.has(id),
-        release: id === node.id ? this.release : (this.releases.get(id) ?? this.records.get(id)?.record.release ?? ''),
+        release: this.#releaseOf(id),
         silentMs: known === undefined || reachable.has(id) ? 0 : Math.round(this.silence.ofMember(id, nowMs)),
         isLeaving: this.records.get(id)?.record.state === 'leaving',
       }

@@ -25,6 +25,10 @@ export interface Times {
    * reads. Most containers start sooner.
    */
   readonly eventsMs: number
+  /** How long after the deletion of an object its token is deleted. */
+  readonly objectGraceMs: number
+  /** The interval between attempts for an object that is not ready. */
+  readonly objectRetryMs: number
 }
 
 export const TIMES: Times = {
@@ -35,6 +39,8 @@ export const TIMES: Times = {
   heartbeatMs: 2_000,
   upkeepMs: 1_000,
   eventsMs: 3_000,
+  objectGraceMs: 2_000,
+  objectRetryMs: 10_000,
 }
 
 /** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */

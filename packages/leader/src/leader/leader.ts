@@ -161,6 +161,11 @@ export class Leader {
     return { ...this.viewLeader(), services }
   }
 
+  /** The leader's view of the tokens and their rollout records. */
+  get tokens(): ServiceLifecycle['tokens'] {
+    return this.#lifecycle.tokens
+  }
+
   get status(): StatusReporter {
     return this.#lifecycle.status
   }

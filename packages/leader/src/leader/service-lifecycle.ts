@@ -79,6 +79,10 @@ export class ServiceLifecycle implements ServiceCommands {
     return this.#firstListing.promise
   }
 
+  get tokens(): Pick<ServiceVersions, 'tokensLoaded' | 'findLive' | 'findRollout'> {
+    return this.#versions
+  }
+
   /** Resolves when the token references of the initially listed services have been restored from the store. */
   get restored(): Promise<void> {
     return this.#restored

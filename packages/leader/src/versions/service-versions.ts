@@ -7,7 +7,7 @@ import {
   RAW_SERVICE_ID_PREFIX,
   ReferenceHistory,
   type StatusPage,
-  type TokenRecord,
+  type RolloutRecord, type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -120,6 +120,10 @@ export class ServiceVersions {
 
   findLive(token: string): TokenRecord | undefined {
     return this.#knowledge.findLive(token)
+  }
+
+  findRollout(token: string): RolloutRecord | undefined {
+    return this.#knowledge.findRollout(token)
   }
 
   /** Returns true if a token sends new requests to the service. */

@@ -1,3 +1,5 @@
+import { namespaceOfUser } from '../objects/object-names.ts'
+
 /**
  * Decides what each user may do. A subject is a principal (`alice@example.com`) or a user name as tokens spell it
  * (`alice`). Owners and run-as users are user names.
@@ -33,7 +35,7 @@ const EVERY_USER = '*'
  */
 export function createUserNames(domain: string | undefined): (principal: string) => string {
   const trusted = domain?.toLowerCase()
-  return principal => {
+  const withoutDomain = (principal: string): string => {
     const at = principal.search(/[@/]/)
     if (at <= 0) return principal
     const name = principal.slice(0, at)
@@ -41,6 +43,8 @@ export function createUserNames(domain: string | undefined): (principal: string)
     if (trusted === undefined) return name === SUPERUSER ? principal : name
     return principal.slice(at + 1).toLowerCase() === trusted ? name : principal
   }
+  // A login never gets the name of a namespace's user, whatever an identity provider calls it.
+  return principal => (namespaceOfUser(principal) === undefined ? withoutDomain(principal) : `login:${principal}`)
 }
 
 /**
@@ -63,7 +67,7 @@ export function createSimpleEntitlements(
     nameOf,
     mayRunAs: (subject, user) => nameOf(subject) === user || isAdministrator(subject),
     mayChooseUser: (subject, user) =>
-      nameOf(subject) === user || (administratorsActForOthers && isAdministrator(subject)),
+      nameOf(subject) === user || (administratorsActForOthers && isAdministrator(subject) && namespaceOfUser(user) === undefined),
     mayManageToken: (subject, owner) => nameOf(subject) === owner || isAdministrator(subject),
     mayAdminister: isAdministrator,
   }

@@ -5,6 +5,7 @@ import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
 import { explainNoBuild, findRemotePlace } from '../description/own-hosts.ts'
+import { refuseOtherWriter } from '../objects/object-token.ts'
 import type { TokenError, TokenRecord } from '../tokens/token.ts'
 import { authorizeTokenPost } from '../tokens/token-authorization.ts'
 import { checkTokenName, tokenError } from '../tokens/token-name.ts'
@@ -44,6 +45,8 @@ export function planBuild(request: BuildRequest, context: BuildContext): Result<
   const { token, source, command } = request
   const name = checkTokenName(token, config)
   if (!name.ok) return name
+  const otherWriter = refuseOtherWriter(token, existing)
+  if (otherWriter !== undefined) return err(otherWriter)
   const given = { ...request.description, ...(request.mem !== undefined && { mem: request.mem }) }
   const body = Object.fromEntries(Object.entries(given).filter(([key]) => BUILD_KEYS.includes(key)))
   const validated = validateTokenBody(body, config)

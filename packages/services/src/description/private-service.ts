@@ -30,6 +30,7 @@ export interface PrivateIdentity {
 
 /** Returns the name of the feature that makes a token private, for messages. Returns undefined for other tokens. */
 export function findPrivateFeature(token: PreviousToken): string | undefined {
+  if (token['kubernetes-object'] !== undefined) return 'a Kubernetes object'
   return (
     PRIVATE_PARAMETERS.find(name => token[name] === true) ?? (token['secrets-id'] === undefined ? undefined : 'secrets')
   )

@@ -1,6 +1,7 @@
 /** Builds status reports by joining tokens with the leader's state of their services. */
 export type * from './answers.ts'
 export { deploymentOf } from './deployment.ts'
+export { planSuccession } from './plan-succession.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken } from './rows.ts'
 export type * from './service-status.ts'
 export { computeStanding, type TokenStanding } from './token-standing.ts'

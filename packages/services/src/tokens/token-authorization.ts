@@ -2,6 +2,7 @@ import type { ServicesConfig } from '../config.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from '../access/entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from '../access/permissions.ts'
+import { refuseNamespaceUser } from '../objects/object-token.ts'
 import type { TokenError, TokenRecord } from './token.ts'
 import { tokenError } from './token-name.ts'
 
@@ -14,6 +15,8 @@ export interface TokenAuthorizationInput {
   readonly owner: string
   readonly isAdminMode: boolean
   readonly ifMatch?: string | undefined
+  /** The uid of the Kubernetes object from which the write comes. */
+  readonly objectUid?: string
   /** The requester's principal. */
   readonly requester: string
   readonly countLiveTokens: (owner: string) => number
@@ -23,6 +26,8 @@ export interface TokenAuthorizationInput {
 
 /** Returns an error unless the requester may write this token. */
 export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError | undefined {
+  const reserved = input.objectUid === undefined ? refuseNamespaceUser(input.token, input.edited) : undefined
+  if (reserved !== undefined) return reserved
   if (input.isAdminMode) return authorizeAdmin(input)
   const { token, owner, entitlements } = input
   const refusal = input.live === undefined ? authorizeNew(input) : authorizeChange(input, input.live)

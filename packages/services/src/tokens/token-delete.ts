@@ -2,6 +2,7 @@ import { err, type Millis, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import type { Entitlements } from '../access/entitlements.ts'
 import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
+import { objectOfToken, refuseOtherWriter } from '../objects/object-token.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import type { TokenError, TokenRecord } from './token.ts'
 import { tokenEtag } from './token-etag.ts'
@@ -13,6 +14,10 @@ export interface TokenDeleteInput extends Preconditions {
   readonly existing: TokenRecord | undefined
   /** The query parameter `hard-delete=true`, which erases the token and its history. Only administrators may use it. */
   readonly isHardDelete: boolean
+  /** The query parameter `orphan=true`, with which an administrator deletes a token that an object has left behind. */
+  readonly isOrphan?: boolean
+  /** The uid of the deleted Kubernetes object for which the token is deleted. The API never sets it. */
+  readonly objectUid?: string
   /** The requester's principal. */
   readonly requester: string
   readonly nowMs: Millis
@@ -58,8 +63,16 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   const { token, isHardDelete, ifMatch, requester, entitlements } = input
   const details = { 'authenticated-user': entitlements.nameOf(requester), token }
   const role = roleTowardsToken(requester, existing, entitlements)
+  const isAdministrator = isPermitted('administrator', role)
+  if (input.isOrphan && objectOfToken(token, existing) === undefined)
+    return tokenError(400, `The token ${token} is no orphan, because it was not written from an object.`, details)
+  const otherWriter = input.isOrphan && isAdministrator ? undefined : refuseOtherWriter(token, existing, input.objectUid)
+  if (otherWriter !== undefined) {
+    const advice = `\nIf the object is gone, an administrator can run: waiter delete --orphan ${token}`
+    return { ...otherWriter, message: otherWriter.message + advice }
+  }
   if (isHardDelete) {
-    if (!isPermitted('administrator', role)) return tokenError(403, 'Cannot hard-delete token', details)
+    if (!isAdministrator) return tokenError(403, 'Cannot hard-delete token', details)
     if (ifMatch === undefined && existing.deleted !== true) {
       return tokenError(400, 'Must specify if-match header for token hard deletes', details)
     }

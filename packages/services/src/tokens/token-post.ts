@@ -7,6 +7,7 @@ import { describeOversize } from '../description/oversize.ts'
 import { PARAMETERS } from '../description/parameters.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
+import { refuseOtherWriter } from '../objects/object-token.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { findSecretsProblems } from '../secrets/token-with-secrets.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
@@ -36,6 +37,8 @@ export interface TokenPostInput extends Preconditions {
    * replaces the stored version instead of adding one, so that retries do not push good versions out of the history.
    */
   readonly isRetry?: boolean
+  /** The uid of the Kubernetes object from which the write comes. The API never sets it. */
+  readonly objectUid?: string
   /** The request's `Host`, which determines the token's cluster. */
   readonly host?: string | undefined
   /** The requester's principal. */
@@ -74,13 +77,15 @@ export interface TokenPostDecision {
 const SPLIT_WITH_SINGLE_INSTANCE =
   'traffic-split would run this version beside the previous one, which has single-instance. Remove single-instance in a write of its own first.'
 
-/** Decides a `POST /token` in this order: mode, keys, validation, authorization, version, no-op. */
+/** Decides a `POST /token` in this order: mode, writer, keys, validation, authorization, version, no-op. */
 export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision, TokenError> {
   const { updateMode, config } = input
   if (updateMode !== undefined && updateMode !== 'admin') {
     return err(tokenError(400, 'Invalid update-mode', { 'update-mode': updateMode.slice(0, 64), supported: ['admin'] }))
   }
   const isAdminMode = updateMode === 'admin'
+  const otherWriter = refuseOtherWriter(input.token, input.existing, input.objectUid)
+  if (otherWriter !== undefined) return err(otherWriter)
   const keyProblem = findKeyProblem(input, isAdminMode)
   if (keyProblem !== undefined) return err(withValueProblems(keyProblem, input))
   const system = readSystemMetadata(isAdminMode ? input.body : {}, config.token.historyLengthMax)
@@ -119,6 +124,7 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
   const history = chooseHistory(input, system.value.previous)
   const record = {
     ...written,
+    ...(input.objectUid === undefined ? {} : { 'kubernetes-object': input.objectUid }),
     cluster,
     // Write `deleted: false`, whose absence marks a token of release 0.1.0. A copy from another cluster or a backup
     // keeps the field as it is.

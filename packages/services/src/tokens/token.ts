@@ -56,6 +56,8 @@ export interface TokenSystemMetadata {
    * syncer, and gives the same etag everywhere.
    */
   readonly deleted?: boolean
+  /** The uid of the Kubernetes object that manages the token. The API neither shows nor accepts it. */
+  readonly 'kubernetes-object'?: string
   readonly 'last-update-time': Millis
   readonly 'last-update-user': string
   /** The name of the cluster that created the token; never changes. */

@@ -5,6 +5,10 @@ import {
   envOwnersOf,
   type GrantKind,
   inspectPodParameters,
+  namespaceOfUser,
+  type ObjectName,
+  objectNameOf,
+  privateIdentityOf,
   type PodFieldsConfig,
   type ServiceDefinition,
   type ServicesConfig,
@@ -33,6 +37,17 @@ export interface AdoptionPolicy extends AccessPolicy {
   readonly servicesConfig: ServicesConfig
 }
 
+/** What an object may use in its own namespace. Whatever reaches beyond the namespace needs an administrator's rule. */
+const OBJECT_RULE: AccessRule = {
+  users: [],
+  'service-accounts': ['*'],
+  secrets: ['*'],
+  'config-maps': ['*'],
+  'volume-claims': ['*'],
+  labels: ['*'],
+  annotations: ['*'],
+}
+
 const USER = '{user}'
 const DENIALS_SHOWN_MAX = 10
 const HOW_TO_GRANT = 'An administrator can grant it in scheduler-config.kubernetes.access.'
@@ -51,7 +66,9 @@ export function findDenial(
   const namespace = namespaceOf(effective, policy)
   if (!DNS_LABEL.test(namespace))
     return `${namespace} is not a valid namespace: use at most 63 lower-case letters, digits and dashes.`
-  const rules = findRules(user, namespace, policy)
+  const rules = findRules(effective, namespace, policy)
+  if (rules.length === 0 && namespaceOfUser(user) !== undefined)
+    return `Only objects may run as ${user}, and only while scheduler-config.kubernetes.object-namespaces has their namespace.`
   if (namespace !== policy.namespace) {
     if (rules.length === 0) return `User ${user} may not use namespace ${namespace}. ${HOW_TO_GRANT}`
     // A service with environment variables from another user's token may run only in the default namespace. Elsewhere
@@ -89,7 +106,7 @@ export function belongsIn(
     // namespace.
     stored['run-as-user'] === effective['run-as-user'] &&
     namespaceOf(stored, policy) === namespace &&
-    findRules(effective['run-as-user'], namespace, policy).length > 0
+    findRules(effective, namespace, policy).length > 0
   )
 }
 
@@ -102,11 +119,21 @@ export function listWatchedNamespaces({ namespace, access, objectNamespaces = []
   return [...names].every(name => DNS_LABEL.test(name)) ? [...names] : [ALL_NAMESPACES]
 }
 
-function findRules(user: string, namespace: string, policy: AccessPolicy): readonly AccessRule[] {
-  return policy.access.filter(
+/** Returns the object that a service belongs to. No request can forge this, because it rests on a reserved variable. */
+export function objectOfService(effective: EffectiveDescription): ObjectName | undefined {
+  const identity = privateIdentityOf(effective)
+  return identity?.owner === effective['run-as-user'] ? objectNameOf(identity.token, identity.owner) : undefined
+}
+
+function findRules(effective: EffectiveDescription, namespace: string, policy: AccessPolicy): readonly AccessRule[] {
+  const user = effective['run-as-user']
+  const rules = policy.access.filter(
     ({ users, namespaces = [policy.namespace] }) =>
       (users.includes('*') || users.includes(user)) && matches(namespaces, namespace, user),
   )
+  if (namespaceOfUser(user) === undefined) return rules
+  const isAtHome = objectOfService(effective)?.namespace === namespace && policy.objectNamespaces?.includes(namespace)
+  return isAtHome ? [OBJECT_RULE, ...rules] : []
 }
 
 function matches(patterns: readonly string[], name: string, user: string): boolean {

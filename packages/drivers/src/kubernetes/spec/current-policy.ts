@@ -20,11 +20,23 @@ export interface AccessSource {
 export class CurrentPolicy {
   readonly #listeners: (() => void)[] = []
   #policy: Required<AdoptionPolicy>
+  /**
+   * The listed namespaces from which objects are not read. An object may use every Secret of its namespace, and these
+   * hold Waiter's own or those of all users.
+   */
+  refusedNamespaces: readonly string[] = []
 
-  constructor(configured: Required<AdoptionPolicy>, source: AccessSource | undefined, signal: AbortSignal) {
-    this.#policy = source === undefined ? configured : addLists(configured, source.current)
+  /** @param ownNamespace the namespace in which Waiter itself runs */
+  constructor(configured: Required<AdoptionPolicy>, source: AccessSource | undefined, signal: AbortSignal, ownNamespace?: string) {
+    const isRefused = (name: string): boolean => name === ownNamespace || name === configured.namespace
+    const read = (): Required<AdoptionPolicy> => {
+      const policy = source === undefined ? configured : addLists(configured, source.current)
+      this.refusedNamespaces = policy.objectNamespaces.filter(isRefused)
+      return { ...policy, objectNamespaces: policy.objectNamespaces.filter(name => !isRefused(name)) }
+    }
+    this.#policy = read()
     source?.onChange(() => {
-      this.#policy = addLists(configured, source.current)
+      this.#policy = read()
       for (const listener of this.#listeners) listener()
     }, signal)
   }

@@ -16,6 +16,8 @@ export const LABELS = {
   service: 'waiter/service',
   /** The service's `run-as-user`, for use by operators and network policies. */
   user: 'waiter/user',
+  /** The name of the WaiterToken object, if the service has one. */
+  object: 'waiter/object',
 } as const
 
 export const ANNOTATIONS = {

@@ -1,7 +1,7 @@
 import { schedulerError } from '@waiter/schedulers'
 import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
 import type { ObjectName } from '../api/paths.ts'
-import { type AccessPolicy, findDenial, namespaceOf } from './access.ts'
+import { type AccessPolicy, findDenial, namespaceOf, objectOfService } from './access.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 import { assertPodRelease } from './release-fields.ts'
@@ -35,8 +35,10 @@ export function createReplicaSetSpec(
   assertPodRelease(effective, options)
   const name = replicaSetName(id, options.servicePrefix)
   const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }
+  const object = objectOfService(effective)
   const labels = {
     ...matchLabels,
+    ...(object && { [LABELS.object]: object.name }),
     'app.kubernetes.io/managed-by': 'waiter',
     [LABELS.user]: labelValue(effective['run-as-user']),
   }

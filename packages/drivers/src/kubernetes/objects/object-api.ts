@@ -1,0 +1,73 @@
+import {
+  OBJECT_API_VERSION,
+  OBJECT_PLURAL,
+  type ObjectName,
+  objectTokenName,
+  TOKEN_BODY_LIMITS,
+} from '@waiter/services'
+import type { ObjectStatus, TokenObject } from '@waiter/services/objects'
+import type { ApiClient } from '../api/api-client.ts'
+import { hasStatus } from '../api/api-error.ts'
+import type { KubeObject, ObjectList } from '../api/objects.ts'
+
+const GROUP_PATH = `/apis/${OBJECT_API_VERSION}`
+
+export interface WaiterToken extends KubeObject {
+  readonly spec?: unknown
+  readonly status?: ObjectStatus
+}
+
+/** The parts of an object that Waiter keeps in memory. */
+export interface KnownObject extends TokenObject {
+  readonly token: string
+  readonly generation: number
+  readonly resourceVersion: string
+  readonly status: ObjectStatus
+}
+
+export function objectsPath(namespace: string): string {
+  return `${GROUP_PATH}/namespaces/${encodeURIComponent(namespace)}/${OBJECT_PLURAL}`
+}
+
+export function readObject(namespace: string, { metadata, spec = {}, status = {} }: WaiterToken): KnownObject {
+  const { name, uid, generation = 0, resourceVersion } = metadata
+  const json = JSON.stringify(spec)
+  // An oversized spec is refused for its length alone, so its content need not be kept.
+  const specJson = json.length > TOKEN_BODY_LIMITS.charsMax ? ' '.repeat(TOKEN_BODY_LIMITS.charsMax + 1) : json
+  const token = objectTokenName({ namespace, name })
+  return { namespace, name, token, uid, generation, resourceVersion, specJson, status }
+}
+
+/**
+ * Reads an object with a consistent read. It uses a list, because a GET answers 404 for a missing definition as well as
+ * for a missing object.
+ */
+export async function fetchObject(api: ApiClient, { namespace, name }: ObjectName): Promise<KnownObject | undefined> {
+  const query = { fieldSelector: `metadata.name=${name}` }
+  const { items } = await api.get<ObjectList<WaiterToken>>(objectsPath(namespace), query)
+  const object = items?.find(({ metadata }) => metadata.name === name)
+  return object && readObject(namespace, object)
+}
+
+/**
+ * Returns true unless the CustomResourceDefinition is missing or being deleted. While Kubernetes deletes a definition
+ * and its objects, discovery lists the resource without the verb `create`. Discovery needs no cluster-wide right.
+ */
+export async function isDefinitionIntact(api: ApiClient): Promise<boolean> {
+  try {
+    const { resources } = await api.get<{ resources?: readonly { name: string; verbs?: string[] }[] }>(GROUP_PATH)
+    return resources?.find(({ name }) => name === OBJECT_PLURAL)?.verbs?.includes('create') === true
+  } catch (error) {
+    if (hasStatus(error, 404)) return false
+    throw error
+  }
+}
+
+/** Replaces the status, unless the object has changed. So a deposed leader cannot overwrite a newer status. */
+export async function writeStatus(api: ApiClient, object: KnownObject, status: ObjectStatus): Promise<KnownObject> {
+  const { namespace, name, resourceVersion } = object
+  const removed = Object.fromEntries(Object.keys(object.status).map(key => [key, null]))
+  const path = `${objectsPath(namespace)}/${encodeURIComponent(name)}/status`
+  const patch = { metadata: { resourceVersion }, status: { ...removed, ...status } }
+  return readObject(namespace, await api.patch<WaiterToken>(path, patch))
+}

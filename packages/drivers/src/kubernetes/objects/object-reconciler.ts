@@ -1,0 +1,234 @@
+import { type Clock, type Logger, type Millis, sleep, WaiterError } from '@waiter/base'
+import { clusterUrlOf, type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
+import {
+  awaitsStart,
+  computeObjectStatus,
+  findOwnUid,
+  findStatusGapMs,
+  type ObjectRefusal,
+  planObject,
+} from '@waiter/services/objects'
+import type { TokenStanding } from '@waiter/services/status'
+import type { ApiClient } from '../api/api-client.ts'
+import { ApiError, hasStatus } from '../api/api-error.ts'
+import { findDenial } from '../spec/access.ts'
+import type { CurrentPolicy } from '../spec/current-policy.ts'
+import type { Times } from '../times.ts'
+import { fetchObject, isDefinitionIntact, type KnownObject, writeStatus } from './object-api.ts'
+import { ObjectCache } from './object-cache.ts'
+import type { ObjectTokens } from './object-tokens.ts'
+import { WorkQueue } from './work-queue.ts'
+
+const NEVER = Number.POSITIVE_INFINITY
+const NEXT_ROUND = 0
+
+export interface ObjectReconcilerOptions {
+  readonly api: ApiClient
+  readonly tokens: ObjectTokens
+  readonly policy: CurrentPolicy
+  readonly platform: string
+  readonly extraPodFields?: readonly string[] | undefined
+  readonly times: Times
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  readonly log: Logger
+}
+
+/** What the reconciler remembers about one token. A new leader does without it. */
+interface Memo {
+  goneAtMs?: Millis | undefined
+  statusAtMs?: Millis
+  /** The write of the token whose version this leader has started. */
+  startedEtag?: string
+}
+
+/** Cancels a write of a token, because Kubernetes does not confirm the facts on which it was decided. */
+class Unconfirmed extends Error {}
+
+/**
+ * Keeps the tokens in line with the objects of the listed namespaces, and writes each object's status. It acts on what
+ * is, not on events, so it also catches up with what happened while no leader ran.
+ */
+export class ObjectReconciler {
+  readonly #options: ObjectReconcilerOptions
+  readonly #cache: ObjectCache
+  readonly #queue: WorkQueue
+  readonly #memos = new Map<string, Memo>()
+  #warnedAtMs: Millis = Number.NEGATIVE_INFINITY
+
+  constructor(options: ObjectReconcilerOptions) {
+    const { tokens, clock } = options
+    this.#options = options
+    this.#queue = new WorkQueue(clock, token => this.#work(token))
+    this.#cache = new ObjectCache({
+      ...options,
+      hasToken: token => findOwnUid(token, tokens.find(token), this.#context()) !== undefined,
+      onChange: token => this.#queue.mark(token),
+      onListed: namespace => {
+        for (const token of tokens.listManaged()) if (token.endsWith(`.${namespace}`)) this.#queue.mark(token)
+      },
+    })
+  }
+
+  async run(): Promise<void> {
+    const { policy, tokens, clock, times, signal } = this.#options
+    policy.onChange(() => this.#followPolicy())
+    this.#followPolicy()
+    while (!signal.aborted) {
+      for (const token of tokens.takeChanged()) this.#queue.mark(token)
+      this.#queue.markDue()
+      this.#cache.admitIgnored()
+      await sleep(clock, times.upkeepMs, signal)
+    }
+  }
+
+  #followPolicy(): void {
+    this.#cache.follow(this.#options.policy.get().objectNamespaces)
+    // A changed rule may allow an object that was refused, or the reverse.
+    for (const token of this.#cache.tokens()) this.#queue.mark(token)
+  }
+
+  #context() {
+    const { platform, policy } = this.#options
+    return { platform, config: policy.get().servicesConfig }
+  }
+
+  async #work(token: string): Promise<Millis> {
+    const { clock, times, signal } = this.#options
+    if (signal.aborted) return NEVER
+    try {
+      return clock.nowMs() + (await this.#reconcile(token))
+    } catch (error) {
+      // After a conflict, the watch brings the newer object, which is then reconciled at once.
+      const isOutdated = error instanceof Unconfirmed || hasStatus(error, 409) || hasStatus(error, 404)
+      if (!isOutdated) this.#warn(token, error)
+      return clock.nowMs() + times.objectRetryMs
+    }
+  }
+
+  /** @returns after how long the token must be reconciled again, even if nothing is reported */
+  async #reconcile(token: string): Promise<number> {
+    const { tokens, policy, extraPodFields, log } = this.#options
+    const object = this.#cache.find(token)
+    const stored = tokens.find(token)
+    const name = object ?? objectOfToken(token, stored)
+    if (name === undefined || !this.#cache.isListed(name.namespace)) return this.#forget(token)
+    const plan = planObject({
+      ...this.#context(),
+      token,
+      object,
+      stored,
+      earlierMember: tokens.findEarlierMember(),
+      findDenial: effective => findDenial(effective, { ...policy.get(), extraPodFields }),
+    })
+    if (plan.kind === 'delete') {
+      const waitMs = object === undefined ? this.#findGraceMs(token) : 0
+      if (waitMs > 0) return waitMs
+      await tokens.delete({ token, uid: plan.uid }, () => this.#confirmGone(name, plan.uid))
+      log.info({ token }, 'deleted the token of a deleted object')
+      this.#forget(token)
+      this.#queue.mark(token)
+      return NEVER
+    }
+    if (object === undefined) return this.#forget(token)
+    this.#memoOf(token).goneAtMs = undefined
+    if (plan.kind === 'write') return await this.#report(object, await this.#write(object, plan.body))
+    return await this.#report(object, plan.kind === 'refuse' ? plan : undefined)
+  }
+
+  /** Waits before a deletion, because discovery shows that the definition is being deleted slightly after its objects. */
+  #findGraceMs(token: string): number {
+    const { clock, times } = this.#options
+    const memo = this.#memoOf(token)
+    memo.goneAtMs ??= clock.nowMs()
+    return memo.goneAtMs + times.objectGraceMs - clock.nowMs()
+  }
+
+  async #confirmGone(name: ObjectName, uid: string): Promise<void> {
+    const { api } = this.#options
+    // A reported deletion needs no list. When a namespace is deleted, Waiter loses its rights there at the same time.
+    const present = this.#cache.wasDeleted(uid) ? undefined : await fetchObject(api, name)
+    if (present !== undefined) this.#cache.learn(present)
+    if (present?.uid === uid || !(await isDefinitionIntact(api))) throw new Unconfirmed()
+    this.#confirmFollowed(name)
+  }
+
+  async #confirmPresent(object: KnownObject): Promise<void> {
+    const present = await fetchObject(this.#options.api, object)
+    this.#confirmFollowed(object)
+    if (present?.uid === object.uid && present.specJson === object.specJson) return
+    this.#cache.expectEvent(object.namespace)
+    if (present !== undefined) this.#cache.learn(present)
+    throw new Unconfirmed()
+  }
+
+  #confirmFollowed({ namespace }: ObjectName): void {
+    if (this.#options.signal.aborted || !this.#cache.isListed(namespace)) throw new Unconfirmed()
+  }
+
+  async #write(object: KnownObject, body: JsonObject): Promise<ObjectRefusal | undefined> {
+    const { tokens, log } = this.#options
+    const { token, uid, generation } = object
+    try {
+      await tokens.write({ token, uid, body }, () => this.#confirmPresent(object))
+      log.info({ token, generation }, 'wrote the token of an object')
+      return undefined
+    } catch (error) {
+      if (!(error instanceof WaiterError) || error instanceof ApiError) throw error
+      const { status, message, details } = error
+      if (status >= 500) return { reason: 'WriteFailed', message: `The token cannot be stored now: ${message}` }
+      if (details['taken-by'] !== undefined || status === 409) return { reason: 'NameTaken', message }
+      return { reason: status === 400 ? 'InvalidSpec' : 'NotAllowed', message }
+    }
+  }
+
+  /** Writes the status if it has changed, and its last write is long enough ago. */
+  async #report(object: KnownObject, refusal: ObjectRefusal | undefined): Promise<number> {
+    const { api, tokens, clock, times } = this.#options
+    const { token, generation, status: present } = object
+    const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
+    const standing = hasToken ? tokens.standingOf(token) : undefined
+    if (standing === undefined && (hasToken || refusal === undefined)) return NEXT_ROUND
+    const memo = this.#memoOf(token)
+    if (standing !== undefined && awaitsStart(standing) && memo.startedEtag !== standing.latest.etag) {
+      memo.startedEtag = standing.latest.etag
+      tokens.start(standing)
+    }
+    const served = standing && { standing, url: this.#urlOf(standing) }
+    const wanted = computeObjectStatus({ generation, present, refusal, served, nowMs: clock.wallMs() })
+    const gapMs = findStatusGapMs(present, wanted)
+    if (gapMs !== undefined) {
+      const waitMs = (memo.statusAtMs ?? Number.NEGATIVE_INFINITY) + gapMs - clock.nowMs()
+      if (waitMs > 0) return waitMs
+      memo.statusAtMs = clock.nowMs()
+      this.#cache.learn(await writeStatus(api, object, wanted))
+    }
+    // No event tells that a host name or a quota has become free, or that the last member has been upgraded.
+    const isReady = wanted.conditions?.length === 1
+    return Math.min(isReady ? NEVER : times.objectRetryMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
+  }
+
+  #urlOf({ token, record }: TokenStanding): string {
+    const inCluster = record.hosts?.length ? undefined : clusterUrlOf(token, record.owner, this.#context().config)
+    return inCluster ?? tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter')[0]
+  }
+
+  #memoOf(token: string): Memo {
+    const memo = this.#memos.get(token) ?? {}
+    this.#memos.set(token, memo)
+    return memo
+  }
+
+  #forget(token: string): number {
+    this.#memos.delete(token)
+    return NEVER
+  }
+
+  /** Logs one failure for each round of retries, because an outage fails all objects alike. */
+  #warn(token: string, error: unknown): void {
+    const { clock, times, signal, log } = this.#options
+    if (signal.aborted || clock.nowMs() < this.#warnedAtMs + times.objectRetryMs) return
+    this.#warnedAtMs = clock.nowMs()
+    log.warn({ err: error, token }, 'cannot reconcile an object; retrying')
+  }
+}

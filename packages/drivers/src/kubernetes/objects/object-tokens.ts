@@ -1,0 +1,27 @@
+import type { JsonObject, TokenRecord } from '@waiter/services'
+import type { ObjectPlanInput } from '@waiter/services/objects'
+import type { TokenStanding } from '@waiter/services/status'
+
+/**
+ * Runs after a token has been read from the store, and before it is written. It throws to cancel the write. The write
+ * fails if the token has changed since, so it never replaces a decision that was made on newer facts.
+ */
+export type Confirm = () => Promise<void>
+
+/** What the reconciler of objects needs from the leader and the store. */
+export interface ObjectTokens {
+  /** Returns a token from the leader's copy, even if it is marked as deleted. */
+  find(token: string): TokenRecord | undefined
+  /** Lists the live tokens that any object manages. */
+  listManaged(): readonly string[]
+  /** Returns the tokens that have changed, or whose services have, since the last call. */
+  takeChanged(): readonly string[]
+  /** Returns undefined while the leader has not yet seen the write that `find` returns. */
+  standingOf(token: string): TokenStanding | undefined
+  findEarlierMember(): ObjectPlanInput['earlierMember']
+  /** @throws WaiterError with a status below 500 if the rules for tokens refuse the write */
+  write(change: { token: string; uid: string; body: JsonObject }, confirm: Confirm): Promise<void>
+  delete(change: { token: string; uid: string }, confirm: Confirm): Promise<void>
+  /** Starts the latest version of a token without a request. */
+  start(standing: TokenStanding): void
+}

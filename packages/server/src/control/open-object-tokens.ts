@@ -1,0 +1,89 @@
+import { TokenService } from '@waiter/api/token-service'
+import type { Logger } from '@waiter/base'
+import type { ObjectTokens } from '@waiter/drivers/kubernetes'
+import type { Leader } from '@waiter/leader'
+import { TokenReplica } from '@waiter/router/tokens'
+import { objectOfToken, type ServicesConfig, STORE_PREFIXES, type SuspensionRecord, tokenVersion } from '@waiter/services'
+import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
+import {
+  computeStanding,
+  listVersions,
+  planSuccession,
+  resolveVersion,
+  type StatusChanges,
+  type StatusCursor,
+} from '@waiter/services/status'
+import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+
+export interface ObjectTokensOptions {
+  readonly leader: Leader
+  readonly store: KeyValueStore
+  readonly config: ServicesConfig
+  readonly findEarlierMember: ObjectTokens['findEarlierMember']
+  /** Aborts when this node loses leadership. */
+  readonly signal: AbortSignal
+  readonly log: Logger
+}
+
+/** Gives the reconciler of objects the writer of tokens that the API uses, and the leader's view of their services. */
+export async function openObjectTokens(options: ObjectTokensOptions): Promise<ObjectTokens> {
+  const { leader, store, config, findEarlierMember, signal, log } = options
+  const changed = new Set<string>()
+  const replica = new TokenReplica(store, log)
+  const listManaged = (): string[] =>
+    [...replica.entries()].flatMap(([token, { record }]) => (objectOfToken(token, record) ? [token] : []))
+  const suspensions = new StoreMirror({
+    store,
+    prefix: STORE_PREFIXES.suspensions,
+    parse: text => JSON.parse(text) as SuspensionRecord,
+    onChange: () => {
+      if (suspensions.isSynced) for (const token of listManaged()) changed.add(token)
+    },
+    log,
+  })
+  signal.throwIfAborted()
+  for (const mirror of [replica, suspensions]) {
+    signal.addEventListener('abort', () => mirror.stop(), { once: true })
+    void mirror.run()
+  }
+  const [status] = await Promise.all([leader.completeStatus(), leader.tokens.tokensLoaded, replica.ready, suspensions.ready])
+  replica.onChange(token => changed.add(token))
+  const writer = new TokenService({ store, replica, services: config, entitlements: OBJECT_ENTITLEMENTS })
+  let cursor: StatusCursor = { epoch: '', revision: 0 }
+  return {
+    find: token => replica.find(token)?.record,
+    listManaged,
+    findEarlierMember,
+    takeChanged: () => {
+      const changes = JSON.parse(status.read(cursor)) as StatusChanges
+      cursor = { epoch: changes.epoch, revision: changes.revision }
+      for (const { sources } of changes.changed) for (const { token } of sources) changed.add(token)
+      const tokens = [...changed]
+      changed.clear()
+      return tokens
+    },
+    standingOf: token => {
+      const record = leader.tokens.findLive(token)
+      if (record === undefined || tokenVersion(record) !== replica.find(token)?.etag) return undefined
+      const rollout = leader.tokens.findRollout(token)
+      const versions = listVersions(record, rollout, { token, config, requester: undefined })
+      const services = status.explain(versions.flatMap(({ serviceId }) => serviceId ?? [])).map(one => one.status)
+      const findSuspension = (id: string): SuspensionRecord | undefined => suspensions.find(id)
+      return computeStanding({ token, record, versions, services, rollout, findSuspension, config, nowMs: Date.now() })
+    },
+    write: async ({ token, uid, body }, confirm) => {
+      await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)
+    },
+    delete: async ({ token, uid }, confirm) => {
+      const requester = replica.find(token)?.record.owner ?? ''
+      await writer.delete({ token, objectUid: uid, isHardDelete: false, requester, nowMs: Date.now() }, confirm)
+    },
+    start: standing => {
+      const resolved = resolveVersion(standing.record, { token: standing.token, config, requester: undefined })
+      if (!resolved.ok) return
+      const succession = planSuccession(standing, resolved.value)
+      if (succession === undefined) leader.need(resolved.value.definition, resolved.value.reference)
+      else leader.succeed(succession)
+    },
+  }
+}

@@ -1,0 +1,16 @@
+/** The decisions about tokens that Kubernetes objects manage. */
+export {
+  awaitsStart,
+  computeObjectStatus,
+  findStatusGapMs,
+  type ObjectStatus,
+  STATUS_GAP_MS,
+} from './object-status.ts'
+export {
+  findOwnUid,
+  OBJECT_ENTITLEMENTS,
+  type ObjectPlanInput,
+  type ObjectRefusal,
+  planObject,
+  type TokenObject,
+} from './plan-object.ts'

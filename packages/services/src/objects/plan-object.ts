@@ -1,0 +1,161 @@
+import { err, md5, ok, type Result } from '@waiter/base'
+import type { Entitlements } from '../access/entitlements.ts'
+import type { ServicesConfig } from '../config.ts'
+import type { EffectiveDescription, ServiceDescription } from '../description/description.ts'
+import { mergeDefaults } from '../description/effective-description.ts'
+import { pickParameters } from '../request/discover-service.ts'
+import { editableOf, resolveVersion } from '../status/token-versions.ts'
+import { hostEntriesOf, isWildcard } from '../tokens/host-entry.ts'
+import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
+import { parseTokenBody } from '../tokens/token-body.ts'
+import { checkTokenName } from '../tokens/token-name.ts'
+import { validateTokenBody } from '../tokens/validate-token-body.ts'
+import { canonicalJson, type JsonObject } from '../values/json.ts'
+import { listed } from '../values/map-checks.ts'
+import { namespaceUser, OBJECT_NAME, type ObjectName, objectTokenName } from './object-names.ts'
+import { objectOfToken } from './object-token.ts'
+import { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './spec-keys.ts'
+
+const VERSION_HASH_CHARS = 8
+
+/** The rights with which objects write tokens: each namespace acts for itself, and none is an administrator. */
+export const OBJECT_ENTITLEMENTS: Entitlements = {
+  nameOf: subject => subject,
+  mayRunAs: (subject, user) => subject === user,
+  mayChooseUser: (subject, user) => subject === user,
+  mayManageToken: (subject, owner) => subject === owner,
+  mayAdminister: () => false,
+}
+
+export interface TokenObject extends ObjectName {
+  readonly uid: string
+  /** The spec as JSON. It has not been validated. */
+  readonly specJson: string
+}
+
+export interface ObjectContext {
+  /** The name of the platform from which the object was read. */
+  readonly platform: string
+  readonly config: ServicesConfig
+}
+
+export interface ObjectPlanInput extends ObjectContext {
+  readonly token: string
+  /** Undefined if a successful list of the namespace did not have the object. */
+  readonly object: TokenObject | undefined
+  /** The stored token, even if it is marked as deleted. */
+  readonly stored: TokenRecord | undefined
+  /** A member of the cluster whose release does not know objects. */
+  readonly earlierMember: { readonly nodeId: string; readonly release: string } | undefined
+  /** Returns the reason why the platform would not run the service. */
+  readonly findDenial: (effective: EffectiveDescription) => string | undefined
+}
+
+/** The reason why the token does not have the content of the spec. */
+export interface ObjectRefusal {
+  readonly reason: 'InvalidSpec' | 'NameTaken' | 'NotAllowed' | 'WaitingForUpgrade' | 'WriteFailed'
+  readonly message: string
+}
+
+export type ObjectPlan =
+  /** The token matches the object, or neither of them concerns this platform. */
+  | { readonly kind: 'keep' }
+  | { readonly kind: 'write'; readonly body: JsonObject }
+  /** `uid` is the object from which the token was written. */
+  | { readonly kind: 'delete'; readonly uid: string }
+  | ({ readonly kind: 'refuse' } & ObjectRefusal)
+
+/**
+ * Decides the next step that brings a token in line with its object. An object with a new uid starts afresh: the token
+ * of its predecessor is deleted first, whether or not a leader saw that one go.
+ */
+export function planObject(input: ObjectPlanInput): ObjectPlan {
+  const { token, object, stored, earlierMember } = input
+  const live = stored?.deleted === true ? undefined : stored
+  const ownUid = findOwnUid(token, live, input)
+  if (ownUid !== undefined && ownUid !== object?.uid) return { kind: 'delete', uid: ownUid }
+  if (object === undefined) return { kind: 'keep' }
+  if (live !== undefined && ownUid === undefined) return refuse('NameTaken', describeHolder(token, live))
+  const body = readSpec(object, input)
+  if (!body.ok) return refuse('InvalidSpec', body.error)
+  const record = { ...body.value, 'kubernetes-object': object.uid } as PreviousToken
+  const resolved = resolveVersion(record, { token, config: input.config, requester: undefined })
+  if (!resolved.ok) return refuse('InvalidSpec', resolved.error.message)
+  const denial = input.findDenial(resolved.value.effective)
+  if (denial !== undefined) return refuse('NotAllowed', denial)
+  if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body.value)) return { kind: 'keep' }
+  if (earlierMember === undefined) return { kind: 'write', body: body.value }
+  const { nodeId, release } = earlierMember
+  return refuse('WaitingForUpgrade', `${nodeId} runs Waiter ${release}, which does not know objects. Upgrade all hosts.`)
+}
+
+/**
+ * Returns the uid of the object from which this cluster and platform have written a live token. Clusters that share a
+ * Redis see each other's tokens, but not each other's objects.
+ */
+export function findOwnUid(
+  token: string,
+  record: TokenRecord | undefined,
+  { platform, config }: ObjectContext,
+): string | undefined {
+  const isOwn = record?.cluster === config.clusterName && record.scheduler === platform
+  return isOwn && objectOfToken(token, record) !== undefined ? record['kubernetes-object'] : undefined
+}
+
+function refuse(reason: ObjectRefusal['reason'], message: string): ObjectPlan {
+  return { kind: 'refuse', reason, message }
+}
+
+function describeHolder(token: string, live: TokenRecord): string {
+  const holder =
+    objectOfToken(token, live) === undefined
+      ? `belongs to ${live.owner}`
+      : `is managed by an object on the platform ${live.scheduler} of the cluster ${live.cluster}`
+  return `The token ${token} ${holder}, and an object never adopts a token. Delete that token, or rename the object.`
+}
+
+/** Returns the validated body of the object's token, or a message for the user. */
+function readSpec(object: TokenObject, context: ObjectContext): Result<JsonObject, string> {
+  if (!OBJECT_NAME.test(object.name))
+    return err('The name must begin with a letter, and have at most 63 lower-case letters, digits and dashes.')
+  const name = checkTokenName(objectTokenName(object), context.config)
+  if (!name.ok) return err(name.error.message)
+  const parsed = parseTokenBody(object.specJson)
+  if (!parsed.ok) return err(`The spec cannot be used. ${parsed.error.details.reason}`)
+  const spec = parsed.value
+  const unknown = Object.keys(spec).filter(key => !OBJECT_SPEC_KEYS.includes(key))
+  if (unknown.length > 0) return err(`The spec cannot have ${listed(unknown)}. See: kubectl explain waitertoken.spec`)
+  if (spec.image === undefined) return err('The spec needs an image.')
+  if (hostEntriesOf(spec).some(entry => isWildcard(entry.name)))
+    return err('hosts cannot have a wildcard, because only an administrator may write one.')
+  const validated = validateTokenBody(completeSpec(spec, object, context), context.config)
+  return validated.ok ? validated : err(String(validated.error.details['friendly-error-message']))
+}
+
+/** Adds the defaults, and the keys that bind the token to its namespace. */
+function completeSpec(spec: JsonObject, object: ObjectName, { platform, config }: ObjectContext): JsonObject {
+  const user = namespaceUser(object.namespace)
+  const defaults = mergeDefaults({}, config)
+  return {
+    name: object.name,
+    version: deriveVersion(spec),
+    cpus: defaults.cpus ?? OBJECT_SIZE_DEFAULTS.cpus,
+    mem: defaults.mem ?? OBJECT_SIZE_DEFAULTS.mem,
+    // A token without this key serves only its own user, as whom nobody can log in.
+    'permitted-user': config.defaults['permitted-user'],
+    // A declared minimum must hold without a first request.
+    ...(Number(spec['min-instances']) >= 1 && { 'always-on': true }),
+    ...spec,
+    owner: user,
+    'run-as-user': user,
+    namespace: object.namespace,
+    scheduler: platform,
+  }
+}
+
+/** Hashes only the parameters, so that a change of `hosts` or `traffic-split` starts no new version. */
+function deriveVersion(spec: JsonObject): string {
+  const hash = md5(canonicalJson(pickParameters(spec as ServiceDescription))).slice(0, VERSION_HASH_CHARS)
+  const tag = /^[^@]*:(\w[\w.-]{0,127})(?:@|$)/.exec(String(spec.image))?.[1]
+  return tag === undefined ? hash : `${tag}-${hash}`
+}
