@@ -61,7 +61,7 @@ await t.test('the API changes nothing, and lends the rights of the namespace to 
     ['POST', `/token-rollback?token=${shop}`],
     ['POST', `/token-retry?token=${shop}`],
     ['POST', `/token-deploy?token=${shop}`],
-    ['POST', `/token-secrets?token=${shop}`, { set: { A: 'b' } }],
+    ['POST', `/token-secrets?token=${shop}`, { set: [{ name: 'A', value: 'b' }] }],
   ] as const
   for (const [method, path, json] of writes) {
     const { status, text } = await call('admin', method, path, {}, json)

@@ -1,0 +1,147 @@
+import { PassThrough } from 'node:stream'
+import { createServicesConfig, objectOfToken, type TokenRecord } from '@waiter/services'
+import { computeStanding, listVersions, type ServiceStatus } from '@waiter/services/status'
+import { createTestLogger } from '@waiter/testkit'
+import { VirtualClock } from '@waiter/testkit/clocks'
+import type { ApiClient, Query } from '../../src/kubernetes/api/api-client.ts'
+import { ApiError } from '../../src/kubernetes/api/api-error.ts'
+import type { WaiterToken } from '../../src/kubernetes/objects/object-api.ts'
+import { ObjectReconciler } from '../../src/kubernetes/objects/object-reconciler.ts'
+import type { ObjectTokens } from '../../src/kubernetes/objects/object-tokens.ts'
+import { CurrentPolicy } from '../../src/kubernetes/spec/current-policy.ts'
+import { TIMES } from '../../src/kubernetes/times.ts'
+
+const config = createServicesConfig({ platforms: ['pods'], remotePlatforms: ['pods'], hasSharedNamespaces: true })
+
+/** The objects of the namespace `team` and a store of tokens, in memory and in virtual time. */
+export class ObjectWorld implements Disposable {
+  readonly clock = new VirtualClock()
+  readonly log = createTestLogger()
+  readonly objects = new Map<string, WaiterToken>()
+  readonly tokens = new Map<string, TokenRecord>()
+  /** The HTTP status with which lists and watches fail. */
+  failure: number | undefined
+  definition: 'intact' | 'terminating' | 'missing' = 'intact'
+  isWatchStalled = false
+  earlierMember: { nodeId: string; release: string } | undefined
+  /** The healthy instances of every service. */
+  instances = 0
+  statusWrites = 0
+  #version = 0
+  #namespaces = ['team']
+  #onPolicy = (): void => undefined
+  #end = new AbortController()
+  readonly #watches = new Set<PassThrough>()
+
+  /** Starts a new leader, and ends the previous one. */
+  lead(): void {
+    this.#end.abort()
+    this.#end = new AbortController()
+    const { signal } = this.#end
+    const lists = () => ({ access: [], objectNamespaces: this.#namespaces })
+    const source = {
+      get current() {
+        return lists()
+      },
+      onChange: (listener: () => void) => {
+        this.#onPolicy = listener
+      },
+    }
+    const configured = { namespace: 'services', access: [], objectNamespaces: [], servicesConfig: config }
+    const policy = new CurrentPolicy(configured, source, signal)
+    const { clock, log } = this
+    const parts = { api: this.#createApi(), tokens: this.#createTokens(), policy, clock, log, signal }
+    void new ObjectReconciler({ ...parts, platform: 'pods', times: TIMES }).run()
+  }
+
+  [Symbol.dispose](): void {
+    this.#end.abort()
+  }
+
+  list(namespaces: string[]): void {
+    this.#namespaces = namespaces
+    this.#onPolicy()
+  }
+
+  put(name: string, spec: object): void {
+    const known = this.objects.get(name)
+    const { uid = `uid-${this.#version}`, generation = 0 } = known?.metadata ?? {}
+    this.#tell('MODIFIED', { ...known, spec, metadata: { name, uid, generation: generation + 1, resourceVersion: '' } })
+  }
+
+  remove(name: string): void {
+    this.#tell('DELETED', this.objects.get(name)!)
+  }
+
+  reasonOf(name: string): string | undefined {
+    return this.objects.get(name)?.status?.conditions?.[0]?.reason
+  }
+
+  #tell(type: 'MODIFIED' | 'DELETED', changed: WaiterToken): WaiterToken {
+    const object = { ...changed, metadata: { ...changed.metadata, resourceVersion: String(++this.#version) } }
+    if (type === 'DELETED') this.objects.delete(object.metadata.name)
+    else this.objects.set(object.metadata.name, object)
+    if (!this.isWatchStalled) for (const watch of this.#watches) watch.write(`${JSON.stringify({ type, object })}\n`)
+    return object
+  }
+
+  #createApi(): ApiClient {
+    const failWith = (httpStatus: number | undefined): void => {
+      if (httpStatus !== undefined) throw new ApiError('It fails.', { httpStatus })
+    }
+    const get = async (path: string, { fieldSelector }: Query = {}): Promise<object> => {
+      failWith(this.definition === 'missing' ? 404 : undefined)
+      if (!path.includes('/namespaces/'))
+        return { resources: [{ name: 'waitertokens', verbs: this.definition === 'intact' ? ['create'] : ['list'] }] }
+      failWith(this.failure)
+      const name = fieldSelector?.toString().replace('metadata.name=', '')
+      const items = name === undefined ? [...this.objects.values()] : [this.objects.get(name) ?? []].flat()
+      return { metadata: { resourceVersion: String(this.#version) }, items }
+    }
+    const open = async (_path: string, _query: Query, signal: AbortSignal): Promise<PassThrough> => {
+      failWith(this.failure)
+      signal.throwIfAborted()
+      const watch = new PassThrough()
+      this.#watches.add(watch)
+      signal.addEventListener('abort', () => this.#watches.delete(watch.end()))
+      return watch
+    }
+    const patch = async (path: string, { metadata, status }: Required<WaiterToken>): Promise<WaiterToken> => {
+      const known = this.objects.get(path.split('/').at(-2)!)
+      failWith(known?.metadata.resourceVersion === metadata.resourceVersion ? undefined : 409)
+      this.statusWrites += 1
+      const kept = Object.entries(status).filter(([, value]) => value !== null)
+      return this.#tell('MODIFIED', { ...known!, status: Object.fromEntries(kept) })
+    }
+    return { get, open, patch } as unknown as ApiClient
+  }
+
+  #createTokens(): ObjectTokens {
+    const { tokens, clock } = this
+    const listManaged = (): string[] => [...tokens.keys()].filter(token => objectOfToken(token, tokens.get(token)))
+    return {
+      find: token => tokens.get(token),
+      listManaged,
+      takeChanged: () => (this.instances > 0 ? listManaged() : []),
+      findEarlierMember: () => this.earlierMember,
+      standingOf: token => {
+        const record = tokens.get(token)!
+        const versions = listVersions(record, undefined, { token, config, requester: undefined })
+        const service = { id: versions[0]?.serviceId, state: 'running', healthy: this.instances, successions: [] }
+        const services = this.instances > 0 ? [service as unknown as ServiceStatus] : []
+        const rest = { rollout: undefined, findSuspension: () => undefined, config, nowMs: clock.wallMs() }
+        return computeStanding({ token, record, versions, services, ...rest })
+      },
+      write: async ({ token, uid, body }, confirm) => {
+        await confirm()
+        const system = { cluster: 'waiter', 'kubernetes-object': uid, 'last-update-time': clock.wallMs() }
+        tokens.set(token, { ...body, ...system } as TokenRecord)
+      },
+      delete: async ({ token }, confirm) => {
+        await confirm()
+        tokens.delete(token)
+      },
+      start: () => undefined,
+    }
+  }
+}

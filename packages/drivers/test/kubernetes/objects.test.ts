@@ -1,0 +1,140 @@
+import { computeEffectiveDescription, createServicesConfig, type ServiceDescription } from '@waiter/services'
+import t from 'tap'
+import { OBJECTS_PER_NAMESPACE_MAX } from '../../src/kubernetes/objects/object-cache.ts'
+import { type AccessPolicy, findDenial } from '../../src/kubernetes/spec/access.ts'
+import { CurrentPolicy } from '../../src/kubernetes/spec/current-policy.ts'
+import { ObjectWorld } from './object-world.ts'
+
+const SPEC = { image: 'shop:1' }
+const LONG_MS = 25_000
+
+async function openWorld(): Promise<ObjectWorld> {
+  const world = new ObjectWorld()
+  world.put('shop', SPEC)
+  world.lead()
+  await world.clock.advance(1_000)
+  return world
+}
+
+t.test('a token is deleted only if its object is known to be gone', async t => {
+  const unseen = (fault: Partial<ObjectWorld>) => (world: ObjectWorld) => {
+    Object.assign(world, fault).objects.clear()
+    world.lead()
+  }
+  const seen = (fault: Partial<ObjectWorld>) => (world: ObjectWorld) => Object.assign(world, fault).remove('shop')
+  const rows: [string, (world: ObjectWorld) => void, boolean][] = [
+    ['deleted', seen({}), false],
+    ['deleted while no leader ran', unseen({}), false],
+    ["deleted with its namespace and Waiter's rights", seen({ failure: 403 }), false],
+    ['the list fails', unseen({ failure: 500 }), true],
+    ['the right is lost', unseen({ failure: 403 }), true],
+    ['the definition is missing', unseen({ definition: 'missing' }), true],
+    ['the definition is being deleted', seen({ definition: 'terminating' }), true],
+    ['the namespace is no longer listed', world => [world.list([]), world.remove('shop')], true],
+  ]
+  for (const [title, act, isKept] of rows) {
+    using world = await openWorld()
+    t.equal(world.reasonOf('shop'), 'Idle')
+    act(world)
+    await world.clock.advance(LONG_MS)
+    t.equal(world.tokens.has('shop.team'), isKept, title)
+  }
+})
+
+t.test('a leader whose watch lags neither undoes nor deletes what a newer one has written', async t => {
+  using world = await openWorld()
+  world.isWatchStalled = true
+  world.put('shop', { image: 'shop:2' })
+  world.put('new', SPEC)
+  const written = world.tokens.get('shop.team')!
+  world.tokens.set('shop.team', { ...written, image: 'shop:2' })
+  world.tokens.set('new.team', { ...written, 'kubernetes-object': world.objects.get('new')!.metadata.uid })
+  const images = new Set<unknown>()
+  world.instances = 1
+  for (let round = 0; round < 10; round++) {
+    await world.clock.advance(500)
+    images.add(world.tokens.get('shop.team')?.image).add(world.tokens.get('new.team')?.image)
+  }
+  t.strictSame([...images], ['shop:2', 'shop:1'])
+  t.equal(world.tokens.get('shop.team')?.image, 'shop:2')
+})
+
+t.test('an idle object causes one write, and one that scales all the time few', async t => {
+  using world = await openWorld()
+  world.lead()
+  await world.clock.advance(LONG_MS)
+  t.equal(world.statusWrites, 1)
+  for (world.instances = 1; world.instances <= 30; world.instances++) await world.clock.advance(1_000)
+  await world.clock.advance(11_000)
+  t.strictSame([world.statusWrites, world.objects.get('shop')?.status?.instances], [5, 31])
+})
+
+t.test('an object waits for the last upgrade', async t => {
+  using world = await openWorld()
+  world.earlierMember = { nodeId: 'node-2', release: '0.1.0' }
+  world.put('new', SPEC)
+  await world.clock.advance(1_000)
+  t.strictSame([world.reasonOf('new'), world.tokens.has('new.team')], ['WaitingForUpgrade', false])
+  world.earlierMember = undefined
+  await world.clock.advance(LONG_MS)
+  t.equal(world.reasonOf('new'), 'Idle')
+})
+
+t.test('objects above the limit wait for room, and push out none that has a token', async t => {
+  using world = await openWorld()
+  const shop = world.objects.get('shop')!
+  world.objects.clear()
+  for (let index = 0; index < OBJECTS_PER_NAMESPACE_MAX; index++) world.put(`no.${index}`, {})
+  world.put('late', SPEC)
+  world.objects.set('shop', shop)
+  world.lead()
+  await world.clock.advance(3_000)
+  t.strictSame([...world.tokens.keys()], ['shop.team'])
+  for (const name of ['no.0', 'no.1']) world.remove(name)
+  await world.clock.advance(3_000)
+  t.equal(world.reasonOf('late'), 'Idle')
+})
+
+t.test("objects are not read from Waiter's own namespace or the default one", async t => {
+  const objectNamespaces = ['team', 'waiter', 'services']
+  const configured = { namespace: 'services', access: [], objectNamespaces, servicesConfig: createServicesConfig() }
+  const policy = new CurrentPolicy(configured, undefined, new AbortController().signal, 'waiter')
+  t.strictSame([policy.get().objectNamespaces, policy.refusedNamespaces], [['team'], ['waiter', 'services']])
+})
+
+t.test("only an object's service may use what its namespace has", async t => {
+  const user = 'namespace:team'
+  const env = { WAITER_CONFIG_TOKEN: 'shop.team', WAITER_PRIVATE_OWNER: user }
+  const own: ServiceDescription = {
+    ...SPEC,
+    env,
+    namespace: 'team',
+    'run-as-user': user,
+    secrets: [{ name: 'db' }],
+    'config-maps': [{ name: 'settings' }],
+    'service-account': 'shop',
+    'pod-template': {
+      metadata: { labels: { app: 'shop' }, annotations: { 'prometheus.io/scrape': 'true' } },
+      spec: { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] },
+    },
+  }
+  const everybody = [{ users: ['*'], namespaces: ['*'], secrets: ['*'] }]
+  const tolerations = [{ key: 'gpu' }]
+  const rows: [string, ServiceDescription, Partial<AccessPolicy>, RegExp][] = [
+    ['its own', {}, {}, /^allowed$/],
+    ['a toleration', { tolerations }, {}, /may not use tolerations\/gpu/],
+    ['with a rule', { tolerations }, { access: [{ users: [user], namespaces: ['team'], tolerations: ['gpu'] }] }, /^allowed$/],
+    ["the Secret of a user's token", { secrets: [{ name: `waiter-secrets-${'0'.repeat(32)}` }] }, {}, /holds the secrets/],
+    ['another namespace', { namespace: 'other' }, { access: everybody }, /^Only objects/],
+    ['the default namespace', { namespace: 'services' }, { access: everybody }, /^Only objects/],
+    ['a namespace that is no longer listed', {}, { objectNamespaces: [] }, /^Only objects/],
+    ['only the name of its user', { env: { WAITER_CONFIG_TOKEN: 'shop.team' } }, {}, /^Only objects/],
+    ["a user's private service", { env: { ...env, WAITER_PRIVATE_OWNER: 'alice' } }, {}, /^Only objects/],
+    ['a user', { 'run-as-user': 'team' }, {}, /^User team may not use namespace team/],
+  ]
+  for (const [title, changes, policy, expected] of rows) {
+    const effective = computeEffectiveDescription({ ...own, ...changes }, createServicesConfig())
+    const usual = { namespace: 'services', access: [], objectNamespaces: ['team', 'other'] }
+    t.match(findDenial(effective, { ...usual, ...policy }) ?? 'allowed', expected, title)
+  }
+})
