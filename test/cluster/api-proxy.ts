@@ -18,7 +18,8 @@ export interface ApiProxy extends Disposable {
 /** Forwards calls to the API server as a service account, and notes them. So a test also sees writes that change nothing. */
 export async function startApiProxy(namespace: string, account: string): Promise<ApiProxy> {
   const token = (await kubectl(['create', 'token', `--namespace=${namespace}`, account])).trim()
-  const { cluster } = JSON.parse(await kubectl(['config', 'view', '--minify', '--flatten', '--output=json'])).clusters[0]
+  const { cluster } = JSON.parse(await kubectl(['config', 'view', '--minify', '--flatten', '--output=json']))
+    .clusters[0]
   const ca = Buffer.from(cluster['certificate-authority-data'], 'base64')
   const calls: string[] = []
   const server = createServer((incoming, response) => {

@@ -93,7 +93,11 @@ t.test('the next step for an object and its token', async t => {
     ['a reserved variable', spec({ env: { WAITER_PRIVATE_OWNER: 'bob' } }), /^InvalidSpec/],
     ['too large', spec({ cmd: 'x'.repeat(70_000) }), /^InvalidSpec: .*longer than 65536/],
     ['a dot in the name', { object: objectOf(IMAGE, { name: 'www.example' }) }, /^InvalidSpec: The name/],
-    ...foreignKeys.map((key): (typeof rows)[number] => [key, spec({ [key]: 'x' }), /^InvalidSpec: The spec cannot have/]),
+    ...foreignKeys.map((key): (typeof rows)[number] => [
+      key,
+      spec({ [key]: 'x' }),
+      /^InvalidSpec: The spec cannot have/,
+    ]),
   ]
   for (const [title, input, expected] of rows) {
     const planned = plan(input)
@@ -114,12 +118,20 @@ t.test('only the object changes its token', async t => {
     ['delete', remove({}), named],
     ['hard delete', remove({ isHardDelete: true, ifMatch: '*' }), named],
     ['another object', post({ ...common, ...asObject, objectUid: 'u2' }), named],
-    ['an object over a user', post({ ...common, ...asObject, objectUid: 'u1', existing: record() }), /^409 .*no object/],
+    [
+      'an object over a user',
+      post({ ...common, ...asObject, objectUid: 'u1', existing: record() }),
+      /^409 .*no object/,
+    ],
     ['orphan, by a user', remove({ isOrphan: true, requester: 'alice' }), named],
     ['orphan, of a user', remove({ isOrphan: true, existing: record() }), /^400 .*no orphan/],
     ['orphan', remove({ isOrphan: true }), /^ok$/],
     ['the deleted object', remove({ ...asObject, objectUid: 'u1' }), /^ok$/],
-    ['a user, after the deletion', post({ ...common, requester: 'alice', existing: { ...own, deleted: true } }), /^ok$/],
+    [
+      'a user, after the deletion',
+      post({ ...common, requester: 'alice', existing: { ...own, deleted: true } }),
+      /^ok$/,
+    ],
     ['its key', post({ body: { ...complete, 'kubernetes-object': 'u1' } }), /^400 Unsupported key/],
   ] as const
   for (const [title, result, expected] of rows)
@@ -181,9 +193,15 @@ t.test('the status', async t => {
     [statusOf(standingOf(one, starting), { present: idle }), 'one 0 Ready Starting: Version one is starting.'],
     [statusOf(standingOf(one, starting)), 'one 0 Reconciling Progressing: Version one is starting.'],
     [statusOf(standingOf(one, { state: 'failing' })), 'one 0 Stalled Failing: Version one fails. Why.'],
-    [statusOf(standingOf(one, { state: 'idle', needsAttention: true })), 'one 0 Stalled Failing: Version one fails. Why.'],
+    [
+      statusOf(standingOf(one, { state: 'idle', needsAttention: true })),
+      'one 0 Stalled Failing: Version one fails. Why.',
+    ],
     [statusOf(standingOf({ ...one, 'always-on': true })), 'one 0 Reconciling Progressing: Version one is starting.'],
-    [statusOf(standingOf({ ...one, maintenance: { message: 'Soon.' } })), ' 0 Ready Maintenance: It is in maintenance: Soon.'],
+    [
+      statusOf(standingOf({ ...one, maintenance: { message: 'Soon.' } })),
+      ' 0 Ready Maintenance: It is in maintenance: Soon.',
+    ],
     [statusOf(standingOf(two)), 'two 0 Ready Idle: The next request starts it.'],
     [
       statusOf(standingOf(two, undefined, RUNNING), { present: idle }),
@@ -199,7 +217,10 @@ t.test('the status', async t => {
       'one 2 Stalled Withdrawn: Version two was withdrawn. It exits. Version one still serves.',
     ],
     [statusOf(standingOf(one, RUNNING), invalid), 'one 2 Stalled InvalidSpec: Bad. Version one still serves.'],
-    [statusOf(undefined, { refusal: { reason: 'WaitingForUpgrade', message: 'Wait.' } }), '  Reconciling WaitingForUpgrade: Wait.'],
+    [
+      statusOf(undefined, { refusal: { reason: 'WaitingForUpgrade', message: 'Wait.' } }),
+      '  Reconciling WaitingForUpgrade: Wait.',
+    ],
   ] as const
   for (const [{ servingVersion = '', instances = '', conditions = [] }, expected] of rows) {
     const [holding, ...others] = conditions.filter(({ status }) => status === 'True')
@@ -217,6 +238,11 @@ t.test('a status is written only if it changes, and the number of instances can 
     const later = { generation, present, refusal: undefined, served, nowMs: NOW_MS + 60_000 }
     return findStatusGapMs(present, computeObjectStatus(later))
   }
-  const gaps = [gapOf(RUNNING), gapOf({ ...RUNNING, healthy: 3 }), gapOf({ state: 'idle' }), gapOf({ state: 'failing' })]
+  const gaps = [
+    gapOf(RUNNING),
+    gapOf({ ...RUNNING, healthy: 3 }),
+    gapOf({ state: 'idle' }),
+    gapOf({ state: 'failing' }),
+  ]
   t.strictSame([...gaps, gapOf(RUNNING, 3)], [undefined, 10_000, 10_000, 1_000, 0])
 })

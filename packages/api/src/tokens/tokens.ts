@@ -13,13 +13,13 @@ import {
   withoutPort,
 } from '@waiter/services'
 import { z } from 'zod'
-import { tokenFailure } from '../writers/token-service.ts'
 import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
-import { requireUsableRelease } from '../releases/release-access.ts'
 import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
+import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
+import { tokenFailure } from '../writers/token-service.ts'
 import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
 
@@ -151,7 +151,11 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Delete a token',
       tag: 'tokens',
       access: 'hand-over',
-      query: { token: tokenName, 'hard-delete': flag('Forget it with its history; needs `if-match`.'), orphan: flag('For administrators: delete a token that a Kubernetes object has left behind.') },
+      query: {
+        token: tokenName,
+        'hard-delete': flag('Forget it with its history; needs `if-match`.'),
+        orphan: flag('For administrators: delete a token that a Kubernetes object has left behind.'),
+      },
       answers: {
         200: {
           description: 'It is deleted.',

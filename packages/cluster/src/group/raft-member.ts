@@ -16,10 +16,10 @@ import {
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import type { NodeId } from 'raft-ts'
 import { createIntervalTicker, nodeFileSystem, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
-import { Silence } from '../decide/silence.ts'
 import { AddressBook } from '../decide/address-book.ts'
-import { MemberRecords, toAddress } from './member-records.ts'
+import { Silence } from '../decide/silence.ts'
 import { hastenFirstElection } from './first-election.ts'
+import { MemberRecords, toAddress } from './member-records.ts'
 import { TimedDisk } from './timed-disk.ts'
 
 /**

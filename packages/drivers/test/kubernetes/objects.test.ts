@@ -123,8 +123,18 @@ t.test("only an object's service may use what its namespace has", async t => {
   const rows: [string, ServiceDescription, Partial<AccessPolicy>, RegExp][] = [
     ['its own', {}, {}, /^allowed$/],
     ['a toleration', { tolerations }, {}, /may not use tolerations\/gpu/],
-    ['with a rule', { tolerations }, { access: [{ users: [user], namespaces: ['team'], tolerations: ['gpu'] }] }, /^allowed$/],
-    ["the Secret of a user's token", { secrets: [{ name: `waiter-secrets-${'0'.repeat(32)}` }] }, {}, /holds the secrets/],
+    [
+      'with a rule',
+      { tolerations },
+      { access: [{ users: [user], namespaces: ['team'], tolerations: ['gpu'] }] },
+      /^allowed$/,
+    ],
+    [
+      "the Secret of a user's token",
+      { secrets: [{ name: `waiter-secrets-${'0'.repeat(32)}` }] },
+      {},
+      /holds the secrets/,
+    ],
     ['another namespace', { namespace: 'other' }, { access: everybody }, /^Only objects/],
     ['the default namespace', { namespace: 'services' }, { access: everybody }, /^Only objects/],
     ['a namespace that is no longer listed', {}, { objectNamespaces: [] }, /^Only objects/],

@@ -11,17 +11,17 @@ import {
 import type { ExpectedRouters } from '@waiter/slots'
 import { StoreMirror } from '@waiter/store/port'
 import { InstanceLocks } from '../locks/instance-locks.ts'
+import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
+import type { Subscriptions } from '../routers/subscriptions.ts'
 import { Autoscaler } from '../scaling/autoscaler.ts'
 import { BusyInstances } from '../scheduler/busy-instances.ts'
-import type { Subscriptions } from '../routers/subscriptions.ts'
 import { SecretsKeeper } from '../secrets/secrets-keeper.ts'
 import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
-import type { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
-import { ServiceReviewer } from './service-reviewer.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
+import { ServiceReviewer } from './service-reviewer.ts'
 
 /** Adds services to the leader's state, keeps their definitions up to date, reviews them, and removes them. */
 export class ServiceLifecycle implements ServiceCommands {

@@ -6,8 +6,9 @@ import {
   type OverridesRecord,
   RAW_SERVICE_ID_PREFIX,
   ReferenceHistory,
+  type RolloutRecord,
   type StatusPage,
-  type RolloutRecord, type TokenRecord,
+  type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -17,9 +18,9 @@ import { DeletedServices } from './deleted-services.ts'
 import { deleteUnlessServing, hasOnlyDeletedTokens } from './deleted-tokens.ts'
 import { RolloutReconciler } from './rollout-reconciler.ts'
 import { type ArchivedService, ServiceArchive } from './service-archive.ts'
+import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { StatusPages } from './status-pages.ts'
 import { SuccessionController } from './succession-controller.ts'
-import { StalenessTracker, wantsSuccessor } from './staleness-tracker.ts'
 import { SupersededVersions } from './superseded-versions.ts'
 import { TokenKnowledge } from './token-knowledge.ts'
 

@@ -3,7 +3,13 @@ import type { Logger } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
 import { TokenReplica } from '@waiter/router/tokens'
-import { objectOfToken, type ServicesConfig, STORE_PREFIXES, type SuspensionRecord, tokenVersion } from '@waiter/services'
+import {
+  objectOfToken,
+  type ServicesConfig,
+  STORE_PREFIXES,
+  type SuspensionRecord,
+  tokenVersion,
+} from '@waiter/services'
 import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import {
   computeStanding,
@@ -46,7 +52,12 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
     signal.addEventListener('abort', () => mirror.stop(), { once: true })
     void mirror.run()
   }
-  const [status] = await Promise.all([leader.completeStatus(), leader.tokens.tokensLoaded, replica.ready, suspensions.ready])
+  const [status] = await Promise.all([
+    leader.completeStatus(),
+    leader.tokens.tokensLoaded,
+    replica.ready,
+    suspensions.ready,
+  ])
   replica.onChange(token => changed.add(token))
   const writer = new TokenService({ store, replica, services: config, entitlements: OBJECT_ENTITLEMENTS })
   let cursor: StatusCursor = { epoch: '', revision: 0 }

@@ -67,7 +67,8 @@ export function createSimpleEntitlements(
     nameOf,
     mayRunAs: (subject, user) => nameOf(subject) === user || isAdministrator(subject),
     mayChooseUser: (subject, user) =>
-      nameOf(subject) === user || (administratorsActForOthers && isAdministrator(subject) && namespaceOfUser(user) === undefined),
+      nameOf(subject) === user ||
+      (administratorsActForOthers && isAdministrator(subject) && namespaceOfUser(user) === undefined),
     mayManageToken: (subject, owner) => nameOf(subject) === owner || isAdministrator(subject),
     mayAdminister: isAdministrator,
   }

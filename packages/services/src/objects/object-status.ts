@@ -57,7 +57,10 @@ export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
       type: name,
       status,
       reason,
-      message: message.replaceAll(/\s*\n\s*/g, ' ').slice(0, MESSAGE_CHARS_MAX).toWellFormed(),
+      message: message
+        .replaceAll(/\s*\n\s*/g, ' ')
+        .slice(0, MESSAGE_CHARS_MAX)
+        .toWellFormed(),
       observedGeneration: generation,
       lastTransitionTime: before?.lastTransitionTime ?? formatIsoTime(nowMs).replace(/\.\d+Z$/, 'Z'),
     }
@@ -128,7 +131,8 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
   const isIdle = service === undefined || service.state === 'idle'
   if (isIdle && record['always-on'] !== true) return verdict('Ready', 'Idle', 'The next request starts it.')
   // A cold start leaves `Ready` as it is, so that a service that scales to zero does not look unhealthy each time.
-  if (wasReady && isReplaced && record['always-on'] !== true) return verdict('Ready', 'Starting', `${name} is starting.`)
+  if (wasReady && isReplaced && record['always-on'] !== true)
+    return verdict('Ready', 'Starting', `${name} is starting.`)
   const trouble = service?.needsAttention ? ` ${service.reason}` : ''
   return verdict('Reconciling', 'Progressing', `${name} is starting.${trouble}`)
 }

@@ -86,7 +86,10 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body.value)) return { kind: 'keep' }
   if (earlierMember === undefined) return { kind: 'write', body: body.value }
   const { nodeId, release } = earlierMember
-  return refuse('WaitingForUpgrade', `${nodeId} runs Waiter ${release}, which does not know objects. Upgrade all hosts.`)
+  return refuse(
+    'WaitingForUpgrade',
+    `${nodeId} runs Waiter ${release}, which does not know objects. Upgrade all hosts.`,
+  )
 }
 
 /**

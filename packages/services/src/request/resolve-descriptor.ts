@@ -74,7 +74,9 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
     return err(headerError(`A token with ${feature} needs a concrete run-as-user`, {}))
   // Other tokens fall back to another platform if theirs is removed from the configuration.
   if (first?.record['kubernetes-object'] && !input.config.remotePlatforms?.includes(first.record.scheduler ?? ''))
-    return err(headerError(`This token runs only on the platform ${first.record.scheduler}, which is not configured`, {}))
+    return err(
+      headerError(`This token runs only on the platform ${first.record.scheduler}, which is not configured`, {}),
+    )
   const { requester, entitlements = EVERYBODY_HIS_OWN } = input
   const recipient = { requester, runAsUser: description['run-as-user'], entitlements }
   if (!mayUseRelease({ sources: discovery.sources, headers }, recipient))

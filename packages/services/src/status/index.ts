@@ -1,4 +1,6 @@
 /** Builds status reports by joining tokens with the leader's state of their services. */
+
+export { writesOf } from '../versions/former-versions.ts'
 export type * from './answers.ts'
 export { deploymentOf } from './deployment.ts'
 export { planSuccession } from './plan-succession.ts'
@@ -12,4 +14,3 @@ export {
   resolveVersion,
   type TokenVersion,
 } from './token-versions.ts'
-export { writesOf } from '../versions/former-versions.ts'

@@ -4,7 +4,16 @@ import { type JsonObject, ownValue } from '../values/json.ts'
 export const EARLIER_RELEASES: readonly string[] = ['0.1.0', '0.2.0']
 
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
-const NEW_KEYS = ['always-on', 'data-directory', 'deploy-keys', 'hosts', 'kubernetes-object', 'release', 'secrets-id', 'single-instance']
+const NEW_KEYS = [
+  'always-on',
+  'data-directory',
+  'deploy-keys',
+  'hosts',
+  'kubernetes-object',
+  'release',
+  'secrets-id',
+  'single-instance',
+]
 
 /** Lists the keys of a token that are in effect, and that nodes of `EARLIER_RELEASES` would ignore. */
 export function findNewKeys(token: JsonObject | undefined): readonly string[] {

@@ -1,8 +1,8 @@
-import type { ServicesConfig } from '../config.ts'
-import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { Entitlements } from '../access/entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from '../access/permissions.ts'
+import type { ServicesConfig } from '../config.ts'
 import { refuseNamespaceUser } from '../objects/object-token.ts'
+import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { TokenError, TokenRecord } from './token.ts'
 import { tokenError } from './token-name.ts'
 

@@ -1,7 +1,7 @@
 import { err, type Millis, ok, type Result } from '@waiter/base'
-import type { ServicesConfig } from '../config.ts'
 import type { Entitlements } from '../access/entitlements.ts'
 import { isPermitted, roleTowardsToken } from '../access/permissions.ts'
+import type { ServicesConfig } from '../config.ts'
 import { objectOfToken, refuseOtherWriter } from '../objects/object-token.ts'
 import { findUnmetCondition, type Preconditions } from './preconditions.ts'
 import type { TokenError, TokenRecord } from './token.ts'
@@ -66,7 +66,8 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   const isAdministrator = isPermitted('administrator', role)
   if (input.isOrphan && objectOfToken(token, existing) === undefined)
     return tokenError(400, `The token ${token} is no orphan, because it was not written from an object.`, details)
-  const otherWriter = input.isOrphan && isAdministrator ? undefined : refuseOtherWriter(token, existing, input.objectUid)
+  const otherWriter =
+    input.isOrphan && isAdministrator ? undefined : refuseOtherWriter(token, existing, input.objectUid)
   if (otherWriter !== undefined) {
     const advice = `\nIf the object is gone, an administrator can run: waiter delete --orphan ${token}`
     return { ...otherWriter, message: otherWriter.message + advice }

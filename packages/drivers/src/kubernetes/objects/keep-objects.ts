@@ -26,7 +26,10 @@ export function keepObjects(
   }
   const review = (): void => {
     for (const namespace of policy.refusedNamespaces)
-      log.error({ namespace }, "objects are not read from Waiter's own namespace, or from the default namespace of services")
+      log.error(
+        { namespace },
+        "objects are not read from Waiter's own namespace, or from the default namespace of services",
+      )
     if (isStarted || policy.get().objectNamespaces.length === 0) return
     isStarted = true
     run().catch(error => {

@@ -111,7 +111,15 @@ export class ObjectCache {
       onProblem: problem => this.#report(feed, problem),
     })
     const end = new AbortController()
-    const feed: Feed = { namespace, watch, end, seen: new Map(), isListed: false, hasProblem: false, hasOverflow: false }
+    const feed: Feed = {
+      namespace,
+      watch,
+      end,
+      seen: new Map(),
+      isListed: false,
+      hasProblem: false,
+      hasOverflow: false,
+    }
     this.#feeds.set(namespace, feed)
     signal.addEventListener('abort', () => end.abort(), { signal: end.signal })
     if (!signal.aborted) void watch.run(end.signal)
@@ -128,7 +136,8 @@ export class ObjectCache {
     // A definition that is installed again has other objects, and the watch would not report the difference.
     if (hasStatus(problem, 404) && !hasProblem) feed.watch.listAgain()
     const advice = hasStatus(problem, 404) ? 'Install the CustomResourceDefinition waitertokens.' : undefined
-    if (!hasProblem) log.warn({ err: problem, namespace, advice }, 'cannot read the objects of a namespace; their tokens stay')
+    if (!hasProblem)
+      log.warn({ err: problem, namespace, advice }, 'cannot read the objects of a namespace; their tokens stay')
   }
 
   /** @param isListed true if a list has the object. After a restore of etcd, its version may be lower than the known one. */

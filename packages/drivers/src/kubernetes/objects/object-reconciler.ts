@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type Millis, sleep, WaiterError } from '@waiter/base'
-import { clusterUrlOf, type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
+import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
 import {
   awaitsStart,
   computeObjectStatus,
@@ -209,8 +209,7 @@ export class ObjectReconciler {
   }
 
   #urlOf({ token, record }: TokenStanding): string {
-    const inCluster = record.hosts?.length ? undefined : clusterUrlOf(token, record.owner, this.#context().config)
-    return inCluster ?? tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter')[0]
+    return tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter')[0]
   }
 
   #memoOf(token: string): Memo {

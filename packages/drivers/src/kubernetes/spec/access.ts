@@ -8,8 +8,8 @@ import {
   namespaceOfUser,
   type ObjectName,
   objectNameOf,
-  privateIdentityOf,
   type PodFieldsConfig,
+  privateIdentityOf,
   type ServiceDefinition,
   type ServicesConfig,
 } from '@waiter/services'

@@ -27,7 +27,12 @@ export class CurrentPolicy {
   refusedNamespaces: readonly string[] = []
 
   /** @param ownNamespace the namespace in which Waiter itself runs */
-  constructor(configured: Required<AdoptionPolicy>, source: AccessSource | undefined, signal: AbortSignal, ownNamespace?: string) {
+  constructor(
+    configured: Required<AdoptionPolicy>,
+    source: AccessSource | undefined,
+    signal: AbortSignal,
+    ownNamespace?: string,
+  ) {
     const isRefused = (name: string): boolean => name === ownNamespace || name === configured.namespace
     const read = (): Required<AdoptionPolicy> => {
       const policy = source === undefined ? configured : addLists(configured, source.current)
