@@ -1,4 +1,4 @@
-import { err, md5, ok, type Result } from '@waiter/base'
+import { err, md5, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { EffectiveDescription, ServiceDescription } from '../description/description.ts'
