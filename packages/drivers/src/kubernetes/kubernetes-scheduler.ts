@@ -11,7 +11,7 @@ import {
   type SchedulerEvent,
   schedulerError,
 } from '@waiter/schedulers'
-import { computeStopGraceMs, type PlatformOutage } from '@waiter/schedulers/driver'
+import type { PlatformOutage } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from './api/api-client.ts'
 import { ApiError } from './api/api-error.ts'
@@ -21,7 +21,7 @@ import { type KubeService, ownPods } from './state/kube-service.ts'
 import { BACKGROUND_DELAY_MS } from './times.ts'
 import type { PodLimit } from './write/pod-limit.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
-import { dropUnstarted } from './write/scale-down.ts'
+import { dropUnstarted, removeAll } from './write/scale-down.ts'
 
 /**
  * How long a scheduler operation waits for Waiter's first list of ReplicaSets and pods. After that the operation fails,
@@ -90,13 +90,13 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   async delete(id: ServiceId, fence: Fence): Promise<void> {
-    const { inventory, sets, termFence } = this.#parts
+    const { inventory, termFence } = this.#parts
     const deleted = await this.#order(id, fence, async service => {
       if (service?.definition === undefined) return undefined
       await termFence.confirm(fence)
       const pods = ownPods(service)
-      const graceMs = computeStopGraceMs(service.definition.effective)
-      await sets.delete(service, fence)
+      const graceMs = Math.max(0, ...pods.map(({ facts }) => facts.graceSecs * 1000))
+      await removeAll(service, fence, this.#parts)
       return { graceMs, isGone: () => !pods.some(({ facts }) => service.pods.has(facts.uid)) }
     })
     if (deleted !== undefined) await inventory.until(deleted.isGone, deleted.graceMs + GONE_MS_MAX)

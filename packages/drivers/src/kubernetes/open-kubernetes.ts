@@ -103,8 +103,8 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     specOptions: () => ({ ...options, ...policy.get() }),
     readSecrets: options.readSecrets,
   })
-  const upkeep = new Upkeep({ ...common, cache, watch, pods, sets, confirmTerm })
   const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
+  const upkeep = new Upkeep({ ...parts, term: options.term, confirmTerm })
   const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()

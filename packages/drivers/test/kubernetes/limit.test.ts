@@ -52,7 +52,7 @@ t.test('a new leader counts a terminating pod', async t => {
 t.test('the replacement of a pod that someone else deletes is cancelled until that pod is gone', async t => {
   // The fake cluster shortens this start to two seconds.
   const { admin, lead, seen } = await createStubbornWorld(t, 100_000)
-  const { start, view } = await lead()
+  const { start, view } = await lead({ evictionWaitSecs: 0 })
   const old = await start(web('s', ONE), 1)
   await admin.call('DELETE', `${PODS}/${podNamesOf(old)[0]}`)
   await view.untilEnded('s', old[0]!.instanceId)

@@ -27,7 +27,7 @@ t.test('a pod has labels, resources, an owner and a restrictive security context
     },
     spec: {
       automountServiceAccountToken: false,
-      terminationGracePeriodSeconds: 20,
+      terminationGracePeriodSeconds: 50,
       securityContext: { seccompProfile: { type: 'RuntimeDefault' } },
       containers: [
         {

@@ -15,7 +15,8 @@ t.test('30 chosen instances are removed, alone and together, and no other', asyn
     await Promise.all(left.splice(0, size).map(kill))
     t.strictSame([replicas('s'), podNames('s')], [left.length, podNamesOf(left)])
   }
-  t.equal(cluster.api.requests.filter(one => isScale(one) && one.status === 200).length, sizes.length)
+  const writes = cluster.api.requests.filter(one => isScale(one) && one.status === 200)
+  t.equal(writes.length, 2 * sizes.length, 'each batch sets the gate once and lowers the count once')
 })
 
 t.test('a lost response does not lower the count twice', async t => {
@@ -70,7 +71,7 @@ for (const hasStartingPod of [false, true]) {
         await cluster.startApi()
 
         // The next leader chooses another instance. The marks of the first removal must not count.
-        leader = await lead()
+        leader = await lead({ times: { upkeepMs: 50 } })
         await leader.view.until(
           'all replicas',
           () => leader.view.inState(id, 'starting', 'healthy').length === replicas(id),
@@ -98,26 +99,17 @@ for (const hasStartingPod of [false, true]) {
   )
 }
 
-t.test('the next leader deletes a removed pod that the controller has skipped', async t => {
-  const { cluster, admin, lead, podNames, replicas } = await createWorld(t)
-  // With a replica missing, a lower count makes the controller delete nothing.
-  await admin.call('POST', '/api/v1/namespaces/default/resourcequotas', {
-    metadata: { name: 'q' },
-    spec: { hard: { pods: '2' } },
-  })
+t.test('a leader deletes a pod that an earlier release has removed, and that the controller has skipped', async t => {
+  const { cluster, admin, lead, podNames } = await createWorld(t)
   const former = await lead()
-  const [victim, kept] = await former.start(web('s'), 2)
-  await former.scheduler.scale('s', 3, former.fence)
-  cluster.refuse(503, { where: ({ method }) => method === 'DELETE' })
-  const killing = Promise.allSettled([former.kill(victim!)])
-  await former.view.untilEnded('s', victim!.instanceId)
+  await former.start(web('s'), 2)
   former.stop()
-  await killing
+  const [victim, kept] = cluster.pods().map(({ metadata }) => metadata)
+  const metadata = { annotations: { 'waiter/removed-pods': victim?.uid } }
+  await admin.call('PATCH', `${SETS}/s`, { metadata }, { contentType: 'application/merge-patch+json' })
   const { view } = await lead({ times: { upkeepMs: 50 } })
-  t.strictSame(podNamesOf(await view.untilHealthy('s', 1)), podNamesOf([kept!]), 'it gets no requests')
-  cluster.accept()
-  await cluster.until(() => !podNames('s').includes(podNamesOf([victim!])[0]!), 'the pod to go')
-  t.equal(replicas('s'), 2)
+  await cluster.until(() => !podNames('s').includes(victim!.name), 'the pod to go')
+  t.ok(podNamesOf(await view.untilHealthy('s', 2)).includes(kept!.name))
 })
 
 t.test('a removal that fails leaves the instance and the count', async t => {

@@ -48,6 +48,14 @@ const kubernetes = section('Instances as pods.', {
     .describe('A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.'),
   'extra-pod-fields': extraPodFields,
   'object-namespaces': objectNamespaces,
+  'eviction-wait-secs': z
+    .int()
+    .min(0)
+    .max(3_600)
+    .default(30)
+    .describe(
+      'How long the requests of an [evicted pod](../operations/kubernetes-stops.md) may still run. 0 adds no hooks.',
+    ),
   'capacity-wait-secs': z
     .int()
     .min(0)

@@ -149,6 +149,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     access: kubernetes.access,
     accessSource: options.accessFiles?.get(options.platform),
     objectNamespaces: kubernetes['object-namespaces'],
+    evictionWaitSecs: kubernetes['eviction-wait-secs'],
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({

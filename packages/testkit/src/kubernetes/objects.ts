@@ -76,6 +76,7 @@ export interface PodSpec {
   readonly containers: readonly Container[]
   readonly initContainers?: readonly (Container & { readonly restartPolicy?: 'Always' })[]
   readonly nodeName?: string
+  readonly schedulingGates?: readonly { readonly name: string }[]
   readonly nodeSelector?: Labels
   readonly tolerations?: readonly { readonly key?: string }[]
   readonly volumes?: readonly Volume[]

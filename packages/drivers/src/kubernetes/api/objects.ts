@@ -11,6 +11,7 @@ export interface ObjectMeta {
   readonly generation?: number
   readonly ownerReferences?: readonly { readonly uid: string; readonly controller?: boolean }[]
   readonly deletionTimestamp?: string
+  readonly deletionGracePeriodSeconds?: number
   readonly labels?: Readonly<Record<string, string>>
   readonly annotations?: Readonly<Record<string, string>>
 }
@@ -24,12 +25,29 @@ export interface Condition {
 
 export interface ReplicaSet extends KubeObject {
   /** The API server omits `replicas` when it is 0. */
-  readonly spec?: { readonly replicas?: number }
+  readonly spec?: { readonly replicas?: number; readonly template?: { readonly spec?: PodSpec } }
   readonly status?: { readonly observedGeneration?: number; readonly conditions?: readonly Condition[] }
 }
 
+export interface PodSpec {
+  readonly nodeName?: string
+  readonly terminationGracePeriodSeconds?: number
+  readonly schedulingGates?: readonly { readonly name: string }[]
+  readonly containers?: readonly Container[]
+  readonly initContainers?: readonly Container[]
+}
+
+export interface Container {
+  readonly name: string
+  readonly image?: string
+  readonly imagePullPolicy?: string
+  /** `Always` makes an init container a native sidecar. */
+  readonly restartPolicy?: string
+  readonly lifecycle?: { readonly preStop?: { readonly sleep?: { readonly seconds?: number } } }
+}
+
 export interface Pod extends KubeObject {
-  readonly spec?: { readonly nodeName?: string }
+  readonly spec?: PodSpec
   readonly status?: {
     readonly phase?: string
     readonly podIP?: string

@@ -43,6 +43,9 @@ export const ANNOTATIONS = {
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const
 
+/** The scheduling gate that keeps the replacements of pods from starting while Waiter removes those pods. */
+export const HOLD_GATE = 'waiter/scale-down'
+
 export const LOWEST_COST = '-2147483647'
 
 /**

@@ -2,8 +2,9 @@ import { schedulerError } from '@waiter/schedulers'
 import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
 import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf, objectOfService } from './access.ts'
+import { addEvictionHooks, type EvictablePod, type EvictionOptions, spreadOverNodes } from './eviction.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
-import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
+import { createPodSpec, type PodSpecOptions, portsOf } from './pod-spec.ts'
 import { assertPodRelease } from './release-fields.ts'
 
 /**
@@ -12,7 +13,7 @@ import { assertPodRelease } from './release-fields.ts'
  */
 export const DEFINITION_BYTES_MAX: number = 176 * 1024
 
-export interface ReplicaSetSpecOptions extends PodSpecOptions, AccessPolicy {
+export interface ReplicaSetSpecOptions extends PodSpecOptions, EvictionOptions, AccessPolicy {
   readonly clusterName: string
   readonly servicePrefix: string
 }
@@ -46,6 +47,8 @@ export function createReplicaSetSpec(
   const added = effective['pod-template']?.metadata
   const secret = secrets && { name: secretName(name), keys: Object.keys(secrets.values) }
   const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
+  const pod = createPodSpec(definition, options, secret) as EvictablePod
+  const [port = 0] = portsOf(definition)
   return {
     metadata: {
       name,
@@ -60,7 +63,7 @@ export function createReplicaSetSpec(
           labels: { ...added?.labels, ...labels },
           annotations: { ...added?.annotations, ...annotations, ...revision },
         },
-        spec: createPodSpec(definition, options, secret),
+        spec: spreadOverNodes(addEvictionHooks(pod, { effective, port }, options), matchLabels),
       },
     },
   }

@@ -1,6 +1,4 @@
 import { BoundedMap, type Clock, type Logger, type Millis, type ServiceId } from '@waiter/base'
-import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { belongsIn } from '../spec/access.ts'
@@ -187,7 +185,7 @@ export class ClusterCache {
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
-      service.stopping = this.countStopping(service, definition)
+      service.stopping = this.countStopping(service)
       inventory.setService({
         definition,
         requested: countRequested(service),
@@ -203,15 +201,15 @@ export class ClusterCache {
   }
 
   /** Counts the pods that are stopping or must be stopped, including those of the service's former ReplicaSets. */
-  countStopping(service: KubeService, { effective }: ServiceDefinition): number {
-    const overdueMs = this.#options.clock.nowMs() - computeStopGraceMs(effective) - TERMINATING_MS_MAX
+  countStopping(service: KubeService): number {
+    const overdueMs = this.#options.clock.nowMs() - TERMINATING_MS_MAX
     let count = 0
     for (const { facts, instance, seenAtMs } of service.pods.values()) {
       if (facts.node === null || facts.isFinished || facts.isNodeLost) continue
       const isDoomed = owns(service, facts)
         ? isRemoved(service, facts) || instance?.hasEnded
         : this.#tombstones.get(facts.ownerUid ?? '') !== undefined
-      if ((facts.isTerminating || isDoomed) && seenAtMs > overdueMs) count += 1
+      if ((facts.isTerminating || isDoomed) && seenAtMs + facts.graceSecs * 1000 > overdueMs) count += 1
     }
     return count
   }

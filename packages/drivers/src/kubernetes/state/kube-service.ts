@@ -38,6 +38,8 @@ export interface KubeService {
   readonly pods: Map<string, PodEntry>
   /** The `uid` of each pod that the leader has asked to remove, until the replica count is lowered. */
   readonly pendingRemovals: Set<string>
+  /** True while the leader deletes the service. */
+  isDeleting: boolean
   readonly postponed: PostponedStarts
   /** The number of pods that are stopping or must be stopped, as of the last report. */
   stopping: number
@@ -54,6 +56,7 @@ export function createService(id: ServiceId): KubeService {
     definition: undefined,
     pods: new Map(),
     pendingRemovals: new Set(),
+    isDeleting: false,
     postponed: new PostponedStarts(() => service.set?.replicas ?? 0),
     stopping: 0,
     lacksRoomSinceMs: undefined,
@@ -86,7 +89,7 @@ export function isRemoved({ set }: KubeService, { uid }: PodFacts): boolean {
 }
 
 export function stayingPods(service: KubeService): PodEntry[] {
-  return activePods(service).filter(({ facts }) => !isRemoved(service, facts))
+  return activePods(service).filter(({ facts }) => !facts.isHeld && !isRemoved(service, facts))
 }
 
 export function isPlaced({ facts }: PodEntry): boolean {

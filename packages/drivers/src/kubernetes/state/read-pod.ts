@@ -1,7 +1,7 @@
 import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
-import { ANNOTATIONS, instanceIdOf } from '../spec/names.ts'
+import { ANNOTATIONS, HOLD_GATE, instanceIdOf } from '../spec/names.ts'
 import { readPodTrouble, type Trouble } from './trouble.ts'
 
 /** One run of the pod's container, which is one instance. */
@@ -31,12 +31,17 @@ export interface PodFacts {
   readonly serviceId: ServiceId
   readonly ip: string | null
   readonly node: string | null
+  /** True if the controller created the pod during a scale-down. It will never be scheduled. */
+  readonly isHeld: boolean
   readonly isTerminating: boolean
+  /** The grace period of the pod's deletion, or else the one that Kubernetes would give it. */
+  readonly graceSecs: number
+  /** How long the `preStop` hook of the service's container sleeps. 0 if it is another kind of hook. */
+  readonly sleepSecs: number
   /** True if the pod's containers will not start again, for example after an eviction. */
   readonly isFinished: boolean
   /** Why Kubernetes is terminating the pod, such as eviction, preemption or a node drain. */
   readonly disruption: string | null
-  readonly isReady: boolean
   /** Kubernetes has lost contact with the pod's node. */
   readonly isNodeLost: boolean
   /** Set if Waiter has marked the pod for removal. */
@@ -64,10 +69,12 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
     serviceId,
     ip: status?.podIP || null,
     node: spec?.nodeName ?? null,
+    isHeld: spec?.schedulingGates?.some(({ name }) => name === HOLD_GATE) ?? false,
     isTerminating: metadata.deletionTimestamp !== undefined,
+    graceSecs: metadata.deletionGracePeriodSeconds ?? spec?.terminationGracePeriodSeconds ?? 0,
+    sleepSecs: spec?.containers?.find(({ name }) => name === APP_CONTAINER)?.lifecycle?.preStop?.sleep?.seconds ?? 0,
     isFinished: status?.phase === 'Failed' || status?.phase === 'Succeeded',
     disruption: readDisruption(status),
-    isReady: status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false,
     isNodeLost: isNodeLost(status),
     stopReason: annotations[ANNOTATIONS.stopReason] ?? null,
     healthy: readHealthy(annotations[ANNOTATIONS.healthy]),

@@ -1,7 +1,7 @@
 import type { Term } from '@waiter/base'
 import { computeServiceId, type ServiceDefinition } from '@waiter/services'
 import type { ReplicaSet } from '../api/objects.ts'
-import { ANNOTATIONS } from '../spec/names.ts'
+import { ANNOTATIONS, HOLD_GATE } from '../spec/names.ts'
 import { describeFailedCreate, type Trouble } from './trouble.ts'
 
 const PORTS_MAX = 10
@@ -40,7 +40,11 @@ export interface SetFacts {
   readonly leader: LeaderMark
   /** Why the ReplicaSet cannot create pods, such as an exceeded quota or a missing service account. */
   readonly trouble: Trouble | null
-  /** True if the ReplicaSet controller has observed the current `replicas`. */
+  /** True if new pods get the scheduling gate of a scale-down. */
+  readonly isHeld: boolean
+  /** The names of the template's other scheduling gates. */
+  readonly otherGates: readonly string[]
+  /** True if the ReplicaSet controller has observed the current spec. */
   readonly isObserved: boolean
 }
 
@@ -56,6 +60,9 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
   const definition = definitionText === known?.definitionText ? known.definition : parseDefinition(definitionText)
   if (definition === undefined) return undefined
   const failure = status?.conditions?.find(({ reason, status }) => reason === 'FailedCreate' && status === 'True')
+  const gates = spec?.template?.spec?.schedulingGates?.map(({ name }) => name) ?? []
+  const isHeld = gates.includes(HOLD_GATE)
+  const isObserved = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0)
   return {
     name: metadata.name,
     namespace: metadata.namespace ?? '',
@@ -66,8 +73,14 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
     definition,
     definitionText,
     leader: readLeader(annotations[ANNOTATIONS.leader]),
-    trouble: failure === undefined ? null : describeFailedCreate(failure.message),
-    isObserved: (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0),
+    // A full quota refuses the replacements in a scale-down, but nobody needs those.
+    trouble:
+      failure === undefined || isHeld || (known?.trouble === null && !isObserved)
+        ? null
+        : describeFailedCreate(failure.message),
+    isHeld,
+    otherGates: gates.filter(name => name !== HOLD_GATE),
+    isObserved,
   }
 }
 

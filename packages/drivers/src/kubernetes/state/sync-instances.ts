@@ -46,6 +46,7 @@ export function syncInstances(service: KubeService, entry: PodEntry, { inventory
 }
 
 export function describePodEnd(service: KubeService, pod: PodFacts): Ending {
+  if (service.isDeleting) return { state: 'killed', message: 'The service was deleted' }
   if (isRemoved(service, pod) || service.pendingRemovals.has(pod.uid))
     return { state: 'killed', message: pod.stopReason ?? 'The pod was removed' }
   if (pod.isFinished && !pod.isTerminating) return { state: 'failed', message: pod.disruption ?? 'The pod has failed' }

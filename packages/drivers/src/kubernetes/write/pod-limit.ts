@@ -33,7 +33,7 @@ export class PodLimit {
   async create(definition: ServiceDefinition, requested: number, fence: Fence): Promise<void> {
     const { cache, sets } = this.#options
     const former = cache.services.get(definition.id)
-    const stopping = former === undefined ? 0 : cache.countStopping(former, definition)
+    const stopping = former === undefined ? 0 : cache.countStopping(former)
     const allowed = countAllowed({ definition, requested, stopping })
     await sets.create(definition, allowed, fence)
     const service = cache.services.get(definition.id)

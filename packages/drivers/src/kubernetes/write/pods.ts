@@ -1,7 +1,9 @@
 import type { ApiClient } from '../api/api-client.ts'
 import { hasReason, unlessGone } from '../api/api-error.ts'
 import { objectPath } from '../api/paths.ts'
+import { chooseStopGraceSecs } from '../spec/eviction.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
+import type { KubeService } from '../state/kube-service.ts'
 import type { PodFacts } from '../state/read-pod.ts'
 
 /** Updates and deletes pods. The changes reach the cache through the watch. A missing pod is not an error. */
@@ -20,10 +22,9 @@ export class Pods {
     await unlessGone(this.#api.patch(objectPath('pods', pod), { metadata: { annotations } }))
   }
 
-  /** Deletes a pod. If it is already terminating, this can only shorten the grace period. */
-  async delete(pod: PodFacts, graceMs?: number): Promise<void> {
-    // Never use a grace period of 0: Kubernetes would remove the pod object while the pod may still be running.
-    const gracePeriodSeconds = graceMs === undefined ? undefined : Math.max(1, Math.ceil(graceMs / 1000))
+  /** Deletes a pod that has no requests. `graceMs` is the time from SIGTERM to SIGKILL; by default, the service's. */
+  async stop({ definition }: KubeService, pod: PodFacts, graceMs?: number): Promise<void> {
+    const gracePeriodSeconds = definition && chooseStopGraceSecs(definition.effective, pod.sleepSecs, graceMs)
     this.#watch.expectEvent('pods', pod.namespace)
     try {
       await unlessGone(

@@ -1,16 +1,11 @@
-import type { InstanceId, Logger } from '@waiter/base'
+import type { InstanceId } from '@waiter/base'
 import type { Fence, KillRequest, KillResult } from '@waiter/schedulers'
-import { computeStopGraceMs, type KeyedLock } from '@waiter/schedulers/driver'
+import type { KeyedLock } from '@waiter/schedulers/driver'
 import type { ClusterCache } from '../state/cluster-cache.ts'
-import { isActive, isRunning, type KubeService, type PodEntry } from '../state/kube-service.ts'
+import { isRunning, type KubeService, ownPods, type PodEntry } from '../state/kube-service.ts'
 import { removePods, type ScaleDownTools } from './scale-down.ts'
 import type { TermFence } from './term-fence.ts'
 
-/**
- * How long to wait for the ReplicaSet controller to delete a pod after a scale-down. By default the controller deletes
- * only 20 pods per second.
- */
-const CONTROLLER_MS_MAX = 10_000
 /** How long to wait for a pod to disappear after its grace period. A pod on a lost node never disappears. */
 export const GONE_MS_MAX = 10_000
 const NO_SUCH_INSTANCE: KillResult = { kind: 'no-such-instance' }
@@ -29,7 +24,6 @@ export interface RemovalsOptions extends ScaleDownTools {
   readonly cache: ClusterCache
   readonly termFence: TermFence
   readonly lock: KeyedLock
-  readonly log: Logger
 }
 
 /**
@@ -59,7 +53,7 @@ export class Removals {
   }
 
   async #remove(service: KubeService, order: Order, fence: Fence): Promise<KillResult> {
-    const { cache } = this.#options
+    const { cache, inventory } = this.#options
     const { uid } = order.entry.facts
     service.pendingRemovals.add(uid)
     cache.report(service)
@@ -73,7 +67,8 @@ export class Removals {
       // raises its own copy of the count, and this report must come after that.
       setImmediate(() => cache.report(service))
     }
-    await this.#verify(service, order)
+    const isGone = (): boolean => !service.pods.has(uid) && !ownPods(service).some(({ facts }) => facts.isHeld)
+    await inventory.until(isGone, order.entry.facts.graceSecs * 1000 + GONE_MS_MAX)
     return { kind: 'killed' }
   }
 
@@ -88,24 +83,6 @@ export class Removals {
     })
     this.#open.set(service, { orders, done })
     return { orders, done }
-  }
-
-  /**
-   * After a scale-down, deletes the pod directly if the ReplicaSet controller has not deleted it, and waits until the
-   * pod is gone.
-   */
-  async #verify(service: KubeService, { entry: { facts }, graceMs, instanceId }: Order): Promise<void> {
-    const { inventory, pods, log } = this.#options
-    const isLeft = (): boolean => isActive(service.pods.get(facts.uid)?.facts)
-    await inventory.until(() => !isLeft() || service.set?.isObserved !== false, CONTROLLER_MS_MAX)
-    const ownGraceMs = service.definition === undefined ? 0 : computeStopGraceMs(service.definition.effective)
-    // The replica count is already lowered, so the kill must not be reported as failed. If deleting the pod fails here,
-    // background reconciliation (`Upkeep`) deletes it later.
-    if (isLeft() || graceMs < ownGraceMs)
-      await pods
-        .delete(facts, graceMs)
-        .catch(error => log.warn({ err: error, instanceId }, 'cannot delete a pod; retrying in the background'))
-    await inventory.until(() => !service.pods.has(facts.uid), graceMs + GONE_MS_MAX)
   }
 }
 

@@ -5,7 +5,7 @@ import type { ApiClient } from '../api/api-client.ts'
 import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
 import type { ReplicaSet } from '../api/objects.ts'
 import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
-import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
+import { ANNOTATIONS, HOLD_GATE, LABELS, labelValue } from '../spec/names.ts'
 import { createReplicaSetSpec, type ReplicaSetSpec, type ReplicaSetSpecOptions } from '../spec/replica-set-spec.ts'
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
@@ -18,6 +18,7 @@ import { ServiceSecrets } from './service-secrets.ts'
  * changes, so several conflicts in a row are normal.
  */
 const CONFLICTS_MAX = 20
+const EMPTY_HOOK = /preStop: Required value/
 
 /** Returns the secrets of a service's token, or undefined if it has none. */
 export type ReadSecrets = (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
@@ -34,7 +35,9 @@ export interface ReplicaSetsOptions {
 }
 
 export interface SetChange {
-  readonly spec: { readonly replicas: number } | { readonly template: object }
+  readonly spec?: { readonly replicas: number } | { readonly template: object }
+  /** If true, new pods get a scheduling gate. Every other change removes that gate from the template. */
+  readonly isHeld?: boolean
   readonly annotations?: Readonly<Record<string, string>>
 }
 
@@ -42,16 +45,21 @@ export interface SetChange {
 export class ReplicaSets {
   readonly #options: ReplicaSetsOptions
   readonly #secrets: ServiceSecrets
+  #lacksSleepHooks = false
 
   constructor(options: ReplicaSetsOptions) {
     this.#options = options
     this.#secrets = new ServiceSecrets(options.api)
   }
 
-  async create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
-    const { cache, specOptions, readSecrets } = this.#options
+  create(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
+    return this.#withKnownHooks(() => this.#createWithSecret(definition, replicas, fence))
+  }
+
+  async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
+    const { cache, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
-    const wanted = createReplicaSetSpec(definition, specOptions(), secrets)
+    const wanted = this.#render(definition, secrets)
     if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)
@@ -91,30 +99,36 @@ export class ReplicaSets {
   }
 
   /**
-   * Applies the change that `choose` returns, or nothing if it returns undefined. `choose` is called again after a
+   * Applies the change that `choose` returns, if any. `choose` is called again after a
    * conflict and must be idempotent, because a write whose response was lost conflicts with its own retry.
    */
   async change(service: KubeService, fence: Fence, choose: (set: SetFacts) => SetChange | undefined): Promise<void> {
     const { api, cache } = this.#options
     await this.#compareAndSet(service, fence, async set => {
-      const change = choose(set)
+      const change = choose(set) ?? (set.isHeld ? {} : undefined)
       if (change === undefined) return
+      const { spec = {}, isHeld = false } = change
+      const schedulingGates = [...set.otherGates, ...(isHeld ? [HOLD_GATE] : [])].map(name => ({ name }))
       // A JSON patch replaces the whole template. A merge patch would keep keys that the new template lacks.
       const operations = [
         { op: 'replace', path: '/metadata/resourceVersion', value: set.version },
         ...setFields('/metadata/annotations', { ...change.annotations, ...this.#sign(fence) }),
-        ...setFields('/spec', change.spec),
+        ...(isHeld === set.isHeld ? [] : setFields('/spec/template/spec', { schedulingGates })),
+        ...setFields('/spec', spec),
       ]
-      if ('replicas' in change.spec) this.#expectEvents(set)
+      if ('replicas' in spec) this.#expectEvents(set)
       cache.changeSet(await api.patch<ReplicaSet>(objectPath('replicasets', set), operations))
     })
   }
 
   /** Updates the service definition, the Secret and the pod template. Existing pods keep the old template. */
-  async redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
-    const { specOptions, readSecrets } = this.#options
-    const secrets = await readSecrets?.(definition)
-    const { metadata, spec } = createReplicaSetSpec(definition, specOptions(), secrets)
+  redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
+    return this.#withKnownHooks(() => this.#redefine(service, definition, fence))
+  }
+
+  async #redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
+    const secrets = await this.#options.readSecrets?.(definition)
+    const { metadata, spec } = this.#render(definition, secrets)
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
     if (secrets !== undefined && service.set !== undefined)
       await this.#secrets.write(metadata, secrets, service.set.uid)
@@ -181,6 +195,27 @@ export class ReplicaSets {
       'WTR_UNSUPPORTED_SERVICE',
       `The ReplicaSet ${name} in namespace ${namespace} is damaged or belongs to another Waiter. Use another namespace, or delete it.`,
     )
+  }
+
+  #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined): ReplicaSetSpec {
+    const options = { ...this.#options.specOptions(), lacksSleepHooks: this.#lacksSleepHooks }
+    return createReplicaSetSpec(definition, options, secrets)
+  }
+
+  /** Repeats a write without Waiter's `sleep` hooks if the API server has dropped them and refused the empty hook. */
+  async #withKnownHooks(write: () => Promise<void>): Promise<void> {
+    const lacked = this.#lacksSleepHooks
+    try {
+      await write()
+    } catch (error) {
+      if (!hasReason(error, 'Invalid') || !EMPTY_HOOK.test((error as Error).message) || lacked) throw error
+      this.#lacksSleepHooks = true
+      // A user's template can have an empty hook too. That must not change the pods of other services.
+      await write().catch(second => {
+        this.#lacksSleepHooks = false
+        throw second
+      })
+    }
   }
 
   #expectEvents({ namespace }: ObjectName): void {

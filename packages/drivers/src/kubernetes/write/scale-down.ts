@@ -20,11 +20,8 @@ import type { ReplicaSets, SetChange } from './replica-sets.ts'
  * stalled watch and reopen it.
  */
 const ECHO_MS_MAX = 10_000
-/**
- * How long a scale-down waits for Kubernetes to mark a pod as Ready when Waiter already routes requests to it. That
- * takes one or two readiness probes.
- */
-const READY_MS_MAX = 5_000
+/** How long to wait for the ReplicaSet controller to see the scheduling gate. Without that, a replacement may start. */
+const GATE_MS_MAX = 2_000
 
 export interface ScaleDownTools {
   readonly inventory: Inventory
@@ -39,11 +36,8 @@ export interface Victim {
 }
 
 /**
- * Lowers the replica count so that exactly these pods are deleted. The controller respects a pod's deletion cost only
- * if it sees the cost before the new count. In any other order, it could delete healthy pods.
- *
- * A crash before the last step leaves the count unchanged. After that step, the next leader finds the victims listed in
- * the ReplicaSet.
+ * Deletes exactly these pods, and lowers the replica count for them. A crash before the last step leaves the count
+ * unchanged, so the deleted pods are replaced.
  */
 export async function removePods(
   service: KubeService,
@@ -51,19 +45,11 @@ export async function removePods(
   fence: Fence,
   tools: ScaleDownTools,
 ): Promise<void> {
-  const { inventory, pods, sets } = tools
   const chosen = new Set(victims.map(({ entry }) => entry))
-  const unready = (): PodEntry[] => stayingPods(service).filter(entry => !entry.facts.isReady && !chosen.has(entry))
   await mark(service, victims, tools)
-  await inventory.until(() => !unready().some(isServing), READY_MS_MAX)
-  // The controller deletes unready pods first, regardless of deletion cost, so it would delete a starting pod that must
-  // stay. Instead, delete the chosen pods directly. The controller creates replacements, and lowering the count then
-  // removes those, because they are the newest.
-  if (unready().length > 0) {
-    await Promise.all(victims.map(({ entry, graceMs }) => pods.delete(entry.facts, graceMs)))
-    await untilSeen(inventory, () => !stayingPods(service).some(entry => chosen.has(entry)))
-  }
-  await sets.change(service, fence, set => planRemoval(service, set, chosen))
+  await holdReplacements(service, fence, tools)
+  await deletePods(service, victims, tools)
+  await tools.sets.change(service, fence, set => planRemoval(service, set, chosen))
 }
 
 /** Lowers the replica count towards `to` without stopping an instance. @returns whether it did */
@@ -77,18 +63,52 @@ export async function dropUnstarted(
   const before = service.set?.replicas ?? 0
   if (target() >= before) return false
   // The controller deletes unscheduled pods first, regardless of deletion cost.
-  const unstarted = stayingPods(service)
+  const victims = stayingPods(service)
     .filter(entry => !isRunning(entry))
     .sort((a, b) => Number(isPlaced(a)) - Number(isPlaced(b)))
-  await mark(
-    service,
-    unstarted.slice(0, before - target()).map(entry => ({ entry, reason: 'It is not needed any more' })),
-    tools,
-  )
+    .slice(0, Math.max(0, stayingPods(service).length - target()))
+    .map(entry => ({ entry, reason: 'It is not needed any more' }))
+  await mark(service, victims, tools)
+  if (victims.some(({ entry }) => isPlaced(entry))) {
+    await holdReplacements(service, fence, tools)
+    const unstarted = victims.filter(({ entry }) => !isRunning(entry))
+    await deletePods(service, unstarted, tools)
+  }
   await tools.sets.change(service, fence, ({ replicas }) =>
     target() < replicas ? { spec: { replicas: target() } } : undefined,
   )
   return (service.set?.replicas ?? 0) < before
+}
+
+/** Deletes a service's pods and its ReplicaSet. */
+export async function removeAll(service: KubeService, fence: Fence, tools: ScaleDownTools): Promise<void> {
+  service.isDeleting = true
+  try {
+    if (stayingPods(service).some(isPlaced)) {
+      await holdReplacements(service, fence, tools)
+      await Promise.all(stayingPods(service).map(({ facts }) => tools.pods.stop(service, facts)))
+    }
+    await tools.sets.delete(service, fence)
+  } finally {
+    service.isDeleting = false
+  }
+}
+
+/**
+ * Keeps new pods from being scheduled, until the next change of the ReplicaSet.
+ *
+ * Waiter deletes pods itself, because the controller would give them the long grace period that is meant for evictions,
+ * and the kubelet does not shorten a period that has begun. The controller then creates replacements, which must not
+ * start. When the count is lowered, it deletes them first, because they have no node.
+ */
+async function holdReplacements(service: KubeService, fence: Fence, tools: ScaleDownTools): Promise<void> {
+  await tools.sets.change(service, fence, () => ({ isHeld: true }))
+  await tools.inventory.until(() => service.set?.isObserved !== false, GATE_MS_MAX)
+}
+
+async function deletePods(service: KubeService, victims: readonly Victim[], tools: ScaleDownTools): Promise<void> {
+  await Promise.all(victims.map(({ entry, graceMs }) => tools.pods.stop(service, entry.facts, graceMs)))
+  await untilSeen(tools.inventory, () => !victims.some(({ entry }) => stayingPods(service).includes(entry)))
 }
 
 /**
@@ -107,8 +127,8 @@ function planRemoval(service: KubeService, set: SetFacts, chosen: ReadonlySet<Po
 }
 
 /**
- * Gives the pods to be removed the lowest deletion cost, so that the controller deletes them first. Also clears that
- * cost from other pods, where an interrupted scale-down may have left it.
+ * Gives the pods to be removed the lowest deletion cost, so that the controller chooses them if it sees the lower count
+ * before their deletion. Also clears that cost from other pods, where an interrupted scale-down may have left it.
  */
 async function mark(
   service: KubeService,

@@ -1,5 +1,6 @@
-import { type Clock, type Logger, sleep } from '@waiter/base'
-import { computeRetryDelayMs } from '@waiter/schedulers/driver'
+import { type Clock, type Logger, sleep, type Term } from '@waiter/base'
+import type { Fence } from '@waiter/schedulers'
+import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
@@ -36,6 +37,8 @@ export interface UpkeepOptions {
   readonly watch: ClusterWatch
   readonly pods: Pods
   readonly sets: ReplicaSets
+  readonly lock: KeyedLock
+  readonly term: Term
   readonly times: Times
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -82,11 +85,14 @@ export class Upkeep {
   }
 
   #listTasks(): Task[] {
-    const { cache, clock, times } = this.#options
+    const { cache, sets, clock, times } = this.#options
     const tasks: Task[] = []
     const slow: { service: KubeService; entry: PodEntry }[] = []
     const dueMs = clock.nowMs() - times.eventsMs
     for (const service of cache.services.values()) {
+      // A scale-down has the lock until it has removed its gate. So a gate that is still there then was left by a failure.
+      if (service.set?.isHeld)
+        tasks.push(() => this.#order(service, fence => sets.change(service, fence, () => undefined)))
       for (const entry of activePods(service)) {
         const task = this.#findWrite(service, entry)
         if (task !== undefined) tasks.push(task)
@@ -113,15 +119,23 @@ export class Upkeep {
 
   #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {
     const { pods, confirmTerm } = this.#options
-    // Delete the pod if the controller skipped it in a scale-down, or if its instance has failed its health checks.
-    // At `max-instances`, `PodLimit` removes a failed pod instead, so that the controller does not replace it yet.
+    if (facts.isHeld)
+      return service.set?.isHeld || !service.set?.isObserved ? undefined : () => pods.stop(service, facts)
+    // Delete the pod if the controller skipped it in an earlier release's scale-down, or if its instance has failed its
+    // health checks. At `max-instances`, `PodLimit` removes a failed pod instead, so that it is not replaced yet.
     const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded && !exceedsLimit(service)
-    if (mustGo) return () => confirmTerm().then(() => pods.delete(facts))
+    if (mustGo) return () => confirmTerm().then(() => pods.stop(service, facts))
     if (instance === undefined) return undefined
     // Record the health on the pod, so that the next leader can route to the instance before checking it.
     const { instanceId, healthyAtMs } = instance.record
     if (healthyAtMs === null || facts.healthy?.instanceId === instanceId) return undefined
     return () => pods.annotate(facts, { [ANNOTATIONS.healthy]: renderHealthy(instanceId, healthyAtMs) })
+  }
+
+  /** Runs a write of the ReplicaSet in turn with the leader's operations on the service. */
+  #order({ id }: KubeService, write: (fence: Fence) => Promise<void>): Promise<void> {
+    const { lock, term, confirmTerm } = this.#options
+    return lock.run(id, () => confirmTerm().then(() => write({ term })))
   }
 
   async #readEvents(service: KubeService, entry: PodEntry): Promise<void> {

@@ -75,6 +75,7 @@ export class PodBinder {
     const [namespace, name] = key.split('/') as [string, string]
     const pod = this.#store.get<Pod>(PODS, namespace, name)
     if (pod === undefined || pod.spec.nodeName !== undefined || pod.metadata.deletionTimestamp !== undefined) return
+    if (pod.spec.schedulingGates?.length) return
     const nodes = this.#store.list<Node>(NODES)
     const obstacles = nodes.map(node => this.#findObstacle(node, pod))
     const free = nodes.filter((_, index) => obstacles[index] === undefined)
