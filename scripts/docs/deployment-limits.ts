@@ -1,17 +1,16 @@
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
-import { AGE_MS_MAX as CHECKPOINT_MS_MAX } from '../../packages/schedulers/src/composite/checkpoint.ts'
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/pod-logs.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
-import {
-  DEFINITION_BYTES_MAX as APP_BYTES_MAX,
-  UNREACHABLE_SECS,
-} from '../../packages/drivers/src/marathon/app-spec.ts'
+import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
 import { ANSWER_MS_MAX } from '../../packages/drivers/src/mesos/api/http-client.ts'
 import { LAUNCHES_PER_ROUND_MAX } from '../../packages/drivers/src/mesos/offers/place-tasks.ts'
 import { ENTRIES_MAX as SANDBOX_ENTRIES_MAX } from '../../packages/drivers/src/mesos/sandbox-files.ts'
+import { LAUNCH_BYTES_MAX } from '../../packages/drivers/src/mesos/tasks/launch-size.ts'
 import { LAUNCH_MINS_MAX } from '../../packages/drivers/src/mesos/tasks/task-tracker.ts'
+import { AGE_MS_MAX as CHECKPOINT_MS_MAX } from '../../packages/schedulers/src/composite/checkpoint.ts'
+import { FAILED_PLACES_MAX } from '../../packages/schedulers/src/failed-places.ts'
 import { ENTRIES_MAX as ACCESS_ENTRIES_MAX } from '../../packages/server/src/config/kubernetes-access-schema.ts'
 import { SENTINELS_MAX } from '../../packages/server/src/config/kv-schema.ts'
 import { ORDER_MS_MAX } from '../../packages/server/src/reload/launcher-process.ts'
@@ -76,9 +75,21 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ['Kubernetes: log file of a container', bytes(LOG_BYTES_MAX), 'only the first part is read', FIXED],
       ['Kubernetes: access rules, and entries of each list in a rule', count(ACCESS_ENTRIES_MAX), REFUSED_START, FIXED],
       [
-        'Mesos: launch of a task, including the image pull',
+        'Mesos: launch of a task, if the agent waits that long',
         duration(LAUNCH_MINS_MAX * 60_000),
         'the instance fails',
+        FIXED,
+      ],
+      [
+        'Mesos, Marathon: image pull and downloads of a task',
+        '1 min by default',
+        'the agent fails the task',
+        '`--executor_registration_timeout` of the agents',
+      ],
+      [
+        'Mesos, own hosts: remembered pairs of service and failed place',
+        count(FAILED_PLACES_MAX),
+        'the oldest is forgotten',
         FIXED,
       ],
       [
@@ -100,7 +111,13 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['Mesos, Marathon: entries of a sandbox directory', count(SANDBOX_ENTRIES_MAX), 'the rest are not listed', FIXED],
-      ['Marathon: definition of a service, as JSON', bytes(APP_BYTES_MAX), UNSUPPORTED, FIXED],
+      ['Mesos, Marathon: `cmd` and twice the variables, as JSON', bytes(LAUNCH_BYTES_MAX), UNSUPPORTED, FIXED],
+      [
+        'Marathon: deployments that run at once',
+        '100 by default',
+        'starts and stops wait',
+        "Marathon's `--max_running_deployments`",
+      ],
       ['Marathon: one response, such as the list of apps', bytes(MARATHON_BYTES_MAX), 'the call fails', FIXED],
       ['Marathon: task on an unreachable agent', duration(UNREACHABLE_SECS * 1_000), 'Marathon replaces it', FIXED],
     ],

@@ -93,7 +93,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_START_FAILED: 'The system refused to start a process. The message says why.',
     WTR_STATE_NOT_WRITTEN: 'The disk refused the state of an instance. Free space, or replace the disk.',
     WTR_HOST_UNREACHABLE: 'The host of the instance does not answer.',
-    WTR_MARATHON_BUSY: 'Marathon is still stopping a task or an app. Waiter tries again.',
+    WTR_MARATHON_BUSY:
+      'Marathon is still stopping a task or an app, or is at its limit of running deployments. Waiter tries again.',
     WTR_MARATHON_REFUSED: 'Marathon refused a call of Waiter. The message has its reason.',
     WTR_PLATFORM_UNREACHABLE:
       'The platform of the service does not answer ([platforms.md](../operations/platforms.md#outages)).',

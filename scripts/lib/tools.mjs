@@ -27,6 +27,11 @@ export const TOOLS = {
     scaling: ['benchmarks/scaling/main.ts', 'cost and waiting time of the scaling policies'],
     tokens: ['packages/server/test/simulation/tokens/main.ts', 'writes of tokens in a whole cluster under faults'],
   },
+  // These run as `npm run test:NAME`.
+  real: {
+    marathon: ['test/platforms/marathon/real-main.ts', 'the scheduler contract and the scenario on your Marathon'],
+    mesos: ['test/platforms/mesos/real-main.ts', 'the scheduler contract and the scenario on your Mesos'],
+  },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],
     kubernetes: ['test/platforms/kubernetes/chaos-main.ts', 'kills Waiter after each call to the Kubernetes API'],

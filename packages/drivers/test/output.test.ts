@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import t, { type Test } from 'tap'
-import { createExampleDefinition } from '../../testkit/src/schedulers/example-definition.ts'
+import { readPlatformOutput } from '../../schedulers/src/composite/platform-output.ts'
 import type { OutputPage, OutputQuery } from '../../schedulers/src/output/output.ts'
+import { splitLines } from '../../schedulers/src/output/split-lines.ts'
+import type { InstanceRecord, Scheduler } from '../../schedulers/src/scheduler.ts'
+import { createExampleDefinition } from '../../testkit/src/schedulers/example-definition.ts'
+import { rotateOutput } from '../src/process/log-files.ts'
 import { OutputArchive } from '../src/process/output/output-archive.ts'
 import { OutputCollector } from '../src/process/output/output-collector.ts'
 import { BACKLOG_BYTES_MAX, PIECE_BYTES_MAX } from '../src/process/output/output-tail.ts'
-import { readPlatformOutput } from '../../schedulers/src/composite/platform-output.ts'
 import { readArchive } from '../src/process/output/read-archive.ts'
-import { splitLines } from '../../schedulers/src/output/split-lines.ts'
-import { rotateOutput } from '../src/process/log-files.ts'
-import type { InstanceRecord, Scheduler } from '../../schedulers/src/scheduler.ts'
 
 const NOW_MS = 1_700_000_000_000
 const RETENTION = { ageMsMax: 86_400_000, serviceBytesMax: 1e8, hostBytesMax: 1e9 }
@@ -195,4 +195,19 @@ t.test('a platform is read by byte offsets, and a failure becomes a warning', as
   t.strictSame(await read({}, { ...FAILED, instanceId: 'a.2' }), {
     warning: 'Cannot read the logs of instance a.2: it is gone',
   })
+})
+
+t.test("a platform's own lines are left out of stderr, and reading continues after them", async t => {
+  let file = 'platform\nservice\n'
+  const driver: Pick<Scheduler, 'readLog' | 'removePlatformLines'> = {
+    readLog: async (_, __, { offset }) => ({ content: Buffer.from(file.slice(offset)), size: file.length }),
+    removePlatformLines: text => text.replaceAll('platform\n', ''),
+  }
+  const read = async (after: OutputQuery['after']) =>
+    (await readPlatformOutput(driver, [FAILED], { ...ALL, after })) as [OutputPage, OutputPage]
+  const [stdout, stderr] = await read(null)
+  t.strictSame([linesOf(stdout), linesOf(stderr)], [['platform', 'service'], ['service']])
+  file += 'platform\n'
+  const [, next] = await read({ [stderr.source]: stderr.end })
+  t.strictSame([next.chunks, next.end], [[], file.length])
 })

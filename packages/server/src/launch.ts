@@ -2,17 +2,18 @@ import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { noteLeft } from '@waiter/cluster/host'
 import { isStartedByNohup, requireMachine } from '@waiter/drivers/machine'
-import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
-import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { findIdleAdministrators } from './config/administrators.ts'
 import { loadSettings } from './config/load-settings.ts'
+import { listPlatforms } from './config/platforms.ts'
+import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
+import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
 import { finishStart } from './launcher/finish-start.ts'
-import { createLogger, type LogTarget } from './logging.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
-import type { SupervisorLink } from './reload/supervisor-link.ts'
+import { createLogger, type LogTarget } from './logging.ts'
 import { releaseMemoryWhenIdle } from './process/release-memory.ts'
+import type { SupervisorLink } from './reload/supervisor-link.ts'
 
 /** A second signal within this time is ignored, because it is the same Ctrl-C, which npm or the shell has forwarded. */
 const SAME_SIGNAL_MS = 500
@@ -84,7 +85,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   cluster = await starting
   releaseMemoryWhenIdle()
   supervisor?.serve(cluster.handover, data.paths.path)
-  announceReady(cluster, { isJson: options.isJson, data: data.paths })
+  announceReady(cluster, { isJson: options.isJson, data: data.paths, platforms: listPlatforms(settings) })
   for (const problem of findIdleAdministrators(settings)) {
     log.warn({}, problem)
     if (!options.isJson) process.stderr.write(`waiter: ${problem}\n`)

@@ -78,6 +78,11 @@ const mesos = section('Instances as tasks of [Mesos](../operations/mesos.md).', 
   masters: z.array(httpUrl('http://mesos.example.com:5050')).max(16).default([]).describe('The URLs of the masters.'),
   roles: z.array(z.string().min(1).max(256)).min(1).max(16).default(['*']).describe('The roles of the framework.'),
   credentials: mesosCredentials.optional().describe('The login of the framework at the masters.'),
+  'agent-url': httpUrl('https://{host}:5051')
+    .optional()
+    .describe(
+      "The URL of an agent, to read logs. `{host}` is its host name. Default: the offer's address, with the scheme of the masters.",
+    ),
   'agent-credentials': mesosCredentials.optional().describe('The login at the agents, to read logs.'),
   'ca-file': z
     .string()

@@ -6,10 +6,12 @@ import type { DataPaths } from './data-directory.ts'
 import { EXAMPLE, suggestFirstStep } from './first-step.ts'
 import type { OpenAccess } from './open-access.ts'
 
+type Platforms = readonly (readonly [name: string, settings: { readonly kind: string }])[]
+
 /** Prints that Waiter is ready, as one line of JSON or as text. */
 export function announceReady(
   cluster: RunningCluster,
-  options: { readonly isJson: boolean; readonly data: DataPaths },
+  options: { readonly isJson: boolean; readonly data: DataPaths; readonly platforms: Platforms },
 ): void {
   const routers = cluster.nodes.map(node => node.http)
   if (options.isJson) {
@@ -31,6 +33,7 @@ export function announceReady(
     isCheckout: process.env['npm_lifecycle_event'] === 'start' && existsSync(EXAMPLE),
   })
   const secure = cluster.nodes.flatMap(node => node.https ?? [])
+  const { output, stop } = describeInstances(options.platforms, options.data)
   process.stdout.write(`
 Waiter is ready.
 
@@ -39,11 +42,27 @@ Waiter is ready.
   services   ${url}/apps
   data       ${options.data.path}
   logs       ${join(options.data.logs, '*.log')}
-  instances  ${join(options.data.scheduler, 'work')}  (stdout and stderr of each)
+  instances  ${output}
 
 ${firstStep}
-Ctrl-C stops everything.
+${stop}
 `)
+}
+
+/** Says where the output of instances is, and what Ctrl-C does to them. Only processes are local and stop with Waiter. */
+export function describeInstances(
+  platforms: Platforms,
+  data: Pick<DataPaths, 'scheduler'>,
+): { readonly output: string; readonly stop: string } {
+  const local = `${join(data.scheduler, 'work')}  (stdout and stderr of each)`
+  const remote = platforms.flatMap(([name, { kind }]) => (kind === 'process' ? [] : name))
+  if (remote.length === 0) return { output: local, stop: 'Ctrl-C stops everything.' }
+  const names = remote.join(', ')
+  const hasProcesses = remote.length < platforms.length
+  return {
+    output: `${hasProcesses ? `${local}\n             and ` : ''}on ${names}  (waiter logs shows their output)`,
+    stop: `Ctrl-C stops Waiter${hasProcesses ? ' and its processes' : ''}. Instances on ${names} keep running.`,
+  }
 }
 
 /** Prints the warning after all other startup output, so that it is not overlooked. */
