@@ -7,7 +7,7 @@ import { apiKeyList } from '../../../packages/server/src/config/api-keys-schema.
 import { accessFileContent, kubernetesAccess } from '../../../packages/server/src/config/kubernetes-access-schema.ts'
 import { loadSettings } from '../../../packages/server/src/config/load-settings.ts'
 import { missing, runProgram } from '../../support/programs.ts'
-import { type Manifest, parseManifests } from './manifests.ts'
+import { type Manifest, parseManifests, readManifest } from './manifests.ts'
 
 const CHART = 'deploy/helm/waiter'
 const DIGEST = 'a'.repeat(64)
@@ -157,3 +157,19 @@ t.test(
     t.strictSame(apiKeyList.parse(parse(atob(users.data['users.yaml']))), [])
   },
 )
+
+t.test('the fields that Kubernetes does not let change are those of 0.2.0', async t => {
+  const selectorOf = (component: string) => ({ matchLabels: { 'app.kubernetes.io/component': component } })
+  const { selector, serviceName, podManagementPolicy, volumeClaimTemplates } = readManifest(
+    'control.yaml',
+    'StatefulSet',
+  ).spec
+  t.strictSame([selector, serviceName, podManagementPolicy], [selectorOf('control'), 'waiter-control', 'Parallel'])
+  t.strictSame(volumeClaimTemplates, [
+    {
+      metadata: { name: 'data', labels: { 'app.kubernetes.io/name': 'waiter' } },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '5Gi' } } },
+    },
+  ])
+  t.strictSame(readManifest('router.yaml', 'Deployment').spec.selector, selectorOf('router'))
+})

@@ -33,6 +33,8 @@ export class PodLimit {
   async create(definition: ServiceDefinition, requested: number, fence: Fence): Promise<void> {
     const { cache, sets } = this.#options
     const former = cache.services.get(definition.id)
+    // `requested` includes the starts that were postponed while the service had no ReplicaSet.
+    former?.postponed.cancelAbove(0)
     const stopping = former === undefined ? 0 : cache.countStopping(former)
     const allowed = countAllowed({ definition, requested, stopping })
     await sets.create(definition, allowed, fence)
