@@ -6,6 +6,8 @@ import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
 import { KubernetesScheduler } from './kubernetes-scheduler.ts'
+import { keepObjects, readOwnNamespace } from './objects/keep-objects.ts'
+import type { ObjectTokens } from './objects/object-tokens.ts'
 import type { AccessPolicy, AccessRule } from './spec/access.ts'
 import { type AccessSource, CurrentPolicy } from './spec/current-policy.ts'
 import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
@@ -25,6 +27,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly access?: readonly AccessRule[]
   /** The namespaces whose WaiterToken objects become tokens. */
   readonly objectNamespaces?: readonly string[]
+  /** Opens the tokens that objects manage. If absent, objects are not read. */
+  readonly openObjectTokens?: () => Promise<ObjectTokens>
   /** Further rules and namespaces, which may change while the scheduler runs. */
   readonly accessSource?: AccessSource | undefined
   /** The configuration that defines profiles (named sets of service defaults). If absent, there are no profiles. */
@@ -69,6 +73,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     { namespace, access, objectNamespaces, servicesConfig },
     options.accessSource,
     signal,
+    readOwnNamespace(),
   )
   const api = new ApiClient({ connection, clock, signal })
   const common = { api, policy, clusterName, group, clock, times: { ...TIMES, ...options.times }, signal, log }
@@ -108,5 +113,6 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()
+  if (options.openObjectTokens) keepObjects({ ...options, ...common, platform }, options.openObjectTokens)
   return new KubernetesScheduler({ ...parts, limit })
 }

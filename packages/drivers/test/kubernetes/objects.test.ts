@@ -49,14 +49,14 @@ t.test('a leader whose watch lags neither undoes nor deletes what a newer one ha
   const written = world.tokens.get('shop.team')!
   world.tokens.set('shop.team', { ...written, image: 'shop:2' })
   world.tokens.set('new.team', { ...written, 'kubernetes-object': world.objects.get('new')!.metadata.uid })
-  const images = new Set<unknown>()
+  const seen = new Set<string>()
+  // This makes the leader look at both tokens in every round.
   world.instances = 1
   for (let round = 0; round < 10; round++) {
     await world.clock.advance(500)
-    images.add(world.tokens.get('shop.team')?.image).add(world.tokens.get('new.team')?.image)
+    seen.add([...world.tokens].map(([token, { image }]) => `${token}=${image}`).join())
   }
-  t.strictSame([...images], ['shop:2', 'shop:1'])
-  t.equal(world.tokens.get('shop.team')?.image, 'shop:2')
+  t.strictSame([...seen], ['shop.team=shop:2,new.team=shop:1'])
 })
 
 t.test('an idle object causes one write, and one that scales all the time few', async t => {

@@ -40,7 +40,7 @@ import {
 } from '@waiter/protocol'
 import { RELEASE_PREFIX } from '@waiter/releases'
 import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
-import { DATA_FOLDER } from '@waiter/services'
+import { DATA_FOLDER, EARLIER_RELEASES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -290,6 +290,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     list: prefix => member.store.list(prefix),
     compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
   }
+  const leading = Promise.withResolvers<Leader>()
   const scheduler = await openLeaderScheduler({
     hosts: fleet.scheduler,
     settings,
@@ -302,6 +303,15 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),
     findRelease: id => JSON.parse(parts.member.store.peek(RELEASE_PREFIX + id) ?? 'null') ?? undefined,
+    openObjectTokens: async () =>
+      (await import('./open-object-tokens.ts')).openObjectTokens({
+        leader: await leading.promise,
+        store: parts.store,
+        config: toServicesConfig(settings),
+        findEarlierMember: () => member.findMemberOf(EARLIER_RELEASES),
+        signal: end.signal,
+        log,
+      }),
   }).catch(async error => {
     fleet.stop()
     await hostScheduler.stop()
@@ -338,6 +348,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     stopped = hostScheduler.stop()
   }
   const running = leader.run()
+  leading.resolve(leader)
   const aborted = new Promise<void>(resolve => {
     const onAbort = (): void => {
       halt()

@@ -1,4 +1,5 @@
 import { type Logger, type Term, WaiterError } from '@waiter/base'
+import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { Scheduler } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
@@ -29,6 +30,8 @@ export interface LeaderSchedulerOptions {
   readonly readSecrets: (definition: ServiceDefinition) => Promise<OpenSecrets | undefined>
   /** Reads a release's record from this node's copy of the store. */
   readonly findRelease: (id: ReleaseId) => ReleaseRecord | undefined
+  /** Opens the tokens that Kubernetes objects manage. It resolves once the leader runs. */
+  readonly openObjectTokens?: () => Promise<ObjectTokens>
   /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger
