@@ -30,7 +30,7 @@ t.test('the commands after the installation lead to a first response', { timeout
   await pushImage(NGINX, { from: IMAGES.shell, config: { Cmd: ['node', '-e', serve(page, '80')] } })
   const file = join(t.testdir(), 'web.yaml')
   writeFileSync(file, readFileSync(OBJECT_FILE, 'utf8').replace('image: nginx:stable', `image: ${NGINX}`))
-  t.teardown(() => kubectl(['delete', '--ignore-not-found', `--filename=${file}`]))
+  t.teardown(() => kubectl(['delete', '--ignore-not-found', `--filename=${OBJECT_FILE}`]))
 
   const steps = examples.slice(indexOf('helm install') + 1, indexOf('curl') + 1)
   const printed = await follow(steps.map(({ command }) => command.replace(OBJECT_FILE, `'${file}'`)))
