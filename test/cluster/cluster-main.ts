@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildWaiterImage } from './images/waiter-image.ts'
-import { STACKS, type Stack } from './layout.ts'
+import { parseStack } from './layout.ts'
 import { enterCluster, startCluster, stopCluster } from './namespaces/cluster-process.ts'
 import { findObstacle } from './requirements.ts'
 
@@ -26,10 +26,9 @@ try {
 
 async function start(): Promise<void> {
   const { stack } = parseArgs({ args, options: { stack: { type: 'string', default: 'ipv4' } } }).values
-  if (!Object.hasOwn(STACKS, stack)) throw new Error(USAGE)
   const obstacle = findObstacle()
   if (obstacle !== undefined) throw new Error(`The cluster cannot start: ${obstacle}.`)
-  await using cluster = await startCluster(name, stack as Stack)
+  await using cluster = await startCluster(name, parseStack(stack))
   console.log('The cluster is ready. Use `npm run cluster -- enter` in another terminal. Ctrl-C ends it.')
   await cluster.ended
 }

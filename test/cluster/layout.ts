@@ -11,6 +11,12 @@ export type Family = 'ipv4' | 'ipv6'
 export const STACKS = { ipv4: ['ipv4'], ipv6: ['ipv6'], dual: ['ipv4', 'ipv6'] } as const
 export type Stack = keyof typeof STACKS
 
+export function parseStack(text: string): Stack {
+  if (!Object.hasOwn(STACKS, text))
+    throw new Error(`--stack is "${text}". Choose from: ${Object.keys(STACKS).join(', ')}`)
+  return text as Stack
+}
+
 /** Host 1 is the control plane, on which the tests run as well. The nodes follow. */
 export const NETWORKS = {
   ipv4: {

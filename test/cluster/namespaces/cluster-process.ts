@@ -1,11 +1,13 @@
 // Starts and enters a cluster from outside.
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { KUBECONFIG, STATE, type Stack } from '../layout.ts'
 
 export interface RunningCluster extends AsyncDisposable {
+  /** The name of its cgroup. */
+  readonly cgroup: string
   /** Resolves when the cluster has ended and its cgroups are gone. */
   readonly ended: Promise<unknown>
 }
@@ -23,6 +25,7 @@ export async function startCluster(name: string, stack: Stack): Promise<RunningC
   const isReady = await Promise.race([once(keeper.stdout, 'data').then(() => true), ended.then(() => false)])
   if (!isReady) throw new Error('The cluster did not start.')
   return {
+    cgroup: `waiter-cluster-${keeper.pid}`,
     ended,
     async [Symbol.asyncDispose]() {
       keeper.stdin.destroy()
@@ -32,13 +35,13 @@ export async function startCluster(name: string, stack: Stack): Promise<RunningC
 }
 
 /** Runs a command on the control plane, where `kubectl` and `helm` work, and where pods and Services can be reached. */
-export function enterCluster(name: string, command: readonly string[]): ChildProcess {
+export function enterCluster(name: string, command: readonly string[], stdio: StdioOptions = 'inherit'): ChildProcess {
   const pid = requireCluster(name)
   const namespaces = [`--target=${pid}`, '--net', '--mount', '--uts', `--pid=/proc/${pid}/ns/pid_for_children`]
   const PATH = [join(process.execPath, '..'), `${STATE}/bin`, process.env['PATH']].join(':')
   // The folder is looked up again inside: a process that keeps the outer one has no valid working directory.
   return spawn('nsenter', [...namespaces, 'env', `--chdir=${process.cwd()}`, ...command], {
-    stdio: 'inherit',
+    stdio,
     env: { ...process.env, PATH, KUBECONFIG, KUBECACHEDIR: `${STATE}/cache` },
   })
 }

@@ -1,0 +1,6 @@
+// Runs inside the cluster. It pushes the image that was built last, and installs the chart.
+import { pushWaiterImage } from './images/waiter-image.ts'
+import { installWaiter } from './installation.ts'
+
+await pushWaiterImage()
+await installWaiter()

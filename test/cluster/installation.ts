@@ -1,0 +1,76 @@
+// The one installation by Helm that the tests share.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { eventually } from '@waiter/testkit'
+import { ROOT } from '../../scripts/lib/install.mjs'
+import { readExamples } from '../support/console-examples.ts'
+import { run } from './commands.ts'
+import { apply, findWaiter, get } from './fixture.ts'
+
+const GUIDE = join(ROOT, 'docs/operations/kubernetes-install.md')
+/** The guide sets `objectNamespaces` by a flag, and a flag wins over a file. */
+const OPTIONS = "--values test/cluster/values.yaml --set 'objectNamespaces={default,team}' --timeout 280s"
+const CONTROL_PODS = 3
+const ROUTER_PODS = 2
+
+export interface Members {
+  readonly leader: string | null
+  readonly members: readonly { host: string; role: string; 'active?': boolean }[]
+  readonly routers: readonly unknown[]
+}
+
+export async function installWaiter(): Promise<void> {
+  await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } })
+  await run('bash', ['-c', `${readInstallCommand()} ${OPTIONS}`], { cwd: ROOT })
+  await untilSettled()
+}
+
+export async function upgradeWaiter(tag: string): Promise<void> {
+  const command = readInstallCommand().replace('helm install', 'helm upgrade')
+  await run('bash', ['-c', `${command} ${OPTIONS} --set image.tag=${tag}`], { cwd: ROOT })
+}
+
+function readInstallCommand(): string {
+  const example = readExamples(readFileSync(GUIDE, 'utf8')).find(({ command }) => command.startsWith('helm install'))
+  if (example === undefined) throw new Error(`${GUIDE} shows no \`helm install\`.`)
+  return example.command
+}
+
+/** Waits until all pods of Waiter are ready, no old one is left, and the leader has all of them. */
+export async function untilSettled(): Promise<Members> {
+  const { url, key } = await findWaiter()
+  const check = async (): Promise<Members> => {
+    const response = await fetch(`${url}/cluster/members`, { headers: { authorization: `Bearer ${key}` } })
+    const view = (await response.json()) as Members
+    const voters = view.members?.filter(member => member.role === 'voter' && member['active?'])
+    if (view.leader === null || voters?.length !== CONTROL_PODS || view.routers.length !== CONTROL_PODS + ROUTER_PODS)
+      throw new Error(`The members are ${JSON.stringify(view)}`)
+    const pods = await listWaiterPods()
+    if (pods.length !== CONTROL_PODS + ROUTER_PODS || !pods.every(pod => pod.isReady))
+      throw new Error(`The pods are ${JSON.stringify(pods)}`)
+    return view
+  }
+  return eventually(check, 'the installation to settle', { everyMs: 1_000, timeoutMs: 180_000 })
+}
+
+export interface Pod {
+  readonly name: string
+  readonly uid: string
+  readonly node: string
+  readonly image: string
+  /** A terminating pod is not ready. */
+  readonly isReady: boolean
+}
+
+export function listWaiterPods(component = 'control,router'): Promise<Pod[]> {
+  return listPods('--namespace=waiter', `--selector=app.kubernetes.io/component in (${component})`)
+}
+
+export async function listPods(...args: readonly string[]): Promise<Pod[]> {
+  const pods: Pod[] = []
+  for (const { metadata, spec, status } of (await get('pods', ...args)).items) {
+    const isReady = metadata.deletionTimestamp === undefined && status.containerStatuses?.[0].ready === true
+    pods.push({ name: metadata.name, uid: metadata.uid, node: spec.nodeName, image: spec.containers[0].image, isReady })
+  }
+  return pods
+}

@@ -1,0 +1,115 @@
+// `npm run test:cluster`; README.md describes it.
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Readable } from 'node:stream'
+import { parseArgs } from 'node:util'
+import { ROOT } from '../../scripts/lib/install.mjs'
+import { findTests } from '../../scripts/lib/test-plan.mjs'
+import { buildWaiterImage } from './images/waiter-image.ts'
+import { parseStack } from './layout.ts'
+import { findCgroups, readMachineState } from './machine-state.ts'
+import { enterCluster, startCluster } from './namespaces/cluster-process.ts'
+import { findObstacle } from './requirements.ts'
+
+const RUN_MS_MAX = 30 * 60_000
+const CLUSTER = `test-${process.pid}`
+/** It needs no installation, so it begins while the image is built. */
+const CONTRACT = 'test/cluster/contract.test.ts'
+/** It disturbs the nodes and the installation, so it runs last and alone. */
+const DISRUPTIONS = 'test/cluster/disruptions.test.ts'
+
+process.chdir(ROOT)
+const options = { stack: { type: 'string', default: 'ipv4' } } as const
+const { values, positionals } = parseArgs({ options, allowPositionals: true })
+const stack = parseStack(values.stack)
+const files: string[] = (positionals.length > 0 ? positionals : ['test/cluster']).flatMap(findTests)
+const counts = { passed: 0, failed: 0 }
+
+const obstacle = findObstacle()
+if (obstacle === undefined) {
+  setTimeout(giveUp, RUN_MS_MAX)
+  await testAndCompareMachine()
+} else if (process.env['TEST_ALL_PROGRAMS'] === undefined) {
+  console.log(`skipped the tests on a real cluster: ${obstacle} (see test/cluster/README.md)`)
+} else fail('the start of the cluster', obstacle)
+finish()
+
+async function testAndCompareMachine(): Promise<void> {
+  const before = readMachineState()
+  const built = step('the build of the image', buildWaiterImage)
+  const cluster = (await step('the start of the cluster', () => startCluster(CLUSTER, stack)))?.result
+  if (cluster === undefined) return void (await built)
+  const contract = runTests(files.filter(file => file === CONTRACT))
+  const install = [process.execPath, join(import.meta.dirname, 'install-main.ts')]
+  const isInstalled = (await built) && (await step('helm install', () => runInside(install)))
+  if (isInstalled) await runTests(files.filter(file => file !== CONTRACT && file !== DISRUPTIONS))
+  await contract
+  if (isInstalled) await runTests(files.filter(file => file === DISRUPTIONS))
+  await step('the machine is as it was', async () => {
+    const during = readMachineState()
+    // This only closes a pipe, as SIGKILL to this process would.
+    await cluster[Symbol.asyncDispose]()
+    const changes = [...during.union(readMachineState()).difference(before), ...findCgroups(cluster.cgroup)]
+    if (changes.length > 0) throw new Error(changes.join('\n'))
+  })
+}
+
+/** Counts as one test. Returns undefined if it fails. */
+async function step<T>(title: string, work: () => Promise<T>): Promise<{ result: T } | undefined> {
+  const startedMs = performance.now()
+  try {
+    const result = await work()
+    counts.passed += 1
+    console.log(`passed ${title} (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`)
+    return { result }
+  } catch (error) {
+    return void fail(title, (error as Error).message)
+  }
+}
+
+async function runTests(chosen: readonly string[]): Promise<void> {
+  if (chosen.length === 0) return
+  const failedBefore = counts.failed
+  await runInside([process.execPath, 'scripts/test.mjs', '--jobs=3', '--timeout=600', ...chosen]).catch(error => {
+    if (counts.failed === failedBefore) fail(chosen.join(' '), error.message)
+  })
+}
+
+/** Passes the output on, but adds its counts to those of the whole run. */
+async function runInside(command: readonly string[]): Promise<void> {
+  const child = enterCluster(CLUSTER, command, ['ignore', 'pipe', 'inherit'])
+  const ended = once(child, 'exit')
+  for await (const line of createInterface({ input: child.stdout as Readable })) {
+    const [isCount, passed = 0, failed = 0] = /^(\d+) passed, (\d+) failed$/.exec(line) ?? []
+    counts.passed += Number(passed)
+    counts.failed += Number(failed)
+    if (isCount === undefined) console.log(line)
+  }
+  const [code, signal] = await ended
+  if (code === 0) return
+  await diagnose()
+  throw new Error(`it ended with ${code ?? signal}`)
+}
+
+async function diagnose(): Promise<void> {
+  console.log('The state of the cluster after the failure:')
+  await once(enterCluster(CLUSTER, ['bash', join(import.meta.dirname, 'diagnose.sh')]), 'exit')
+}
+
+async function giveUp(): Promise<void> {
+  await diagnose().catch(() => undefined)
+  fail('the whole run', `it did not end within ${RUN_MS_MAX / 60_000} minutes`)
+  finish()
+}
+
+function fail(title: string, reason: string): void {
+  counts.failed += 1
+  console.log(`FAILED ${title}: ${reason}`)
+}
+
+function finish(): never {
+  console.log(`${process.uptime().toFixed(0)} s`)
+  console.log(`${counts.passed} passed, ${counts.failed} failed`)
+  process.exit(counts.failed === 0 ? 0 : 1)
+}

@@ -1,0 +1,8 @@
+# How the installation of `npm run test:cluster` differs from the chart's defaults.
+control:
+  # The test cluster's DNS returns an old address for at most 5 s.
+  minReadySeconds: 8
+  # In a drain, all pods must fit on one node with two cores.
+  resources: { requests: { cpu: 150m } }
+router:
+  resources: { requests: { cpu: 150m } }
