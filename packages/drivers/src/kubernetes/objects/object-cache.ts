@@ -51,7 +51,7 @@ export class ObjectCache {
     return this.#objects.keys()
   }
 
-  /** Returns true if the namespace is followed, and a list of it has succeeded. */
+  /** Returns true if the namespace is followed, and a list of it has succeeded since the definition was installed. */
   isListed(namespace: string): boolean {
     return this.#feeds.get(namespace)?.isListed === true
   }
@@ -134,7 +134,10 @@ export class ObjectCache {
       return
     }
     // A definition that is installed again has other objects, and the watch would not report the difference.
-    if (hasStatus(problem, 404) && !hasProblem) feed.watch.listAgain()
+    if (hasStatus(problem, 404) && feed.isListed) {
+      feed.isListed = false
+      feed.watch.listAgain()
+    }
     const advice = hasStatus(problem, 404) ? 'Install the CustomResourceDefinition waitertokens.' : undefined
     if (!hasProblem)
       log.warn({ err: problem, namespace, advice }, 'cannot read the objects of a namespace; their tokens stay')
