@@ -32,6 +32,9 @@ export const TOOLS = {
     marathon: ['test/platforms/marathon/real-main.ts', 'the scheduler contract and the scenario on your Marathon'],
     mesos: ['test/platforms/mesos/real-main.ts', 'the scheduler contract and the scenario on your Mesos'],
   },
+  test: {
+    cluster: ['test/cluster/test-main.ts', 'Waiter, installed by Helm on a real Kubernetes cluster'],
+  },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],
     kubernetes: ['test/platforms/kubernetes/chaos-main.ts', 'kills Waiter after each call to the Kubernetes API'],

@@ -2,14 +2,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { run } from './commands.ts'
-import { findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
+import { apply, findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
 import { listPods, listWaiterPods, type Members, untilSettled, upgradeWaiter } from './installation.ts'
 import { BACKEND, Traffic } from './traffic.ts'
 
+const COMMAND = 'exec node -e "$BACKEND"'
 const WAIT = { everyMs: 1_000, timeoutMs: 120_000 }
 
 const waiter = await findWaiter()
@@ -75,6 +77,9 @@ t.test('no request fails under POSTs of 10 s', async t => {
 
 t.test('after the restore of docs/operations/kubernetes-install.md, a cold start works', async t => {
   await createToken('idle')
+  const spec = { image: IMAGES.shell, cmd: COMMAND, env: { BACKEND } }
+  await apply({ apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata: { name: 'kept', namespace: 'team' }, spec })
+  await kubectl(['wait', '--namespace=team', '--for=condition=Ready', 'waitertoken/kept', '--timeout=120s'])
   const backup = join(folder, 'backup')
   await command('cluster', 'snapshot', backup)
   await createToken('later')
@@ -84,9 +89,12 @@ t.test('after the restore of docs/operations/kubernetes-install.md, a cold start
   await kubectl(['delete', 'pvc,pods', '--namespace=waiter', '--selector=app.kubernetes.io/component=control'])
   const isNew = ({ members }: Members) => members.every(({ host }) => !before.members.some(old => old.host === host))
   await eventually(async () => isNew(await untilSettled()) || undefined, 'a new cluster', { timeoutMs: 200_000 })
-  await command('cluster', 'restore', backup)
+  // The new cluster is not empty, because its leader writes the tokens of objects.
+  await eventually(() => command('show', 'kept.team'), "the object's token", WAIT)
+  await command('cluster', 'restore', backup, '--force')
 
   t.match(await ask('idle'), /^200 idle-/)
+  t.match(await ask('kept.team'), /^200 kept/)
   t.match(await ask('later'), /^4\d\d /, 'a token that the backup lacks is gone')
   t.strictSame(await listWaiterPods('router'), routers, 'the routers were not replaced')
 })
@@ -105,7 +113,7 @@ async function createToken(name: string, changes: object = {}): Promise<void> {
     name,
     version: '1',
     image: IMAGES.shell,
-    cmd: 'exec node -e "$BACKEND"',
+    cmd: COMMAND,
     env: { BACKEND },
     cpus: 0.1,
     mem: 128,
