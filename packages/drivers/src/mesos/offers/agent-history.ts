@@ -2,6 +2,7 @@ import { BoundedMap, type Clocks, type Millis, type ServiceId } from '@waiter/ba
 import type { FailedPlace } from '@waiter/schedulers'
 import { FailedPlaces } from '@waiter/schedulers/driver'
 import type { StoredTask } from '../state/framework-store.ts'
+import { describeAgent } from '../tasks/task-records.ts'
 
 /** An agent counts as a possible alternative for this long after its last offer. */
 const OFFERED_MS = 600_000
@@ -22,8 +23,8 @@ export class AgentHistory {
     this.#offeredAtMs.setNewest(agentId, this.#clock.nowMs())
   }
 
-  noteFailure({ serviceId, agentId, hostname }: StoredTask, reason: string): void {
-    this.#failures.note(serviceId, { id: agentId, name: `agent ${hostname}` }, reason)
+  noteFailure(task: StoredTask, reason: string): void {
+    this.#failures.note(task.serviceId, { id: task.agentId, name: describeAgent(task) }, reason)
   }
 
   noteSuccess({ serviceId, agentId }: StoredTask): void {

@@ -17,6 +17,16 @@ export function createStoredTask(
   return { ...launch, id, agentId: agent_id.value, agentUrl, hostname, host }
 }
 
+/** Names a task's agent for users. An unusual port is included, because one machine may run several agents. */
+export function describeAgent({ hostname, agentUrl }: StoredTask): string {
+  const port = portOf(agentUrl)
+  return `agent ${hostname}${port === DEFAULT_AGENT_PORT ? '' : `:${port}`}`
+}
+
+function portOf(agentUrl: string): number {
+  return Number(agentUrl.slice(agentUrl.lastIndexOf(':') + 1))
+}
+
 export function nameOf({ id, agentId }: StoredTask): TaskName {
   return { task_id: { value: id }, agent_id: { value: agentId } }
 }
@@ -40,7 +50,7 @@ export function locateAgent(
   if (agentUrl !== undefined) return fillAgentUrl(agentUrl, task.hostname)
   if (!masters.some(master => /^https:/i.test(master))) return task.agentUrl
   // Use the host name for HTTPS, because certificates are issued for names, not IP addresses.
-  return fillAgentUrl(`https://{host}${task.agentUrl.slice(task.agentUrl.lastIndexOf(':'))}`, task.hostname)
+  return fillAgentUrl(`https://{host}:${portOf(task.agentUrl)}`, task.hostname)
 }
 
 export function factsOf(task: StoredTask, addressing: AgentAddressing): InstanceFacts {

@@ -14,7 +14,7 @@ import { countActive, type Service, type ServiceTable, type Task } from '../stat
 import { describeEnd } from './describe-end.ts'
 import { describeLaunchFailure, isRefusedByAgent } from './launch-failure.ts'
 import { isKillable, phaseOf } from './task-phase.ts'
-import { type AgentAddressing, factsOf, nameOf, sandboxOf } from './task-records.ts'
+import { type AgentAddressing, describeAgent, factsOf, nameOf, sandboxOf } from './task-records.ts'
 
 /** The launch timeout in minutes. It is long enough to pull a large image. */
 export const LAUNCH_MINS_MAX = 15
@@ -211,7 +211,7 @@ export class TaskTracker {
     log[isTrouble ? 'warn' : 'info'](fields, 'Mesos did not launch a task; launching another')
     if (isTrouble) {
       this.#blameAgent(task, message)
-      service.lossTrouble = `The agent ${stored.hostname} did not launch a task. ${message}`
+      service.lossTrouble = `The ${describeAgent(stored)} did not launch a task. ${message}`
     }
     if (isRefused) this.#failLaunch(task, status, message)
     this.#forget(task)
