@@ -52,7 +52,7 @@ export { createMeasureHandler, type Measures, Siblings } from './peers/sibling-m
 export { SlotExchange } from './peers/slot-exchange.ts'
 export { type ApiServer, Pipeline } from './pipeline/pipeline.ts'
 export { ServiceFinder } from './pipeline/service-finder.ts'
-export { createApiUrlBuilder, createWaiterHostTest } from './pipeline/waiter-hosts.ts'
+export { createApiUrlBuilder, createWaiterHostTest, withServiceAddresses } from './pipeline/waiter-hosts.ts'
 export { askRouters, type GoalState, type Questions, type UsageRow } from './questions/questions.ts'
 export { instanceHeaders, outcomeHeaders } from './request/backend-debug-headers.ts'
 export { BackendFields, WITHOUT_CLIENT } from './request/backend-fields.ts'

@@ -18,6 +18,8 @@ export interface ServicesConfig extends PodFieldsConfig {
    * unless a token already has it. Other programs on the machine may be reached under the same name.
    */
   readonly machineHostname?: string | undefined
+  /** The Kubernetes Service in front of the routers, if it is configured. */
+  readonly routerService?: RouterService | undefined
   readonly defaults: DefaultedParameters
   /** True if operators have set the default of `health-check-url`, so applications are expected to serve that page. */
   readonly isHealthCheckUrlChosen?: boolean
@@ -50,6 +52,17 @@ export interface ServicesConfig extends PodFieldsConfig {
   readonly platformsWithoutSecrets?: readonly string[]
   /** The user of all requests, if this Waiter has only one. */
   readonly oneUser?: string | undefined
+}
+
+export interface RouterService {
+  /** The API answers at this short name too, unless a token already has it. */
+  readonly name: string
+  readonly namespace: string
+  /** The cluster's DNS domain, such as `cluster.local`. */
+  readonly domain: string
+  readonly port: number
+  /** The namespace of the DNS names of tokens that are not Kubernetes objects. Undefined if DNS names are off. */
+  readonly tokenNamespace?: string | undefined
 }
 
 export interface Profile {

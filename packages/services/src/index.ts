@@ -258,7 +258,7 @@ export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/t
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
 export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
-export { isOwnHostName } from './tokens/host-ownership.ts'
+export { clusterUrlOf, findClusterToken, hostsOfService, parseRouterService, serviceNameOf } from './tokens/cluster-names.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export {
   findHostToken,
@@ -266,6 +266,7 @@ export {
   hostKey,
   hostReadings,
   hostToken,
+  isOwnHostName,
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'

@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
-import { tokenUrls } from '@waiter/services'
+import { urlOfToken } from '../tokens/token-url.ts'
 import type { Overview } from '../status/overview.ts'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
@@ -24,7 +24,7 @@ export class Dashboard {
   constructor(parts: ApiParts, overview: Overview, closing: AbortSignal) {
     const members = async () => renderMembers(await clusterOf(parts).members())
     const warnings = () => [...parts.options.warnings(), ...describeOutages(parts.leader())]
-    const urlOf = (token: string, baseUrl: string) => tokenUrls(token, parts.tokens.find(token)?.record, baseUrl)[0]
+    const urlOf = (token: string, baseUrl: string) => urlOfToken(parts, token, baseUrl)
     this.#parts = parts
     this.#feed = new Feed({ overview, members, urlOf, warnings }, parts.options.log)
     this.#closing = closing

@@ -1,5 +1,5 @@
 import { WaiterError } from '@waiter/base'
-import { tokenUrls } from '@waiter/services'
+import { urlOfToken } from '../tokens/token-url.ts'
 import type { StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -149,8 +149,7 @@ function requireName(parameter: string, value: string | undefined): string {
   throw badRequest(`The query parameter ${parameter} must name a token`)
 }
 
-function withUrls(call: ApiCall, { tokens }: ApiParts, rows: readonly StatusRow[]) {
+function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
   const baseUrl = baseUrlOf(call)
-  const urlOf = (token: string): string => tokenUrls(token, tokens.find(token)?.record, baseUrl)[0]
-  return rows.map(row => ({ ...row, url: row.kind === 'token' ? urlOf(row.name) : null }))
+  return rows.map(row => ({ ...row, url: row.kind === 'token' ? urlOfToken(parts, row.name, baseUrl) : null }))
 }

@@ -22,6 +22,7 @@ import { descriptionSchema } from '../schemas/service.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
+import { clusterUrlHeader } from './token-url.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
 const tokenSchema = z.looseObject({ owner: z.string() })
@@ -91,7 +92,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const unmet = findUnmetCondition({ ifMatch }, { token: name, etag, isPresent: true })
       if (unmet !== undefined) throw tokenFailure(unmet)
       // Users see different parts of a token, so a browser must not reuse one user's response for the next.
-      const headers = { etag, vary: 'authorization, cookie' }
+      const headers = { etag, vary: 'authorization, cookie', ...clusterUrlHeader(parts, name, record) }
       const isKnown = ifNoneMatch !== undefined && isNamed(ifNoneMatch, etag)
       return isKnown ? call.body(null, 304, headers) : call.json(body, 200, headers)
     },
@@ -140,6 +141,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return call.json(withWarnings(decision.body, notices), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,
+        ...clusterUrlHeader(parts, token.value, decision.record),
       })
     },
   )

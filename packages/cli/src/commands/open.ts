@@ -22,7 +22,7 @@ export async function open(
   const [named, path] = first?.startsWith('/') && second === undefined ? [undefined, first] : [first, second]
   const token = named ?? (await readFolderToken(io))
   const { api, stored } = await findToken(context, token)
-  const [base] = tokenUrls(token, stored.body, api.cluster.url)
+  const [base] = tokenUrls(token, stored.body, api.cluster.url, stored.clusterUrl)
   const url = URL.parse(path === undefined ? base : `${base.replace(/\/$/, '')}/${path.replace(/^\//, '')}`)?.href
   if (url === undefined) throw cliError('notDone', `${token} is not a host name, so a browser cannot reach it`)
   io.out(printable(url))

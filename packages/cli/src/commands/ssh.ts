@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
+import { APP_CONTAINER } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { textOf } from '../http/waiter-api.ts'
@@ -38,6 +39,12 @@ export async function ssh(
     states: wanted,
     mode: 'any',
   })
+  const pod = textOf(instance, 'k8s/pod-name')
+  if (pod !== '') {
+    const where = `-n ${textOf(instance, 'k8s/namespace')} ${pod} -c ${APP_CONTAINER}`
+    const command = words.length === 0 ? 'sh' : `sh -c ${quote(words.join(' '))}`
+    throw cliError('notDone', `the instance is a Kubernetes pod, which has no ssh server. Run: kubectl exec -it ${where} -- ${command}`)
+  }
   const directory = textOf(instance, 'log-directory')
   if (directory === '')
     throw cliError(

@@ -77,6 +77,8 @@ export async function writeToken(
   const address = localAddress(name, api.cluster.url)
   if (missing.length > 0) context.io.err(renderMissing(name, missing))
   else if (address !== undefined) context.io.out(printable(`It answers at ${address}`))
+  if (missing.length === 0 && clusterUrl !== undefined && context.io.columns !== undefined)
+    context.io.out(printable(`Pods reach it at ${clusterUrl}`))
   return await waitIfWanted(context.io, { api, token: name, etag }, options)
 }
 

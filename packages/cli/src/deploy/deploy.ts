@@ -90,7 +90,7 @@ async function run(context: CommandContext, folder: string, options: DeployOptio
 
 async function serve(target: Target, release: string, options: DeployOptions, report: Report): Promise<number> {
   const { io, api, token, tell } = target
-  const { result, etag, body } = await writeRelease(target, release)
+  const { result, etag, body, clusterUrl } = await writeRelease(target, release)
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
   const outcome = await rollOut(io, { ...options, ...written }, tell)
@@ -99,7 +99,7 @@ async function serve(target: Target, release: string, options: DeployOptions, re
     for (const hint of listHints(target.plan, body, outcome)) io.err(hint)
     return EXIT.failed
   }
-  const [url = '', ...others] = listUrls(token, body, api.cluster.url)
+  const [url = '', ...others] = listUrls(token, body, api.cluster.url, clusterUrl)
   report['url'] = url
   if (others.length > 0) tell(`It also answers at ${others.join(', ')}`)
   if (URL.parse(url)?.hostname.includes('.') === false)

@@ -32,7 +32,7 @@ export interface MadeRelease {
   readonly built: boolean
 }
 
-export interface WrittenRelease {
+export interface WrittenRelease extends Pick<StoredToken, 'clusterUrl'> {
   readonly result: 'created' | 'updated' | 'unchanged'
   readonly etag: string
   readonly body: JsonObject
@@ -77,9 +77,9 @@ export async function writeRelease(target: Target, release: ReleaseId): Promise<
     const changes = computeChanges(withoutSystemKeys(stored?.body ?? {}), body)
     if (stored !== undefined && changes.length === 0) {
       tell('Nothing has changed.')
-      return { result: 'unchanged', etag: stored.etag, body }
+      return { result: 'unchanged', etag: stored.etag, body, clusterUrl: stored.clusterUrl }
     }
-    const { etag, warnings } = await api.writeToken(token, body, stored?.etag ?? '')
+    const { etag, warnings, clusterUrl } = await api.writeToken(token, body, stored?.etag ?? '')
     tell(`${stored === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
     // `release` changes with `version`, and `deploy-keys` with the keys that it lists, so neither is shown.
     const shown = changes.filter(({ path }) => path[0] !== 'release' && path[0] !== 'deploy-keys')
@@ -88,7 +88,7 @@ export async function writeRelease(target: Target, release: ReleaseId): Promise<
     for (const warning of warnings) tell(warning)
     if (changes.some(({ path, to }) => path[0] === 'data-directory' && to === true))
       tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
-    return { result: stored === undefined ? 'created' : 'updated', etag, body }
+    return { result: stored === undefined ? 'created' : 'updated', etag, body, clusterUrl }
   }
   return await withRetries(tell, write, error => mayPass(error) || isConflict(error))
 }

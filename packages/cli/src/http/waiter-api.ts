@@ -4,6 +4,8 @@ import type { ApiAnswer, ApiRequest, WaiterClient } from './client.ts'
 import { labelOf, readWaiterError, refusal } from './problems.ts'
 
 /** A JSON object from a response, with keys as on the wire. */
+const CLUSTER_URL = 'x-waiter-cluster-url'
+
 export type Json = Readonly<Record<string, unknown>>
 
 /** A token's current stored state. */
@@ -11,6 +13,8 @@ export interface StoredToken {
   readonly etag: string
   /** The token's body, including metadata such as `cluster`, `last-update-time` and `deleted`. */
   readonly body: Json
+  /** The URL at which pods reach the token, if it has a DNS name in a Kubernetes cluster. */
+  readonly clusterUrl?: string | undefined
 }
 
 /** Part of a file. */
@@ -74,7 +78,7 @@ export class WaiterApi {
     const request: ApiRequest = { method: 'GET', path: `/token?${query({ token, include })}` }
     const answer = await this.#client.send(request)
     if (isAbsent(answer)) return undefined
-    return { etag: answer.header('etag') ?? '', body: this.#json(request, answer) }
+    return { etag: answer.header('etag') ?? '', body: this.#json(request, answer), clusterUrl: answer.header(CLUSTER_URL) }
   }
 
   /** Sends any request and parses its JSON response. */
@@ -116,6 +120,7 @@ export class WaiterApi {
       etag: answer.header('etag') ?? '',
       result: answer.header('x-waiter-operation-result') ?? '',
       warnings: warningsOf(this.#json(request, answer)),
+      clusterUrl: answer.header(CLUSTER_URL),
     }
   }
 
@@ -340,7 +345,7 @@ export class WaiterApi {
 }
 
 /** The result of writing a token. */
-export interface WrittenToken {
+export interface WrittenToken extends Pick<StoredToken, 'clusterUrl'> {
   readonly etag: string
   readonly result: string
   readonly warnings: readonly string[]

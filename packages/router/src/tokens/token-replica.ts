@@ -1,5 +1,6 @@
 import type { Logger } from '@waiter/base'
 import {
+  findClusterToken,
   findHostToken,
   foldHost,
   type HostClaim,
@@ -8,6 +9,7 @@ import {
   hostKey,
   hostReadings,
   type OwnedName,
+  type ServicesConfig,
   STORE_PREFIXES,
   type TokenRecord,
   tokenEtag,
@@ -48,8 +50,9 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   readonly #hostNames: HostNames
   readonly #deletedNames: HostNames
   readonly #claims = new HostClaims()
+  readonly #config: Pick<ServicesConfig, 'routerService'>
 
-  constructor(store: KeyValueStore, log: Logger) {
+  constructor(store: KeyValueStore, log: Logger, config: Pick<ServicesConfig, 'routerService'> = {}) {
     const listeners = new Set<TokenListener>()
     const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
     super({
@@ -84,17 +87,21 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       },
       log,
     })
+    this.#config = config
     this.#listeners = listeners
     this.#hostNames = hostNames
     this.#deletedNames = deletedNames
   }
 
-  /** Returns the token that has a host as its own name, even if it is deleted. */
+  /** Returns the token that has a host as its own name or as its DNS name, even if it is deleted. */
   findByHost(host: string): KnownToken | undefined {
-    return findHostToken(host, {
+    const named = findHostToken(host, {
       find: name => this.find(name),
       findIgnoringCase: folded => this.find(this.#hostNames.findOnly(folded) ?? folded),
     })
+    if (named !== undefined) return named
+    const token = findClusterToken(host, name => this.find(name)?.record.owner, this.#config)
+    return token === undefined ? undefined : this.find(token)
   }
 
   /** Returns true if a live or deleted token has this host as its name, or lists it in `hosts`. */
@@ -102,15 +109,20 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.findByHost(host) !== undefined || this.#claims.isListed(host)
   }
 
-  /** Returns the routes of a host (without port), or undefined if no token's `hosts` has an effect on it. */
+  /**
+   * Returns the routes of a host (without port), or undefined if it is no DNS name of a token and no token's `hosts` has
+   * an effect on it. A DNS name counts like a token's own name, unless another token has exactly that name.
+   */
   findRoutes(host: string): readonly HostRoute[] | undefined {
-    if (!this.#claims.isListed(host)) return undefined
+    const inCluster = findClusterToken(host, token => this.#findLive(token)?.owner, this.#config)
+    if (inCluster === undefined && !this.#claims.isListed(host)) return undefined
     const find = (token: string): OwnedName | undefined => this.#findLive(token)
     const named = findHostToken(host, {
       find,
       findIgnoringCase: folded => find(this.#hostNames.findOnly(folded) ?? folded),
     })
-    return this.#claims.findRoutes(host, named)
+    if (named !== undefined || inCluster === undefined) return this.#claims.findRoutes(host, named)
+    return this.#claims.findRoutes(host, find(inCluster)) ?? [{ prefix: '', token: inCluster }]
   }
 
   /** Returns the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */

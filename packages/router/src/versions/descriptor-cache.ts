@@ -113,7 +113,7 @@ export class DescriptorCache {
       : this.#selectByRoute(head, headers ?? NO_HEADERS, routes)
   }
 
-  /** Returns the routes of the request's host, or undefined if no token's `hosts` has an effect on it. */
+  /** Returns the routes of the request's host, or undefined if only a token's own name can match it. */
   #routesOf({ authority }: RequestHead): readonly HostRoute[] | undefined {
     const cached = this.#routesByHost.get(authority)
     if (cached !== undefined) return cached

@@ -1,3 +1,4 @@
+import { parseRouterService, type ServicesConfig } from '@waiter/services'
 import type { PlatformSettings } from './scheduler-schema.ts'
 import type { Settings } from './schema.ts'
 
@@ -15,6 +16,17 @@ export function releaseUrlOf(platform: PlatformSettings): string | undefined {
 export function listPlatforms({ 'scheduler-config': config }: Settings): readonly [string, PlatformSettings][] {
   const named = Object.entries(config.platforms)
   return named.length > 0 ? named : [[config.kind, config]]
+}
+
+/** Returns the Kubernetes Service in front of the routers, if a platform names it. */
+export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
+  const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []
+  const service = parseRouterService(kubernetes?.['router-service'] ?? '')
+  return service && { ...service, tokenNamespace: kubernetes?.['dns-names'] ? kubernetes.namespace : undefined }
+}
+
+function hasRouterService({ kind, kubernetes }: PlatformSettings): boolean {
+  return kind === 'kubernetes' && kubernetes['router-service'] !== undefined
 }
 
 /** Finds errors that involve several keys, which the schema cannot detect. */
@@ -40,6 +52,14 @@ export function findPlatformProblems(settings: Settings): readonly Problem[] {
     const twin = nameByTarget.get(target)
     if (twin !== undefined) report(['platforms', name], `has the same settings as ${twin}; remove one of them`)
     nameByTarget.set(target, name)
+    if (kind !== 'kubernetes') continue
+    const section = platform === config ? ['kubernetes'] : ['platforms', name, 'kubernetes']
+    const missing = (['router-service', 'namespace'] as const).filter(key => platform.kubernetes[key] === undefined)
+    if (platform.kubernetes['dns-names'] && missing.length > 0)
+      report([...section, 'dns-names'], `needs ${missing.join(' and ')} in the same section`)
+    const [first] = platforms.find(([, one]) => hasRouterService(one)) ?? []
+    if (hasRouterService(platform) && first !== name)
+      report([...section, 'router-service'], `the platform ${first} has one already; keep it only where the routers run`)
   }
   return problems
 }

@@ -1,11 +1,12 @@
+import { isIPv6 } from 'node:net'
 import { hostname as machineHostname } from 'node:os'
 import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
-import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import { compilePattern, createServicesConfig, hostsOfService, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
 import { ownUserName } from '../own-user.ts'
-import { listPlatforms, releaseUrlOf } from './platforms.ts'
 import type { Settings } from './schema.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
@@ -77,12 +78,15 @@ function notAPattern(problem: string): string {
   return `not a supported regular expression: it ${problem}`
 }
 
-/** Returns the addresses at which others reach this host. IPv6 addresses get brackets, as in URLs and `host`. */
+/** Returns the addresses at which others reach this host. */
 function ownAddresses({ host, 'cluster-config': { advertise } }: Settings): string[] {
   const WILDCARDS = ['0.0.0.0', '::']
-  return [host, advertise]
-    .filter(one => !WILDCARDS.includes(one))
-    .map(address => (address.includes(':') ? `[${address}]` : address))
+  return [host, advertise].filter(one => !WILDCARDS.includes(one))
+}
+
+/** Spells a name or an address as URLs and the header `host` do: in lower case, and an IPv6 address in brackets. */
+function toHostOfUrl(host: string): string {
+  return (isIPv6(host) ? `[${host}]` : host).toLowerCase()
 }
 
 function findDescriptionProblems(settings: Settings): readonly ServicesProblem[] {
@@ -111,15 +115,16 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
   const properties = settings['instance-request-properties']
   // Downloads carry a signature, so no token may have the host name to which they go.
   const releaseHosts = listPlatforms(settings).flatMap(([, one]) => URL.parse(releaseUrlOf(one) ?? '')?.hostname ?? [])
-  const waiterHostnames = [...hostnames, ...LOOPBACK_NAMES, ...ownAddresses(settings), ...releaseHosts].map(name =>
-    name.toLowerCase(),
-  )
+  const routerService = routerServiceOf(settings)
+  const serviceHosts = routerService === undefined ? [] : hostsOfService(routerService, routerService.domain)
+  const waiterHostnames = [...hostnames, ...LOOPBACK_NAMES, ...ownAddresses(settings), ...releaseHosts, ...serviceHosts].map(toHostOfUrl)
   const machine = machineHostname().toLowerCase()
   return createServicesConfig({
     clusterName: settings['cluster-config'].name,
     servicePrefix: settings['cluster-config']['service-prefix'],
     waiterHostnames: [...new Set(waiterHostnames)],
     machineHostname: waiterHostnames.includes(machine) ? undefined : machine,
+    routerService,
     defaults: { ...base.defaults, ...settings['service-description-defaults'] },
     isHealthCheckUrlChosen: Object.hasOwn(settings['service-description-defaults'], 'health-check-url'),
     chosenDefaults: Object.keys(settings['service-description-defaults']),

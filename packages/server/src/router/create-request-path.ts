@@ -18,6 +18,7 @@ import {
   createApiUrlBuilder,
   createPeerTest,
   createWaiterHostTest,
+  withServiceAddresses,
   DescriptorCache,
   ForeignPages,
   ForwardedFields,
@@ -105,14 +106,15 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
 function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState, 'table' | 'tokens'>): Gates {
   const { services, entitlements, renderHeader, log } = options
   const isToken = (host: string): boolean => tokens.findByHost(host) !== undefined
-  const isWaiterHost = createWaiterHostTest(services, isToken)
+  const isOwnName = createWaiterHostTest(services, isToken)
+  const isWaiterHost = withServiceAddresses(isOwnName, services)
   const clientFacts = createClientFacts(options.trustedProxies, options.httpsPort)
   const authentication = createAuthentication(options.authentication, {
     renderHeader,
     entitlements,
     clientFacts,
     isWaiterHost,
-    isServedHost: host => isWaiterHost(host) || tokens.isTokenHost(host),
+    isServedHost: host => isOwnName(host) || tokens.isTokenHost(host),
     log,
   })
   const foreignPages: ForeignPages = new ForeignPages({

@@ -218,8 +218,8 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   }
 }
 
-function createTokenReplica({ store, log }: RouterOptions): TokenReplica {
-  const tokens = new TokenReplica(store, log)
+function createTokenReplica({ store, log, services }: RouterOptions): TokenReplica {
+  const tokens = new TokenReplica(store, log, services)
   void tokens.ready.then(() => logNameCollisions(tokens, log))
   return tokens
 }

@@ -1,9 +1,10 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
+import { clusterHostsOf, findClusterToken } from './cluster-names.ts'
 import type { HostClaim } from './host-claims.ts'
 import { formatHostEntry, type HostEntry, hostEntriesOf, isWildcard } from './host-entry.ts'
-import { foldHost } from './host-token.ts'
+import { foldHost, isOwnHostName } from './host-token.ts'
 import type { OwnedName } from './name-conflict.ts'
 import type { TokenError, TokenRecord } from './token.ts'
 import { tokenError } from './token-name.ts'
@@ -38,10 +39,10 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
   const held = isSameOwner ? hostEntriesOf(live) : []
   const added = hostEntriesOf(edited).filter(entry => !held.some(other => isSameEntry(entry, other)))
   // Writes in admin mode copy existing tokens, so their names are exempt. Such a name then wins over `hosts`.
-  const nameRefusal = isSameOwner || input.isAdminMode ? undefined : refuseTokenName(input)
+  const nameRefusal = isSameOwner || input.isAdminMode ? undefined : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input))
   if (nameRefusal !== undefined) return err(nameRefusal)
   for (const entry of added) {
-    const refusal = refuseReserved(entry, input) ?? refuseWildcard(entry, held, input) ?? refuseOverlap(entry, input)
+    const refusal = refuseReserved(entry, input) ?? refuseWildcard(entry, held, input) ?? refuseOverlap(entry, input) ?? refuseForeignDnsName(entry.name, input)
     if (refusal !== undefined) return err(refusal)
   }
   return ok(added.flatMap(entry => warnIfHidden(entry, input)))
@@ -78,10 +79,30 @@ function refuseReserved({ name }: HostEntry, { token, config }: HostOwnershipInp
   return tokenError(403, `hosts cannot have ${name}: it is one of Waiter's own host names.`, { token, host: name })
 }
 
-/** Returns true for the names under which Waiter serves its API. No entry of `hosts` applies to them. */
-export function isOwnHostName(host: string, { waiterHostnames, machineHostname }: ServicesConfig): boolean {
-  const name = foldHost(host)
-  return waiterHostnames.includes(name) || name === machineHostname
+/** Refuses a token whose DNS name in the Kubernetes cluster is a host name of another owner. */
+function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
+  const { token, owner, config, findNamed, findOverlaps } = input
+  for (const host of clusterHostsOf(token, owner, config)) {
+    const holders = [...findNamed(host), ...findOverlaps(host).filter(({ name }) => !isWildcard(name))]
+    const other = holders.find(one => !mayShare(one, input))
+    if (other === undefined) continue
+    const reason = `its DNS name ${host} belongs to the token ${other.token} of another owner`
+    return tokenError(403, `The name ${token} is taken: ${reason}. Choose another name.`, { token, 'taken-by': other.token })
+  }
+  return undefined
+}
+
+/** Refuses a token name or an entry of `hosts` that is the DNS name of another owner's token. */
+function refuseForeignDnsName(host: string, input: HostOwnershipInput): TokenError | undefined {
+  const find = (token: string): OwnedName | undefined => input.findNamed(token).find(one => one.token === token)
+  const holder = findClusterToken(host, token => find(token)?.owner, input.config)
+  const other = holder === undefined ? undefined : find(holder)
+  if (other === undefined || mayShare(other, input)) return undefined
+  return tokenError(403, `The name ${host} is taken: it is the DNS name of the token ${holder} of another owner.`, {
+    token: input.token,
+    host,
+    'taken-by': holder,
+  })
 }
 
 /** Refuses a wildcard unless an administrator writes it, or has granted it by writing it into this token before. */

@@ -1,5 +1,5 @@
 import type { ServicesConfig } from '../config.ts'
-import { foldHost } from './host-token.ts'
+import { foldHost, isOwnHostName } from './host-token.ts'
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 
@@ -20,8 +20,7 @@ export function findNameConflict(
   sameHost: readonly OwnedName[],
   config: ServicesConfig,
 ): TokenError | undefined {
-  const host = foldHost(token)
-  if (config.waiterHostnames.includes(host) || host === config.machineHostname)
+  if (isOwnHostName(token, config))
     return tokenError(403, 'Token name is reserved', { token })
   const other = sameHost.find(one => one.owner !== owner)?.token
   if (other === undefined) return undefined

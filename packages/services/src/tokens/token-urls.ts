@@ -4,9 +4,11 @@ import { localAddress } from './host-token.ts'
 /**
  * Lists a token's URLs for a client that reaches a router at `routerUrl`. The list is never empty, and its first URL is
  * the one to print or open: `NAME.localhost` if the router is on this machine, because that needs no DNS record, and
- * otherwise the first entry of `hosts`. Wildcards are left out, because they are not addresses.
+ * otherwise the first entry of `hosts`, or the DNS name in the Kubernetes cluster. Wildcards are left out, because they
+ * are not addresses.
  *
  * @param record the token as it is stored, or as the API returns it
+ * @param clusterUrl see `clusterUrlOf`
  * @example tokenUrls('shop', { hosts: ['example.com/api'] }, 'https://waiter.example.com')
  * // ['https://example.com/api', 'https://shop/']
  */
@@ -14,10 +16,12 @@ export function tokenUrls(
   token: string,
   record: { readonly hosts?: unknown } | undefined,
   routerUrl: string,
+  clusterUrl?: string,
 ): readonly [string, ...string[]] {
   const [, scheme = 'http', port = ''] = /^(https?):\/\/[^/]*?(:\d+)?(?:\/|$)/.exec(routerUrl) ?? []
   const urlOf = (name: string, prefix = ''): string => `${scheme}://${name}${port}${prefix || '/'}`
   const listed = hostEntriesOf(record).flatMap(({ name, prefix }) => (isWildcard(name) ? [] : [urlOf(name, prefix)]))
+  if (clusterUrl !== undefined) listed.push(clusterUrl)
   const local = localAddress(token, routerUrl)
   const urls = local === undefined ? [...listed, urlOf(token)] : [local, ...listed]
   return [...new Set(urls)] as [string, ...string[]]
