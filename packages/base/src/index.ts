@@ -3,6 +3,7 @@
  * cookie name tests, the logger interface and the simulators' event queue. The code is pure: it uses no Node API, clock
  * or randomness of its own.
  */
+export { IPV4_MAPPED_PREFIX, withBrackets, withoutBrackets, withoutIpv4Mapping } from './addresses.ts'
 export { AssertionFailed, assert, assertNever } from './assert.ts'
 export { Backoff, type BackoffLimits, computeRetryMs } from './backoff.ts'
 export { type CancelTimer, type Clock, type Clocks, momentOf, SetClock, wallTimeOf } from './clocks.ts'

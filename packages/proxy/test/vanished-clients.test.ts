@@ -25,6 +25,7 @@ async function watch(samples: readonly Sample[], requestOf: (first: object) => o
     },
     socket: {
       remoteAddress: '192.0.2.1',
+      isIpv6Socket: false,
       readInode: () => INODE,
       cutVanished: () => {
         cutAt = check

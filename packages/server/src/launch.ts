@@ -11,6 +11,7 @@ import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory
 import { finishStart } from './launcher/finish-start.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { overridesOf, parseOptions, renderUsage } from './launcher/options.ts'
+import { withUsableAddresses } from './listening.ts'
 import { createLogger, type LogTarget } from './logging.ts'
 import { releaseMemoryWhenIdle } from './process/release-memory.ts'
 import type { SupervisorLink } from './reload/supervisor-link.ts'
@@ -53,7 +54,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     process.stdout.write(renderUsage(command))
     return
   }
-  const settings = loadSettings(options.configFile, process.env, overridesOf(options))
+  const settings = await withUsableAddresses(loadSettings(options.configFile, process.env, overridesOf(options)))
   if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
   if (options.roles !== 'router') requireMachine()

@@ -1,8 +1,11 @@
 import { createServer } from 'node:net'
-import { WaiterError } from '@waiter/base'
+import { WaiterError, withBrackets, withoutBrackets } from '@waiter/base'
+import type { Settings } from './config/schema.ts'
 import type { Bind } from './process/messages.ts'
 
 const PRIVILEGED_PORTS_END = 1_024
+/** The errors with which a kernel without IPv6 refuses to listen on `::`. */
+const NO_IPV6: ReadonlySet<string> = new Set(['EAFNOSUPPORT', 'EPROTONOSUPPORT', 'EADDRNOTAVAIL'])
 
 /** The setting that chooses the port for HTTPS. */
 export const SECURE_PORT_OPTION = 'server-options.ssl-port'
@@ -33,7 +36,7 @@ function explain({ host, port }: Bind, code: string, option: string): string {
       `only root may listen on port ${port}: choose another with ${option}, or let this user do it ` +
       '(systemd: AmbientCapabilities=CAP_NET_BIND_SERVICE)'
     )
-  return `cannot listen on ${host}:${port} (${code}): check host and port in the configuration`
+  return `cannot listen on ${withBrackets(host)}:${port} (${code}): check host and port in the configuration`
 }
 
 /**
@@ -44,16 +47,39 @@ function explain({ host, port }: Bind, code: string, option: string): string {
  */
 export async function requireFreePort(bind: Bind, option?: string): Promise<void> {
   if (bind.port === 0) return
-  await listenOrExplain(
-    async () => {
-      const server = createServer()
-      const { promise, resolve, reject } = Promise.withResolvers<void>()
-      server.once('error', reject)
-      server.listen({ host: bind.host, port: bind.port, exclusive: true }, resolve)
-      await promise
-      await new Promise<void>(closed => server.close(() => closed()))
+  await listenOrExplain(() => listenOnce(bind), bind, option)
+}
+
+/**
+ * Returns the settings with addresses that sockets accept. IPv6 addresses lose their brackets. `::` means all addresses of
+ * both families, so it becomes `0.0.0.0` if the kernel has no IPv6.
+ */
+export async function withUsableAddresses(settings: Settings, listen: typeof listenOnce = listenOnce): Promise<Settings> {
+  const toListen = async (text: string): Promise<string> => {
+    const host = withoutBrackets(text)
+    if (host !== '::') return host
+    return await listen({ host, port: 0 }).then(
+      () => host,
+      ({ code = '' }: NodeJS.ErrnoException) => (NO_IPV6.has(code) ? '0.0.0.0' : host),
+    )
+  }
+  const cluster = settings['cluster-config']
+  return {
+    ...settings,
+    host: await toListen(settings.host),
+    'cluster-config': {
+      ...cluster,
+      advertise: withoutBrackets(cluster.advertise),
+      ...(cluster.host !== undefined && { host: await toListen(cluster.host) }),
     },
-    bind,
-    option,
-  )
+  }
+}
+
+async function listenOnce({ host, port }: Bind): Promise<void> {
+  const server = createServer()
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  server.once('error', reject)
+  server.listen({ host, port, exclusive: true }, resolve)
+  await promise
+  await new Promise<void>(closed => server.close(() => closed()))
 }

@@ -60,7 +60,7 @@ export async function writeToken(
       : mergeDeep({ ...kept, ...wanted.file }, wanted.flags)
   if (options.output !== undefined) return await writeOutput(context, options.output, name, body)
   const mode = options.admin === true ? 'admin' : undefined
-  const { result, warnings, etag } = await api
+  const { result, warnings, etag, clusterUrl } = await api
     .writeToken(name, body, stored?.etag ?? '', mode)
     .catch((error: unknown) => {
       throw withSuggestions(error, body)

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
+import { lookup } from 'node:dns'
 import { once } from 'node:events'
-import { createPrng, type Logger, WaiterError } from '@waiter/base'
+import { createPrng, IPV4_MAPPED_PREFIX, type Logger, WaiterError, withoutIpv4Mapping } from '@waiter/base'
 import {
   type Address,
   type Effect,
@@ -268,8 +269,9 @@ export class GossipNode implements AsyncDisposable {
     }
     try {
       const packet = parsePacket(opened.body)
+      const sender = formatAddress(withoutIpv4Mapping(from.address), from.port)
       this.#received++
-      this.#input((gossip, nowMs) => gossip.receivePacket(packet, formatAddress(from.address, from.port), nowMs))
+      this.#input((gossip, nowMs) => gossip.receivePacket(packet, sender, nowMs))
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error
       this.#refused.malformed++
@@ -365,10 +367,21 @@ export class GossipNode implements AsyncDisposable {
 /** Ignores a send error, because the probes detect unreachable members anyway. */
 function ignoreFailure(): void {}
 
+/** A socket on `::` serves both families, but sends to an IPv4 address only if that is written as an IPv6 address. */
+function createUdpSocket(host: string): Socket {
+  if (!host.includes(':')) return createSocket('udp4')
+  if (host !== '::') return createSocket('udp6')
+  return createSocket({
+    type: 'udp6',
+    lookup: (name, _family, done) =>
+      lookup(name, (error, address, family) => done(error, family === 4 ? IPV4_MAPPED_PREFIX + address : address, 6)),
+  })
+}
+
 async function bindBoth(bind: GossipNodeOptions['bind'], server: StreamServer): Promise<Socket> {
   let failure: unknown
   for (let tries = 0; tries < (bind.port === 0 ? PORT_TRIES : 1); tries++) {
-    const udp = createSocket(bind.host.includes(':') ? 'udp6' : 'udp4')
+    const udp = createUdpSocket(bind.host)
     try {
       udp.bind({ address: bind.host, port: bind.port })
       await once(udp, 'listening')

@@ -14,7 +14,7 @@ const ATTEMPTS_MIN = 3
 /** The members of a client connection that `VanishedClients` uses to detect a client that has lost its network. */
 export interface WatchedClient {
   readonly oldestRequest: object | null
-  readonly socket: Pick<ClientSocket, 'remoteAddress' | 'readInode' | 'cutVanished'>
+  readonly socket: Pick<ClientSocket, 'remoteAddress' | 'isIpv6Socket' | 'readInode' | 'cutVanished'>
 }
 
 interface Suspect extends Unacknowledged {
@@ -69,7 +69,7 @@ export class VanishedClients {
     this.#isReading = true
     try {
       for (const name of ['tcp', 'tcp6'] as const) {
-        const clients = lasting.filter(({ socket }) => socket.remoteAddress.includes(':') === (name === 'tcp6'))
+        const clients = lasting.filter(({ socket }) => socket.isIpv6Socket === (name === 'tcp6'))
         if (clients.length > 0) this.#judge(clients, await this.#readTable(name), before)
       }
     } catch (error) {

@@ -1,6 +1,7 @@
 import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { withoutIpv4Mapping } from '@waiter/base'
 import { TextWriter } from './text-writer.ts'
 
 /** The errors with which the kernel gives up on a peer that does not answer. */
@@ -20,7 +21,9 @@ export interface SocketListener {
  * Wraps a client's socket. Each write is one system call, and reads allocate nothing if `supportsStaticReads` is true.
  */
 export class ClientSocket {
+  /** An IPv4 client has its IPv4 address here, also on a socket that serves both families. */
   readonly remoteAddress: string
+  readonly isIpv6Socket: boolean
   readonly localPort: number
   /** Whether the socket uses TLS. */
   readonly isSecure: boolean
@@ -44,7 +47,9 @@ export class ClientSocket {
         : withStaticReads(accepted, readBuffer, { onBytes: (bytes, length) => this.#listener.onBytes(bytes, length) })
     this.#socket = socket
     this.#writer = new TextWriter(socket, readBuffer !== null, () => this.#listener.onDrain())
-    this.remoteAddress = socket.remoteAddress ?? ''
+    const address = socket.remoteAddress ?? ''
+    this.remoteAddress = withoutIpv4Mapping(address)
+    this.isIpv6Socket = address.includes(':')
     this.localPort = socket.localPort ?? 0
     this.isSecure = socket instanceof TLSSocket
     socket.on('end', () => this.#listener.onEndOfInput())

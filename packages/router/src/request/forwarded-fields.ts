@@ -68,10 +68,8 @@ export class ForwardedFields {
   }
 
   #render(exchange: Exchange): string {
-    const { head, remoteAddress, isSecure } = exchange
-    // A dual-stack socket reports IPv4 clients as IPv4-mapped IPv6 addresses.
-    const peer = remoteAddress.startsWith('::ffff:') ? remoteAddress.slice(7) : remoteAddress
-    const given = exchange.hasWithheldFields ? this.#givenBy(exchange, peer) : undefined
+    const { head, remoteAddress: peer, isSecure } = exchange
+    const given = exchange.hasWithheldFields ? this.#givenBy(exchange) : undefined
     const chain = given?.get('x-forwarded-for')
     let lines = `x-forwarded-for: ${chain === undefined ? peer : `${chain}, ${peer}`}\r\n`
     if (!given?.has('x-forwarded-proto'))
@@ -83,13 +81,13 @@ export class ForwardedFields {
   }
 
   /** Returns the forwarding headers that the peer sent, if the peer is trusted. */
-  #givenBy({ head, remoteAddress }: Exchange, peer: string): ReadonlyMap<string, string> | undefined {
+  #givenBy({ head, remoteAddress: peer }: Exchange): ReadonlyMap<string, string> | undefined {
     const given = new Map<string, string>()
     for (const name of FORWARDED_FIELDS) {
       const value = head.get(name)
       if (value !== undefined && value !== '') given.set(name, value)
     }
-    if (given.size === 0 || this.#isTrusted(remoteAddress)) return given
+    if (given.size === 0 || this.#isTrusted(peer)) return given
     if (this.#loggedPeers.size < LOGGED_PEERS_MAX && !this.#loggedPeers.has(peer)) {
       this.#loggedPeers.add(peer)
       this.#log.warn(
