@@ -3,6 +3,7 @@ import type { RequestOptions } from 'node:https'
 import { dirname } from 'node:path'
 import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
 import { decodeText, WaiterError } from '@waiter/base'
+import { findProxy, isLoopbackUrl } from '@waiter/base/proxy'
 import { schedulerClock } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 
@@ -10,6 +11,8 @@ import { waitAtMost } from '@waiter/schedulers/driver'
 const CREDENTIALS_MS_MAX = 10_000
 /** The timeout for a credential plugin. A plugin that waits for a login would otherwise block every call. */
 const PLUGIN_MS_MAX = 20_000
+/** How long a proxy may take to open a tunnel. Aborting a request does not end that wait. */
+const TUNNEL_MS_MAX = 20_000
 /** The size of the connection pool for API calls. Each watch has a separate connection. */
 const CALLS_AT_ONCE_MAX = 32
 
@@ -35,7 +38,10 @@ export interface Connection {
  *
  * @throws WaiterError `WTR_CONFIG` when there is none, or it cannot be used
  */
-export async function openConnection(settings: ConnectionSettings): Promise<Connection> {
+export async function openConnection(
+  settings: ConnectionSettings,
+  environment: NodeJS.ProcessEnv = process.env,
+): Promise<Connection> {
   const config = new KubeConfig()
   // Override `loadFromFile` instead of calling `loadFile` directly, so that `loadFromDefault` uses our loader too.
   config.loadFromFile = file => loadFile(config, file)
@@ -55,8 +61,20 @@ export async function openConnection(settings: ConnectionSettings): Promise<Conn
     )
   }
   const namespace = config.getContextObject(config.getCurrentContext())?.namespace ?? 'default'
-  const isProxied = cluster.proxyUrl !== undefined
-  return { url: new URL(cluster.server), namespace, ...createTransport(config, cluster.server, isProxied) }
+  const url = new URL(cluster.server)
+  const proxy = cluster.proxyUrl === undefined ? chooseApiProxy(url, environment) : 'kubeconfig'
+  return { url, namespace, ...createTransport(config, url, proxy) }
+}
+
+/**
+ * Chooses the proxy for the API server from the variables that `kubectl` reads. In a pod there is none: variables there
+ * are meant for the internet, and their `NO_PROXY` often lacks the API server.
+ */
+export function chooseApiProxy(server: URL, environment: NodeJS.ProcessEnv): URL | undefined {
+  if (environment['KUBERNETES_SERVICE_HOST'] || isLoopbackUrl(server)) return undefined
+  const read = (name: string): string => environment[name] || environment[name.toLowerCase()] || ''
+  const proxy = read(server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY')
+  return findProxy(server, { proxy, noProxy: read('NO_PROXY') })
 }
 
 /** Loads a kubeconfig with encoding detection. The client library would decode every file as UTF-8. */
@@ -79,15 +97,18 @@ function isFallback(config: KubeConfig): boolean {
 
 function createTransport(
   config: KubeConfig,
-  server: string,
-  isProxied: boolean,
+  server: URL,
+  proxy: URL | 'kubeconfig' | undefined,
 ): Omit<Connection, 'url' | 'namespace'> {
-  const { Agent } = server.startsWith('https:')
-    ? process.getBuiltinModule('node:https')
-    : process.getBuiltinModule('node:http')
+  const { Agent } =
+    server.protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+  const via =
+    proxy instanceof URL
+      ? { proxyEnv: { HTTP_PROXY: proxy.href, HTTPS_PROXY: proxy.href }, timeout: TUNNEL_MS_MAX }
+      : {}
   const agents = {
-    call: new Agent({ keepAlive: true, maxSockets: CALLS_AT_ONCE_MAX }),
-    stream: new Agent({ keepAlive: false }),
+    call: new Agent({ ...via, keepAlive: true, maxSockets: CALLS_AT_ONCE_MAX }),
+    stream: new Agent({ ...via, keepAlive: false }),
   }
   let known: Promise<RequestOptions> | undefined
   let knownAtMs = 0
@@ -106,7 +127,7 @@ function createTransport(
     try {
       const options = await known
       // Use our own agent. The library's agents have no keep-alive, so every call would need a TLS handshake.
-      return isProxied ? options : { ...options, agent: agents[kind] }
+      return proxy === 'kubeconfig' ? options : { ...options, agent: agents[kind] }
     } catch (cause) {
       known = undefined
       throw cause
