@@ -3,7 +3,9 @@ export const IPV4_MAPPED_PREFIX = '::ffff:'
 
 /** Returns `10.0.0.1` for `::ffff:10.0.0.1`, and any other address unchanged. */
 export function withoutIpv4Mapping(address: string): string {
-  return address.startsWith(IPV4_MAPPED_PREFIX) && address.includes('.') ? address.slice(IPV4_MAPPED_PREFIX.length) : address
+  return address.startsWith(IPV4_MAPPED_PREFIX) && address.includes('.')
+    ? address.slice(IPV4_MAPPED_PREFIX.length)
+    : address
 }
 
 /** Writes a host as URLs do, so that a port can follow: an IPv6 address gets brackets. */

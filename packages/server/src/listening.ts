@@ -54,7 +54,10 @@ export async function requireFreePort(bind: Bind, option?: string): Promise<void
  * Returns the settings with addresses that sockets accept. IPv6 addresses lose their brackets. `::` means all addresses of
  * both families, so it becomes `0.0.0.0` if the kernel has no IPv6.
  */
-export async function withUsableAddresses(settings: Settings, listen: typeof listenOnce = listenOnce): Promise<Settings> {
+export async function withUsableAddresses(
+  settings: Settings,
+  listen: typeof listenOnce = listenOnce,
+): Promise<Settings> {
   const toListen = async (text: string): Promise<string> => {
     const host = withoutBrackets(text)
     if (host !== '::') return host

@@ -1,10 +1,10 @@
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
-import { urlOfToken } from '../tokens/token-url.ts'
-import type { Overview } from '../status/overview.ts'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'
+import type { Overview } from '../status/overview.ts'
+import { urlOfToken } from '../tokens/token-url.ts'
 
 const STREAM_HEADERS = [
   ['content-type', 'text/event-stream'],

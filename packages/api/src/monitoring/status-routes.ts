@@ -1,5 +1,4 @@
 import { WaiterError } from '@waiter/base'
-import { urlOfToken } from '../tokens/token-url.ts'
 import type { StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -12,6 +11,7 @@ import {
   restartSchema,
   writtenSchema,
 } from '../schemas/status.ts'
+import { urlOfToken } from '../tokens/token-url.ts'
 
 /**
  * Registers the endpoints that report and explain the state of services and deployments. Their code is loaded on first

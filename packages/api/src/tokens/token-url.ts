@@ -8,7 +8,11 @@ export function urlOfToken({ tokens, options }: ApiParts, token: string, baseUrl
 }
 
 /** Returns the response header that names a token's URL in the Kubernetes cluster, if the token has one. */
-export function clusterUrlHeader({ options }: ApiParts, token: string, record: TokenRecord | undefined): Record<string, string> {
+export function clusterUrlHeader(
+  { options }: ApiParts,
+  token: string,
+  record: TokenRecord | undefined,
+): Record<string, string> {
   const url = record === undefined || record.deleted ? undefined : clusterUrlOf(token, record.owner, options.services)
   return url === undefined ? {} : { 'x-waiter-cluster-url': url }
 }

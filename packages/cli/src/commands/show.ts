@@ -64,7 +64,9 @@ const INTERNAL = ['deleted', 'root']
 function renderToken({ api, value: { stored, services = [] } }: ClusterAnswer<Found>, token: string, io: Io): string {
   const { body, etag } = stored
   const isTerminal = io.columns !== undefined
-  const urls = isTerminal ? tokenUrls(token, body, api.cluster.url, stored.clusterUrl).map((url): [string, string] => ['url', url]) : []
+  const urls = isTerminal
+    ? tokenUrls(token, body, api.cluster.url, stored.clusterUrl).map((url): [string, string] => ['url', url])
+    : []
   const fields = Object.entries(body)
     .filter(([key]) => !APART.includes(key) && !(isTerminal && INTERNAL.includes(key)))
     .map(([key, value]): [string, string] => [key, renderValue(value)])

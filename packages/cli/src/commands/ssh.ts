@@ -43,7 +43,10 @@ export async function ssh(
   if (pod !== '') {
     const where = `-n ${textOf(instance, 'k8s/namespace')} ${pod} -c ${APP_CONTAINER}`
     const command = words.length === 0 ? 'sh' : `sh -c ${quote(words.join(' '))}`
-    throw cliError('notDone', `the instance is a Kubernetes pod, which has no ssh server. Run: kubectl exec -it ${where} -- ${command}`)
+    throw cliError(
+      'notDone',
+      `the instance is a Kubernetes pod, which has no ssh server. Run: kubectl exec -it ${where} -- ${command}`,
+    )
   }
   const directory = textOf(instance, 'log-directory')
   if (directory === '')

@@ -69,7 +69,9 @@ function commandOf({ start }: Pick<Plan, 'start'>): string {
 /** Lists the URLs of a token, with the one that is most likely to work from this machine first. */
 export function listUrls(token: string, body: JsonObject, routerUrl: string, clusterUrl?: string): readonly string[] {
   // Leave out a further URL whose host has no dot, such as the token's own name. Few resolvers know such a name.
-  return tokenUrls(token, body, routerUrl, clusterUrl).filter((url, index) => index === 0 || /^\w+:\/\/[^/]*\./.test(url))
+  return tokenUrls(token, body, routerUrl, clusterUrl).filter(
+    (url, index) => index === 0 || /^\w+:\/\/[^/]*\./.test(url),
+  )
 }
 
 function overlay(base: JsonObject, top: JsonObject): JsonObject {

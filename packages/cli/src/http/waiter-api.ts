@@ -78,7 +78,11 @@ export class WaiterApi {
     const request: ApiRequest = { method: 'GET', path: `/token?${query({ token, include })}` }
     const answer = await this.#client.send(request)
     if (isAbsent(answer)) return undefined
-    return { etag: answer.header('etag') ?? '', body: this.#json(request, answer), clusterUrl: answer.header(CLUSTER_URL) }
+    return {
+      etag: answer.header('etag') ?? '',
+      body: this.#json(request, answer),
+      clusterUrl: answer.header(CLUSTER_URL),
+    }
   }
 
   /** Sends any request and parses its JSON response. */

@@ -15,7 +15,7 @@ import type { PlatformOutage } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { ApiClient } from './api/api-client.ts'
 import { ApiError } from './api/api-error.ts'
-import { listPodLogs, type PodRun, readPodLog } from './pod-logs.ts'
+import type { PodLogs } from './output/pod-logs.ts'
 import type { ClusterWatch } from './state/cluster-watch.ts'
 import { type KubeService, ownPods } from './state/kube-service.ts'
 import { BACKGROUND_DELAY_MS } from './times.ts'
@@ -33,6 +33,7 @@ export interface KubernetesParts extends RemovalsOptions {
   readonly api: ApiClient
   readonly watch: ClusterWatch
   readonly limit: PodLimit
+  readonly logs: PodLogs
   readonly clock: Clock
   readonly signal: AbortSignal
 }
@@ -122,11 +123,11 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
-    return await listPodLogs(this.#parts.api, this.#requireRun(instance), path)
+    return await this.#parts.logs.list(instance, path)
   }
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
-    return await readPodLog(this.#parts.api, this.#requireRun(instance), path, range)
+    return await this.#parts.logs.read(instance, path, range)
   }
 
   /** Serializes the operations on one service. */
@@ -143,12 +144,5 @@ export class KubernetesScheduler implements Scheduler {
     const { inventory } = this.#parts
     if (await inventory.until(() => inventory.isListed, LISTING_MS_MAX)) return
     throw new ApiError(this.outage()?.reason ?? 'Kubernetes has not listed its pods yet.', { httpStatus: 0 })
-  }
-
-  #requireRun({ serviceId, instanceId }: InstanceRef): PodRun {
-    const service = this.#parts.cache.services.get(serviceId)
-    const entry = service && ownPods(service).find(({ facts }) => facts.runs.some(run => run.instanceId === instanceId))
-    if (entry !== undefined) return { pod: entry.facts, instanceId }
-    throw schedulerError('WTR_NO_SUCH_INSTANCE', `Kubernetes has no log of instance ${instanceId} any more.`)
   }
 }

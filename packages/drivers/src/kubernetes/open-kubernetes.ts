@@ -5,9 +5,12 @@ import { Inventory, KeyedLock, type RemoteInstance } from '@waiter/schedulers/dr
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
+import { keepDnsNames, type WatchTokenOwners } from './dns/keep-dns-names.ts'
 import { KubernetesScheduler } from './kubernetes-scheduler.ts'
 import { keepObjects, readOwnNamespace } from './objects/keep-objects.ts'
 import type { ObjectTokens } from './objects/object-tokens.ts'
+import { LastOutput } from './output/last-output.ts'
+import { PodLogs } from './output/pod-logs.ts'
 import type { AccessPolicy, AccessRule } from './spec/access.ts'
 import { type AccessSource, CurrentPolicy } from './spec/current-policy.ts'
 import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
@@ -47,6 +50,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   passwordFor(id: ServiceId): string
   /** If absent, pods get no secrets. */
   readonly readSecrets?: ReadSecrets
+  /** If absent, tokens get no DNS names in this cluster. */
+  readonly watchTokenOwners?: WatchTokenOwners | undefined
   readonly clock?: Clock
   readonly times?: Partial<Times>
 }
@@ -86,11 +91,13 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     if (service !== undefined) cache.report(service)
     wakeUpkeep()
   }
+  const lastOutput = new LastOutput(common)
   const cache: ClusterCache = new ClusterCache({
     ...common,
     inventory,
     capacityWaitMs,
     hooks: { onHealthy: wakeUpkeep, onGivenUp },
+    onPod: pod => lastOutput.notePod(pod),
     onReport: service => limit.review(service),
   })
   const watch = new ClusterWatch({
@@ -114,5 +121,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   watch.start()
   void upkeep.run()
   if (options.openObjectTokens) keepObjects({ ...options, ...common, platform }, options.openObjectTokens)
-  return new KubernetesScheduler({ ...parts, limit })
+  const { watchTokenOwners } = options
+  if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
+  return new KubernetesScheduler({ ...parts, logs: new PodLogs({ api, cache, lastOutput }), limit })
 }

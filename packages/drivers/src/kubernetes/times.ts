@@ -29,6 +29,8 @@ export interface Times {
   readonly objectGraceMs: number
   /** The interval between attempts for an object that is not ready. */
   readonly objectRetryMs: number
+  /** The pause after a failed write of the Service that is a token's DNS name. */
+  readonly nameRetryMs: number
 }
 
 export const TIMES: Times = {
@@ -41,6 +43,7 @@ export const TIMES: Times = {
   eventsMs: 3_000,
   objectGraceMs: 2_000,
   objectRetryMs: 10_000,
+  nameRetryMs: 10_000,
 }
 
 /** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */

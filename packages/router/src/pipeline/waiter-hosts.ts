@@ -11,12 +11,17 @@ const LOWER_A = 0x61
  * Waiter began to serve its API there.
  */
 export function createWaiterHostTest(
-  { waiterHostnames, machineHostname, routerService }: Pick<ServicesConfig, 'waiterHostnames' | 'machineHostname' | 'routerService'>,
+  {
+    waiterHostnames,
+    machineHostname,
+    routerService,
+  }: Pick<ServicesConfig, 'waiterHostnames' | 'machineHostname' | 'routerService'>,
   isToken: (host: string) => boolean,
 ): (host: string) => boolean {
   const hostnames = new Set(waiterHostnames)
   const shortName = routerService?.name
-  const isOwn = (host: string): boolean => hostnames.has(host) || ((host === machineHostname || host === shortName) && !isToken(host))
+  const isOwn = (host: string): boolean =>
+    hostnames.has(host) || ((host === machineHostname || host === shortName) && !isToken(host))
   // A trailing dot names the same host.
   return host => isOwn(host) || (host.endsWith('.') && isOwn(host.slice(0, -1)))
 }

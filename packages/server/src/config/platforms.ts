@@ -59,7 +59,10 @@ export function findPlatformProblems(settings: Settings): readonly Problem[] {
       report([...section, 'dns-names'], `needs ${missing.join(' and ')} in the same section`)
     const [first] = platforms.find(([, one]) => hasRouterService(one)) ?? []
     if (hasRouterService(platform) && first !== name)
-      report([...section, 'router-service'], `the platform ${first} has one already; keep it only where the routers run`)
+      report(
+        [...section, 'router-service'],
+        `the platform ${first} has one already; keep it only where the routers run`,
+      )
   }
   return problems
 }

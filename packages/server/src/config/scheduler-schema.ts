@@ -42,13 +42,20 @@ const kubernetes = section('Instances as pods.', {
     .describe('An image with Node and tar. It downloads releases, and runs those that have no other image.'),
   'router-service': z
     .string()
-    .refine(text => parseRouterService(text) !== undefined, 'a full name such as waiter.waiter.svc.cluster.local, and a port unless it is 80')
+    .refine(
+      text => parseRouterService(text) !== undefined,
+      'a full name such as waiter.waiter.svc.cluster.local, and a port unless it is 80',
+    )
     .optional()
-    .describe('The full DNS name of the [Service of the routers](../guides/kubernetes-dns.md#the-api). The API answers at its names and addresses.'),
+    .describe(
+      'The full DNS name of the [Service of the routers](../guides/kubernetes-dns.md#the-api). The API answers at its names and addresses.',
+    ),
   'dns-names': z
     .boolean()
     .default(false)
-    .describe('Give tokens [DNS names](../guides/kubernetes-dns.md) in the cluster. It needs `router-service` and `namespace`.'),
+    .describe(
+      'Give tokens [DNS names](../guides/kubernetes-dns.md) in the cluster. It needs `router-service` and `namespace`.',
+    ),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'access-file': z

@@ -29,7 +29,9 @@ const addresses = z
   })
   .default([])
 
-const nodeAddress = z.string().regex(/^(?:[A-Za-z0-9.:_-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])$/, 'an IP address or a name, without a port')
+const nodeAddress = z
+  .string()
+  .regex(/^(?:[A-Za-z0-9.:_-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])$/, 'an IP address or a name, without a port')
 
 const cluster = section('The cluster, and how its nodes reach each other.', {
   name: z

@@ -4,9 +4,15 @@ import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
-import { compilePattern, createServicesConfig, hostsOfService, type ServicesConfig, validateServicesConfig } from '@waiter/services'
-import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
+import {
+  compilePattern,
+  createServicesConfig,
+  hostsOfService,
+  type ServicesConfig,
+  validateServicesConfig,
+} from '@waiter/services'
 import { ownUserName } from '../own-user.ts'
+import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
 import type { Settings } from './schema.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
@@ -117,7 +123,13 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
   const releaseHosts = listPlatforms(settings).flatMap(([, one]) => URL.parse(releaseUrlOf(one) ?? '')?.hostname ?? [])
   const routerService = routerServiceOf(settings)
   const serviceHosts = routerService === undefined ? [] : hostsOfService(routerService, routerService.domain)
-  const waiterHostnames = [...hostnames, ...LOOPBACK_NAMES, ...ownAddresses(settings), ...releaseHosts, ...serviceHosts].map(toHostOfUrl)
+  const waiterHostnames = [
+    ...hostnames,
+    ...LOOPBACK_NAMES,
+    ...ownAddresses(settings),
+    ...releaseHosts,
+    ...serviceHosts,
+  ].map(toHostOfUrl)
   const machine = machineHostname().toLowerCase()
   return createServicesConfig({
     clusterName: settings['cluster-config'].name,

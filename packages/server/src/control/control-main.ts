@@ -299,6 +299,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     signal: end.signal,
     log,
     store: ownStore,
+    tokenStore: parts.store,
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),

@@ -11,6 +11,7 @@ import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { createPasswordFor } from '../service-password.ts'
+import { watchTokenOwners } from './watch-token-owners.ts'
 
 /** The cluster's store. It refuses writes once this node has stopped leading. */
 export type LeaderStore = Pick<KeyValueStore, 'list' | 'compareAndSet'>
@@ -32,6 +33,8 @@ export interface LeaderSchedulerOptions {
   readonly findRelease: (id: ReleaseId) => ReleaseRecord | undefined
   /** Opens the tokens that Kubernetes objects manage. It resolves once the leader runs. */
   readonly openObjectTokens?: () => Promise<ObjectTokens>
+  /** The store that has the tokens. */
+  readonly tokenStore: KeyValueStore
   /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger
@@ -153,6 +156,9 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     accessSource: options.accessFiles?.get(options.platform),
     objectNamespaces: kubernetes['object-namespaces'],
     evictionWaitSecs: kubernetes['eviction-wait-secs'],
+    watchTokenOwners: kubernetes['dns-names']
+      ? onChange => watchTokenOwners({ ...options, store: options.tokenStore }, onChange)
+      : undefined,
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({

@@ -18,7 +18,6 @@ import {
   createApiUrlBuilder,
   createPeerTest,
   createWaiterHostTest,
-  withServiceAddresses,
   DescriptorCache,
   ForeignPages,
   ForwardedFields,
@@ -31,6 +30,7 @@ import {
   type ServiceTable,
   type TokenReplica,
   type VersionChooser,
+  withServiceAddresses,
 } from '@waiter/router'
 import type { OverridesRecord } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'

@@ -64,7 +64,9 @@ export function findClusterToken(
 /** Parses `NAME.NAMESPACE.svc.DOMAIN[:PORT]`. Returns undefined for any other text. */
 export function parseRouterService(text: string): RouterService | undefined {
   const [, name, namespace, domain, port = HTTP_PORT] =
-    /^([a-z][a-z0-9-]{0,62})\.([a-z0-9-]{1,63})\.svc\.([a-z0-9][a-z0-9.-]{0,120}(?<!\.))(?::([1-9]\d{0,4}))?$/.exec(text) ?? []
+    /^([a-z][a-z0-9-]{0,62})\.([a-z0-9-]{1,63})\.svc\.([a-z0-9][a-z0-9.-]{0,120}(?<!\.))(?::([1-9]\d{0,4}))?$/.exec(
+      text,
+    ) ?? []
   if (name === undefined || namespace === undefined || domain === undefined || Number(port) > 65_535) return undefined
   return { name, namespace, domain, port: Number(port) }
 }

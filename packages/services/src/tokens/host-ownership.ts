@@ -39,10 +39,17 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
   const held = isSameOwner ? hostEntriesOf(live) : []
   const added = hostEntriesOf(edited).filter(entry => !held.some(other => isSameEntry(entry, other)))
   // Writes in admin mode copy existing tokens, so their names are exempt. Such a name then wins over `hosts`.
-  const nameRefusal = isSameOwner || input.isAdminMode ? undefined : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input))
+  const nameRefusal =
+    isSameOwner || input.isAdminMode
+      ? undefined
+      : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input))
   if (nameRefusal !== undefined) return err(nameRefusal)
   for (const entry of added) {
-    const refusal = refuseReserved(entry, input) ?? refuseWildcard(entry, held, input) ?? refuseOverlap(entry, input) ?? refuseForeignDnsName(entry.name, input)
+    const refusal =
+      refuseReserved(entry, input) ??
+      refuseWildcard(entry, held, input) ??
+      refuseOverlap(entry, input) ??
+      refuseForeignDnsName(entry.name, input)
     if (refusal !== undefined) return err(refusal)
   }
   return ok(added.flatMap(entry => warnIfHidden(entry, input)))
@@ -87,7 +94,10 @@ function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
     const other = holders.find(one => !mayShare(one, input))
     if (other === undefined) continue
     const reason = `its DNS name ${host} belongs to the token ${other.token} of another owner`
-    return tokenError(403, `The name ${token} is taken: ${reason}. Choose another name.`, { token, 'taken-by': other.token })
+    return tokenError(403, `The name ${token} is taken: ${reason}. Choose another name.`, {
+      token,
+      'taken-by': other.token,
+    })
   }
   return undefined
 }

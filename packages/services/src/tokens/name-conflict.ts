@@ -20,8 +20,7 @@ export function findNameConflict(
   sameHost: readonly OwnedName[],
   config: ServicesConfig,
 ): TokenError | undefined {
-  if (isOwnHostName(token, config))
-    return tokenError(403, 'Token name is reserved', { token })
+  if (isOwnHostName(token, config)) return tokenError(403, 'Token name is reserved', { token })
   const other = sameHost.find(one => one.owner !== owner)?.token
   if (other === undefined) return undefined
   return tokenError(

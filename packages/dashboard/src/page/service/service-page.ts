@@ -103,7 +103,11 @@ function instances(all: readonly ExplainedInstance[], nowMs: number): ComponentC
       { title: 'Instance', cell: one => h('code', { title: one['instance-id'] }, shortId(one['instance-id'])) },
       { title: 'State', cell: one => badge(one.state, INSTANCE_TONES[one.state]) },
       { title: 'Version', class: 'version', cell: one => clipped(one.version) },
-      { title: 'Address', class: 'wide', cell: one => `${one.host.includes(':') ? `[${one.host}]` : one.host}:${one.port}` },
+      {
+        title: 'Address',
+        class: 'wide',
+        cell: one => `${one.host.includes(':') ? `[${one.host}]` : one.host}:${one.port}`,
+      },
       { title: 'Age', class: 'number', cell: one => age(one.time, nowMs) },
     ]),
   )

@@ -4,6 +4,7 @@ const GROUPS = {
   pods: '/api/v1',
   replicasets: '/apis/apps/v1',
   secrets: '/api/v1',
+  services: '/api/v1',
 } as const
 
 export type Resource = keyof typeof GROUPS

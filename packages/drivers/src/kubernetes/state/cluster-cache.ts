@@ -14,7 +14,7 @@ import {
   owns,
   stayingPods,
 } from './kube-service.ts'
-import { readPod } from './read-pod.ts'
+import { type PodFacts, readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
 import { isLackOfRoom, toStartError } from './trouble.ts'
@@ -38,6 +38,8 @@ export interface ClusterCacheOptions extends InstanceContext {
   readonly log: Logger
   /** Called after a service was reported. */
   onReport(service: KubeService): void
+  /** Called when a pod of one of Waiter's ReplicaSets has changed. */
+  onPod(pod: PodFacts): void
 }
 
 /**
@@ -136,6 +138,7 @@ export class ClusterCache {
     const entry = Object.assign(known, { facts, seenAtMs })
     service.pods.set(uid, entry)
     this.#serviceOfUid.set(uid, service)
+    if (owns(service, facts)) this.#options.onPod(facts)
     syncInstances(service, entry, this.#options)
     this.report(service)
   }
