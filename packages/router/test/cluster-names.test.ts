@@ -1,6 +1,12 @@
 import { silentLogger } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
-import { clusterUrlOf, createServicesConfig, createSimpleEntitlements, parseRouterService, tokenUrls } from '@waiter/services'
+import {
+  clusterUrlOf,
+  createServicesConfig,
+  createSimpleEntitlements,
+  parseRouterService,
+  tokenUrls,
+} from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'
@@ -98,7 +104,12 @@ t.test('the URL of a token', async t => {
 t.test("the API answers at the short name and the addresses of the routers' Service", async t => {
   const hosts = ['waiter', '10.96.0.7', '[fd00::7]', 'shop', '10.96.0.7.example.com']
   const listOwn = (config: typeof ON, isToken: boolean) =>
-    hosts.filter(withServiceAddresses(createWaiterHostTest(config, () => isToken), config))
+    hosts.filter(
+      withServiceAddresses(
+        createWaiterHostTest(config, () => isToken),
+        config,
+      ),
+    )
   t.strictSame(listOwn(ON, false), ['waiter', '10.96.0.7', '[fd00::7]'])
   t.strictSame(listOwn(ON, true), ['10.96.0.7', '[fd00::7]'], 'an older token keeps the short name')
   t.strictSame(listOwn(OFF, false), [])

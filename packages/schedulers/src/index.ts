@@ -31,6 +31,7 @@ export type {
   LogPiece,
   LogRange,
   NoRoom,
+  OutputSource,
   PlatformResource,
   PlatformStatus,
   Scheduler,

@@ -92,6 +92,8 @@ export interface Scheduler {
    * Reads the output of all instances of some services, even deleted ones. If absent, callers use `readLog` instead.
    */
   readOutput?(query: OutputQuery): Promise<readonly OutputAnswer[]>
+  /** Lists the ended instances whose last output `readLog` still has, even if their services are deleted. */
+  listKeptOutput?(serviceIds: readonly ServiceId[]): readonly OutputSource[]
   /** Removes the lines that the platform itself writes to an instance's stderr. `text` consists of whole lines. */
   removePlatformLines?(text: string): string
 }
@@ -173,7 +175,12 @@ export interface LogRange {
 export interface LogPiece {
   readonly content: Uint8Array
   readonly size: number
+  /** Set if only the end of the file is left: how many bytes are gone. Offsets and `size` do not count them. */
+  readonly dropped?: number
 }
+
+/** An instance whose output can be read. */
+export type OutputSource = Pick<InstanceRecord, 'serviceId' | 'instanceId' | 'startedAtMs' | 'endedAtMs'>
 
 /** A fencing token: the term of the leader that made the decision. */
 export interface Fence {

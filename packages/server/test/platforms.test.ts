@@ -28,3 +28,16 @@ t.test('mistakes name their key', async t => {
   t.throws(() => load({ PLATFORMS: '{ east: { kubernetes: {} } }' }), /platforms\.east\.kind/)
   t.throws(() => load({ PLATFORMS: '{ a/b: { kind: process } }' }), /platforms\.a\/b/)
 })
+
+t.test("DNS names need the routers' Service and a namespace", async t => {
+  const loadKubernetes = (keys: string) => () => load({ KIND: 'kubernetes', KUBERNETES: `{ ${keys} }` })
+  t.throws(loadKubernetes('dns-names: true'), /dns-names: needs router-service and namespace/)
+  t.throws(loadKubernetes('router-service: waiter.waiter'), /router-service: a full name such as/)
+  t.doesNotThrow(loadKubernetes('dns-names: true, namespace: apps, router-service: "w.w.svc.cluster.local:8080"'))
+  const one = (context: string) =>
+    `{ kind: kubernetes, kubernetes: { context: ${context}, router-service: w.w.svc.local } }`
+  t.throws(
+    () => load({ PLATFORMS: `{ a: ${one('a')}, b: ${one('b')} }` }),
+    /b.kubernetes.router-service: the platform a has/,
+  )
+})

@@ -7,6 +7,7 @@ import {
   type LogEntry,
   type LogPiece,
   type LogRange,
+  type OutputSource,
   type Scheduler,
   type SchedulerEvent,
   schedulerError,
@@ -128,6 +129,10 @@ export class KubernetesScheduler implements Scheduler {
 
   async readLog(instance: InstanceRef, path: string, range: LogRange): Promise<LogPiece> {
     return await this.#parts.logs.read(instance, path, range)
+  }
+
+  listKeptOutput(serviceIds: readonly ServiceId[]): readonly OutputSource[] {
+    return this.#parts.logs.listKept(serviceIds)
   }
 
   /** Serializes the operations on one service. */

@@ -3,7 +3,7 @@ import { createServicesConfig, parseRouterService } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import type { Service } from '../../src/kubernetes/dns/decide-name.ts'
-import { createWorld, web, type World } from './world.ts'
+import { createWorld, type World, web } from './world.ts'
 
 const SERVICES = '/api/v1/namespaces/default/services'
 const TARGET = 'waiter.waiter.svc.cluster.local'
@@ -16,7 +16,9 @@ async function lead(world: World, owners: Record<string, string>, target = TARGE
     objectNamespaces: ['team'],
     times: { nameRetryMs: 10 },
     log: { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) },
-    servicesConfig: createServicesConfig({ routerService: { ...parseRouterService(target)!, tokenNamespace: 'default' } }),
+    servicesConfig: createServicesConfig({
+      routerService: { ...parseRouterService(target)!, tokenNamespace: 'default' },
+    }),
     watchTokenOwners: async onChange => {
       report = onChange
       for (const [token, owner] of Object.entries(owners)) onChange(token, owner)
@@ -26,20 +28,29 @@ async function lead(world: World, owners: Record<string, string>, target = TARGE
 }
 
 async function untilServices({ admin }: World, expected: readonly string[]): Promise<void> {
-  await eventually(async () => {
-    const { items } = (await admin.call('GET', '/api/v1/services')).body as { items: Service[] }
-    const found = items.map(({ metadata, spec }) => `${metadata.name}.${metadata.namespace} ${spec?.externalName}`)
-    return found.sort().join() === expected.join() || undefined
-  }, `the Services ${expected.join(', ')}`)
+  await eventually(
+    async () => {
+      const { items } = (await admin.call('GET', '/api/v1/services')).body as { items: Service[] }
+      const found = items.map(({ metadata, spec }) => `${metadata.name}.${metadata.namespace} ${spec?.externalName}`)
+      return found.sort().join() === expected.join() || undefined
+    },
+    `the Services ${expected.join(', ')}`,
+  )
 }
 
 t.test("Services follow the tokens, and never replace somebody else's", async t => {
   const world = await createWorld(t)
   const { cluster, admin } = world
   cluster.createNamespace('team')
-  for (const name of ['db', 'other']) await admin.call('POST', SERVICES, { metadata: { name }, spec: { type: 'ExternalName', externalName: 'theirs' } })
+  for (const name of ['db', 'other'])
+    await admin.call('POST', SERVICES, { metadata: { name }, spec: { type: 'ExternalName', externalName: 'theirs' } })
   const first = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace:team', 'fake.team': 'eve' })
-  await untilServices(world, [`cart.team ${TARGET}`, 'db.default theirs', 'other.default theirs', `shop.default ${TARGET}`])
+  await untilServices(world, [
+    `cart.team ${TARGET}`,
+    'db.default theirs',
+    'other.default theirs',
+    `shop.default ${TARGET}`,
+  ])
   t.match(first.warnings, [/a Service that Waiter has not created/])
   first.setOwner('shop', undefined)
   await admin.call('DELETE', `${SERVICES}/db`)
@@ -55,13 +66,13 @@ t.test('missing rights are reported once, and disturb no pod', async t => {
   const world = await createWorld(t)
   const { cluster } = world
   cluster.createNamespace('team')
-  const isRefused = ({ method, path }: { method: string; path: string }) =>
-    path.includes('/team/services') || (method === 'POST' && path.endsWith('/services'))
-  const fault = cluster.FAULT
+  const isRefused = ({ method, url }: { method: string; url: string }) =>
+    url.includes('/team/services') || (method === 'POST' && url.endsWith('/services'))
+  cluster.refuse(403, { where: isRefused })
   const leader = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace:team' })
   await leader.start(web('web'), 1)
-  await eventually(() => cluster.REQUESTS.filter(isRefused).length > 10 || undefined, 'retries')
+  await eventually(() => cluster.api.requests.filter(isRefused).length > 10 || undefined, 'retries')
   t.strictSame([leader.warnings.length, leader.scheduler.outage()], [2, null], 'one warning for each namespace')
-  fault.END
+  cluster.accept()
   await untilServices(world, [`cart.team ${TARGET}`, `db.default ${TARGET}`, `shop.default ${TARGET}`])
 })

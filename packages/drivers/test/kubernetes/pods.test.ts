@@ -371,5 +371,6 @@ t.test('a crash loop shows its output, and logs belong to one run', async t => {
   t.has(first, { exitCode: 3, stderrTail: 'run 1\n' })
   const { content, size } = await scheduler.readLog(second!, 'stdout', { offset: 2, length: 3 })
   t.strictSame([Buffer.from(content).toString(), size], ['n 2', 6])
-  await t.rejects(scheduler.logs(first!, ''), { code: 'WTR_NO_SUCH_INSTANCE' })
+  const kept = await scheduler.readLog(first!, 'stdout', { offset: 0, length: 100 })
+  t.equal(Buffer.from(kept.content).toString(), 'run 1\n', 'Kubernetes has no log of that run any more')
 })

@@ -125,3 +125,13 @@ t.test('a bug stops only gossip, and is reported', async t => {
   t.notOk(second.set('k', 'v'))
   t.ok(first.status().bytesSent > 0 && first.status().bytesReceived > 0)
 })
+
+t.test('a member that listens on :: exchanges packets with an IPv4 member', async t => {
+  await using both = await start('both', { bind: { host: '::', port: 0 }, advertisedHost: '127.0.0.1' }).catch(
+    () => null,
+  )
+  if (both === null) return t.pass('this kernel has no IPv6', { skip: true })
+  await using plain = await start('plain', { seeds: [both.address] })
+  await until(() => plain.status().packetsReceived > 0 && both.status().packetsReceived > 0)
+  t.strictSame([knows(plain, 'both'), knows(both, 'plain')], [true, true])
+})

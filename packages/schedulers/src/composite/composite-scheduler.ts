@@ -169,9 +169,10 @@ export class CompositeScheduler implements Scheduler {
     const answers = Array.from(this.#links, ([name, link]) =>
       readOrWarn(`platform ${name}`, async () => {
         const instances = query.serviceIds.flatMap(id => link.mirror.find(id)?.instances ?? [])
-        if (link.platform.isRemote && instances.length === 0) return []
-        const driver = await link.reach(0)
-        return await (driver.readOutput?.(query) ?? readPlatformOutput(driver, instances, query))
+        // The outage of a remote platform that has none of these instances is no concern of this reader.
+        const isConcerned = !link.platform.isRemote || instances.length > 0
+        const driver = await link.reach(0).catch(error => (isConcerned ? Promise.reject(error) : undefined))
+        return driver && (await (driver.readOutput?.(query) ?? readPlatformOutput(driver, instances, query)))
       }),
     )
     return (await Promise.all(answers)).flat()

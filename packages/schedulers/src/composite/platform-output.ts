@@ -1,13 +1,14 @@
 import { hash } from 'node:crypto'
+import { WaiterError } from '@waiter/base'
 import { type OutputAnswer, type OutputPage, type OutputQuery, readOrWarn } from '../output/output.ts'
 import { findLineStart, splitLines } from '../output/split-lines.ts'
-import type { InstanceRecord, Scheduler } from '../scheduler.ts'
+import type { OutputSource, Scheduler } from '../scheduler.ts'
 
 /** The limit on instances read per query, because each costs up to four calls to its platform. */
 export const PLATFORM_INSTANCES_MAX = 16
 const STREAMS = ['stdout', 'stderr'] as const
 
-type LogReader = Pick<Scheduler, 'readLog' | 'removePlatformLines'>
+type LogReader = Pick<Scheduler, 'readLog' | 'listKeptOutput' | 'removePlatformLines'>
 
 /**
  * Reads instance output from a remote platform such as Kubernetes. The lines have no timestamps, so the query's time
@@ -15,22 +16,26 @@ type LogReader = Pick<Scheduler, 'readLog' | 'removePlatformLines'>
  */
 export async function readPlatformOutput(
   driver: LogReader,
-  records: readonly InstanceRecord[],
+  records: readonly OutputSource[],
   query: OutputQuery,
 ): Promise<readonly OutputAnswer[]> {
-  const endOf = (record: InstanceRecord): number => record.endedAtMs ?? Number.MAX_SAFE_INTEGER
-  const wanted = records
+  const endOf = (record: OutputSource): number => record.endedAtMs ?? Number.MAX_SAFE_INTEGER
+  const all = [...(driver.listKeptOutput?.(query.serviceIds) ?? []), ...records]
+  const wanted = [...new Map(all.map(record => [record.instanceId, record])).values()]
     .filter(record => record.instanceId.endsWith(query.instance))
     .filter(record => record.startedAtMs <= query.untilMs && endOf(record) >= query.sinceMs)
     .sort((a, b) => endOf(a) - endOf(b) || a.startedAtMs - b.startedAtMs)
   const answers = await Promise.all(
-    wanted
-      .slice(-PLATFORM_INSTANCES_MAX)
-      .map(record =>
-        readOrWarn(`instance ${record.instanceId}`, () =>
-          Promise.all(STREAMS.map(stream => readStream(driver, record, stream, query))),
-        ),
+    wanted.slice(-PLATFORM_INSTANCES_MAX).map(record =>
+      readOrWarn(`instance ${record.instanceId}`, () =>
+        Promise.all(STREAMS.map(stream => readStream(driver, record, stream, query))).catch(error => {
+          // It is normal that a platform deletes the log of an ended instance. Only a user who names it is told.
+          const isGone = error instanceof WaiterError && error.code === 'WTR_NO_SUCH_INSTANCE'
+          if (isGone && record.endedAtMs !== null && query.instance === '') return []
+          throw error
+        }),
       ),
+    ),
   )
   if (wanted.length > PLATFORM_INSTANCES_MAX)
     answers.push([{ warning: `Only the newest ${PLATFORM_INSTANCES_MAX} instances are shown. Ask for others by id.` }])
@@ -39,7 +44,7 @@ export async function readPlatformOutput(
 
 async function readStream(
   driver: LogReader,
-  record: InstanceRecord,
+  record: OutputSource,
   stream: (typeof STREAMS)[number],
   { after, charsMax: length }: OutputQuery,
 ): Promise<OutputPage> {
@@ -47,8 +52,10 @@ async function readStream(
   const source = hash('sha256', `${instanceId} ${stream}`).slice(0, 8)
   const expected = after?.[source] ?? 0
   const first = await driver.readLog(record, stream, { offset: expected, length })
+  // Positions count from the start of the whole file, also if only its end is left.
+  const { dropped = 0 } = first
   // A file that has become shorter was rotated.
-  const next = first.size < expected ? 0 : expected
+  const next = dropped + first.size < expected ? 0 : Math.max(0, expected - dropped)
   const offset = after === null ? Math.max(0, first.size - length) : next
   const { content, size } = offset === expected ? first : await driver.readLog(record, stream, { offset, length })
   const bytes = Buffer.from(content)
@@ -58,8 +65,8 @@ async function readStream(
   const chunks = pieces.flatMap(({ text, end }) => {
     const kept = (stream === 'stderr' ? driver.removePlatformLines?.(`${text}\n`) : undefined) ?? `${text}\n`
     if (kept === '') return []
-    return { position: offset + end, timeMs: null, serviceId, instanceId, stream, text: kept.slice(0, -1) }
+    return { position: dropped + offset + end, timeMs: null, serviceId, instanceId, stream, text: kept.slice(0, -1) }
   })
-  const end = offset + (pieces.at(-1)?.end ?? 0)
+  const end = dropped + offset + (pieces.at(-1)?.end ?? 0)
   return { source, chunks, end, isCut: hasOlder || (hasNewer && chunks.length > 0) }
 }

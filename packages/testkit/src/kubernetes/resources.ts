@@ -41,6 +41,7 @@ export const RESOURCES: readonly Resource[] = [
   NODES,
   PODS,
   SECRETS,
+  core('services', 'Service'),
   CONFIG_MAPS,
   EVENTS,
   SERVICE_ACCOUNTS,

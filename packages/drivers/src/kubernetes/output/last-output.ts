@@ -1,5 +1,5 @@
-import { BoundedMap, type InstanceId, type Logger } from '@waiter/base'
-import type { InstanceRef } from '@waiter/schedulers'
+import { BoundedMap, type Clock, type InstanceId, type Logger, type ServiceId } from '@waiter/base'
+import type { InstanceRef, OutputSource } from '@waiter/schedulers'
 import type { ApiClient } from '../api/api-client.ts'
 import type { PodFacts, Run } from '../state/read-pod.ts'
 import { isPrevious, type PodRun, readContainerLog } from './read-container-log.ts'
@@ -23,13 +23,13 @@ export interface Tail {
   readonly dropped: number
 }
 
-interface Kept {
-  readonly serviceId: string
+interface Kept extends OutputSource {
   tail: Tail | undefined
 }
 
 export interface LastOutputOptions {
   readonly api: ApiClient
+  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
 }
@@ -56,6 +56,12 @@ export class LastOutput {
     return kept?.serviceId === serviceId ? kept.tail : undefined
   }
 
+  list(serviceIds: readonly ServiceId[]): readonly OutputSource[] {
+    return [...this.#kept.values()].filter(
+      ({ serviceId, tail }) => tail !== undefined && serviceIds.includes(serviceId),
+    )
+  }
+
   noteRead(instanceId: InstanceId): void {
     this.#read.setNewest(instanceId, true)
   }
@@ -66,14 +72,21 @@ export class LastOutput {
     for (const run of pod.runs) if (run.end !== null || pod.isTerminating) this.#start(pod, run)
   }
 
-  #start(pod: PodFacts, { instanceId, end }: Run): void {
+  #start(pod: PodFacts, { instanceId, startedAtMs, end }: Run): void {
     const run = { pod, instanceId }
     // The kubelet may restart a container before it reports the exit, and then answers with the log of the next run. So
     // a run is copied again once the pod's status shows it as the previous one.
     const state = `${instanceId} ${isPrevious(run)}`
     if (this.#seen.has(state) || this.#copies >= LAST_OUTPUT_COPIES_MAX) return
     this.#seen.set(state, true)
-    const kept: Kept = { serviceId: pod.serviceId, tail: this.#kept.get(instanceId)?.tail }
+    const endedAtMs = end?.atMs || this.#options.clock.wallMs()
+    const kept: Kept = {
+      serviceId: pod.serviceId,
+      instanceId,
+      startedAtMs,
+      endedAtMs,
+      tail: this.#kept.get(instanceId)?.tail,
+    }
     this.#kept.set(instanceId, kept)
     const siblings = [...this.#kept].filter(([, { serviceId }]) => serviceId === pod.serviceId)
     for (const [id] of siblings.slice(0, -LAST_OUTPUT_INSTANCES_MAX)) this.#kept.delete(id)

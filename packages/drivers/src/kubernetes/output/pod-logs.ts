@@ -1,4 +1,12 @@
-import { type InstanceRef, type LogEntry, type LogPiece, type LogRange, schedulerError } from '@waiter/schedulers'
+import type { ServiceId } from '@waiter/base'
+import {
+  type InstanceRef,
+  type LogEntry,
+  type LogPiece,
+  type LogRange,
+  type OutputSource,
+  schedulerError,
+} from '@waiter/schedulers'
 import { LOG_PIECE_BYTES_MAX } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import type { ClusterCache } from '../state/cluster-cache.ts'
@@ -23,6 +31,10 @@ export class PodLogs {
 
   constructor(options: PodLogsOptions) {
     this.#options = options
+  }
+
+  listKept(serviceIds: readonly ServiceId[]): readonly OutputSource[] {
+    return this.#options.lastOutput.list(serviceIds)
   }
 
   async list(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {
@@ -75,7 +87,7 @@ async function readRange(api: ApiClient, run: PodRun, { offset, length }: LogRan
 }
 
 function readTail({ bytes, dropped }: Tail, { offset, length }: LogRange): LogPiece {
-  return { content: bytes.subarray(offset, offset + length), size: bytes.length, ...(dropped > 0 && { dropped }) }
+  return { content: bytes.subarray(offset, offset + length), size: bytes.length, dropped }
 }
 
 function noSuchPath(path: string): Error {

@@ -38,7 +38,7 @@ export interface ClusterCacheOptions extends InstanceContext {
   readonly log: Logger
   /** Called after a service was reported. */
   onReport(service: KubeService): void
-  /** Called when a pod of one of Waiter's ReplicaSets has changed. */
+  /** Called when one of Waiter's own pods has changed, also after its ReplicaSet was deleted. */
   onPod(pod: PodFacts): void
 }
 
@@ -138,7 +138,7 @@ export class ClusterCache {
     const entry = Object.assign(known, { facts, seenAtMs })
     service.pods.set(uid, entry)
     this.#serviceOfUid.set(uid, service)
-    if (owns(service, facts)) this.#options.onPod(facts)
+    if (owns(service, facts) || entry.instance !== undefined) this.#options.onPod(facts)
     syncInstances(service, entry, this.#options)
     this.report(service)
   }
