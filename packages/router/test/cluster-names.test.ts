@@ -1,12 +1,7 @@
 import { silentLogger } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
-import {
-  clusterUrlOf,
-  createServicesConfig,
-  createSimpleEntitlements,
-  parseRouterService,
-  tokenUrls,
-} from '@waiter/services'
+import { createServicesConfig, createSimpleEntitlements, tokenUrls } from '@waiter/services'
+import { clusterUrlOf, parseRouterService } from '@waiter/services/cluster-names'
 import { createMemoryStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'

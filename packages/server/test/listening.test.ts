@@ -3,7 +3,10 @@ import { loadSettings } from '../src/config/load-settings.ts'
 import { withUsableAddresses } from '../src/listening.ts'
 
 async function resolve(host: string, code?: string): Promise<readonly (string | undefined)[]> {
-  const variables = { WAITER_HOST: host, WAITER_CLUSTER_CONFIG: `{ host: "${host}", advertise: "[fd00::1]" }` }
+  const variables = {
+    WAITER_HOST: host,
+    WAITER_CLUSTER_CONFIG: `{ host: "${host.slice(1, -1)}", advertise: "fd00::1" }`,
+  }
   const listen = async (): Promise<void> => {
     if (code !== undefined) throw Object.assign(new Error(code), { code })
   }

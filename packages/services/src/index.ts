@@ -256,15 +256,9 @@ export {
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
-export {
-  clusterUrlOf,
-  findClusterToken,
-  hostsOfService,
-  parseRouterService,
-  serviceNameOf,
-} from './tokens/cluster-names.ts'
 export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
 export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
+export { isOwnHostName } from './tokens/host-ownership.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export {
   findHostToken,
@@ -272,7 +266,6 @@ export {
   hostKey,
   hostReadings,
   hostToken,
-  isOwnHostName,
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'

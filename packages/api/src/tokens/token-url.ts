@@ -1,4 +1,5 @@
-import { clusterUrlOf, type TokenRecord, tokenUrls } from '@waiter/services'
+import { type TokenRecord, tokenUrls } from '@waiter/services'
+import { clusterUrlOf } from '@waiter/services/cluster-names'
 import type { ApiParts } from '../api-context.ts'
 
 /** Returns the URL of a token to show to a client that reaches the API at `baseUrl`. */

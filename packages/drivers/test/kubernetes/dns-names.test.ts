@@ -1,5 +1,6 @@
 import { silentLogger } from '@waiter/base'
-import { createServicesConfig, parseRouterService } from '@waiter/services'
+import { createServicesConfig } from '@waiter/services'
+import { parseRouterService } from '@waiter/services/cluster-names'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import type { Service } from '../../src/kubernetes/dns/decide-name.ts'

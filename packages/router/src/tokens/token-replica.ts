@@ -1,6 +1,5 @@
 import type { Logger } from '@waiter/base'
 import {
-  findClusterToken,
   findHostToken,
   foldHost,
   type HostClaim,
@@ -14,6 +13,7 @@ import {
   type TokenRecord,
   tokenEtag,
 } from '@waiter/services'
+import { findClusterToken } from '@waiter/services/cluster-names'
 import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/port'
 import { HostNames } from './host-names.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'

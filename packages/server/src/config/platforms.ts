@@ -1,4 +1,5 @@
-import { parseRouterService, type ServicesConfig } from '@waiter/services'
+import type { ServicesConfig } from '@waiter/services'
+import { parseRouterService } from '@waiter/services/cluster-names'
 import type { PlatformSettings } from './scheduler-schema.ts'
 import type { Settings } from './schema.ts'
 

@@ -1,4 +1,4 @@
-import { parseRouterService } from '@waiter/services'
+import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'

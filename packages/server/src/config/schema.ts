@@ -29,9 +29,7 @@ const addresses = z
   })
   .default([])
 
-const nodeAddress = z
-  .string()
-  .regex(/^(?:[A-Za-z0-9.:_-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])$/, 'an IP address or a name, without a port')
+const nodeAddress = z.string().regex(/^[A-Za-z0-9.:_-]{1,253}$/, 'an IP address or a name, without a port')
 
 const cluster = section('The cluster, and how its nodes reach each other.', {
   name: z
@@ -54,7 +52,7 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
   host: nodeAddress
     .optional()
     .describe(
-      'Address to listen on for other nodes. Default: `advertise`. Use `::` (all addresses) if that is a name or an address behind NAT.',
+      'Address to listen on for other nodes. Default: `advertise`. Use `0.0.0.0` if that is a name or an address behind NAT.',
     ),
   port: z
     .int()
@@ -293,7 +291,7 @@ export const settingsSchema = z.strictObject({
     .min(1)
     .default('127.0.0.1')
     .describe(
-      'Address to listen on. `0.0.0.0` (IPv4) and `::` (IPv4 and IPv6) let other machines in: [choose first](../operations/security.md#who-is-asking) who may use it.',
+      'Address to listen on. `0.0.0.0` makes the router reachable from other machines: [choose first](../operations/security.md#who-is-asking) who may use it.',
     ),
   hostname: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])

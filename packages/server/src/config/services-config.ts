@@ -4,13 +4,8 @@ import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
-import {
-  compilePattern,
-  createServicesConfig,
-  hostsOfService,
-  type ServicesConfig,
-  validateServicesConfig,
-} from '@waiter/services'
+import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import { hostsOfService } from '@waiter/services/cluster-names'
 import { ownUserName } from '../own-user.ts'
 import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
 import type { Settings } from './schema.ts'

@@ -1,4 +1,5 @@
-import { hostsOfService, type ObjectName, serviceNameOf } from '@waiter/services'
+import type { ObjectName } from '@waiter/services'
+import { hostsOfService, serviceNameOf } from '@waiter/services/cluster-names'
 import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { labelValue } from '../spec/names.ts'
 import { NamespaceNames, type NamespaceNamesOptions } from './namespace-names.ts'
