@@ -52,6 +52,11 @@ t.test('chooses the sync action for each cluster', async t => {
         { a: copy(2, OPTED_OUT), b: copy(1), c: ABSENT },
         { b: 'none success/skip-opt-out', c: 'none success/skip-opt-out' },
       ],
+      [
+        'managed by an object',
+        { a: copy(2, { owner: 'namespace:team' }), b: ABSENT },
+        { b: 'none success/skip-opt-out' },
+      ],
       ['kept out by an older copy', { a: copy(2), b: copy(1, OPTED_OUT) }, { b: 'none success/skip-opt-out' }],
       [
         'kept out, and deleted there',

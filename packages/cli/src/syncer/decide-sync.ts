@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { namespaceOfUser } from '@waiter/services'
 import type { Json } from '../http/waiter-api.ts'
 
 /** One cluster's copy of a token, which may be deleted. `body` includes the metadata. */
@@ -101,6 +102,8 @@ function updatedAt({ body }: Copy): number {
 }
 
 function isOptedOut({ body }: Copy, name: string): boolean {
+  // Only its Kubernetes object can write such a token.
+  if (namespaceOfUser(body['owner']) !== undefined) return true
   const metadata = body['metadata']
   if (typeof metadata !== 'object' || metadata === null || !Object.hasOwn(metadata, name)) return false
   return (metadata as Json)[name] === 'true'
