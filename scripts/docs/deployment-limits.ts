@@ -1,5 +1,9 @@
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
+import {
+  LAST_OUTPUT_BYTES_MAX,
+  LAST_OUTPUT_TOTAL_MAX,
+} from '../../packages/drivers/src/kubernetes/output/last-output.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/read-container-log.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
 import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
@@ -73,6 +77,13 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ],
       ['Kubernetes: one call to the API', duration(CALL_MS_MAX), 'the call fails', FIXED],
       ['Kubernetes: log file of a container', bytes(LOG_BYTES_MAX), 'only the first part is read', FIXED],
+      ['Kubernetes: last output of an ended pod', bytes(LAST_OUTPUT_BYTES_MAX), 'older lines are dropped', FIXED],
+      [
+        'Kubernetes: ended instances whose output is kept',
+        count(LAST_OUTPUT_TOTAL_MAX),
+        'the oldest is dropped',
+        FIXED,
+      ],
       ['Kubernetes: access rules, and entries of each list in a rule', count(ACCESS_ENTRIES_MAX), REFUSED_START, FIXED],
       [
         'Mesos: launch of a task, if the agent waits that long',

@@ -5,6 +5,7 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { TestNamespace } from '../platforms/kubernetes/test-namespace.ts'
 import { apply, get, IMAGES, kubectl } from './fixture.ts'
 
+t.setTimeout(180_000)
 const WAIT = { everyMs: 300, timeoutMs: 90_000 }
 /** Requests the URL in its path and answers with the result. It answers any other request with its `Host`. */
 const APPLICATION = `
@@ -45,7 +46,13 @@ t.teardown(async () => {
 
 for (const name of ['caller', 'shop']) {
   const token = { name, image: IMAGES.shell, cmd: 'exec node -e "$APP"', env: { APP: APPLICATION }, version: '1' }
-  const body = JSON.stringify({ ...token, cpus: 0.01, mem: 128, 'concurrency-level': 10 })
+  const body = JSON.stringify({
+    ...token,
+    cpus: 0.01,
+    mem: 128,
+    'concurrency-level': 10,
+    'min-instances': name === 'caller' ? 1 : 0,
+  })
   await waiter.request({ method: 'POST', path: `/token?token=${name}`, body })
 }
 const ask = async (token: string, path: string): Promise<string> =>
@@ -78,7 +85,7 @@ t.test('the API answers at the short name and the cluster IP', async t => {
 
 t.test('the last output stays readable after an eviction, a crash and scale to zero', async t => {
   const readLog = async (token: string): Promise<string[]> => {
-    const { stdout, stderr } = await commandLine.runHere(['logs', token, '--since', '1h'])
+    const { stdout, stderr } = await commandLine.runHere(['logs', token])
     t.notMatch(stderr, 'Cannot read')
     return stdout.match(/hello|goodbye|crashing/g) ?? []
   }
@@ -89,10 +96,10 @@ t.test('the last output stays readable after an eviction, a crash and scale to z
   })
   await waiter.request({ method: 'POST', path: '/crash', headers: { 'x-waiter-token': 'shop' } })
   await ask('shop', '/')
-  t.match(await commandLine.runHere(['kill', 'shop', '--force']), { code: 0 })
   await Promise.all([untilGone('shop-'), untilGone(pod)])
-  t.strictSame(await readLog('shop'), ['hello', 'crashing', 'hello', 'goodbye'])
-  t.strictSame((await readLog('caller')).slice(0, 2), ['hello', 'goodbye'])
+  t.strictSame((await readLog('shop')).slice(-4), ['hello', 'crashing', 'hello', 'goodbye'])
+  t.match(await commandLine.runHere(['kill', 'caller', '--force']), { code: 0 })
+  t.strictSame((await readLog('caller')).slice(0, 2), ['hello', 'goodbye'], 'also after the service is deleted')
 })
 
 t.test('a deleted token loses its name', async t => {

@@ -209,7 +209,7 @@ function explainNothingListens(
   const listening =
     definition.effective.image === undefined
       ? asProcess
-      : `listen on 0.0.0.0, port ${port}. In Kubernetes, env.PORT chooses another port`
+      : `listen on ${host.includes(':') ? '::' : '0.0.0.0'}, port ${port}. In Kubernetes, env.PORT chooses another port`
   if (endedAtMs === null)
     return {
       text: `Nothing listens on ${where} yet.`,

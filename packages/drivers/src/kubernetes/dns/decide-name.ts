@@ -3,7 +3,7 @@ import type { ObjectName } from '../api/paths.ts'
 import { LABELS } from '../spec/names.ts'
 
 /** Marks the Services that are DNS names of tokens. */
-export const DNS_NAME_LABEL = 'waiter/dns-name'
+const DNS_NAME_LABEL = 'waiter/dns-name'
 
 export interface Service extends KubeObject {
   readonly spec?: { readonly type?: string; readonly externalName?: string }

@@ -1,5 +1,6 @@
 import { type Clock, type Logger, type Millis, sleep, WaiterError } from '@waiter/base'
 import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
+import { clusterUrlOf } from '@waiter/services/cluster-names'
 import {
   awaitsStart,
   computeObjectStatus,
@@ -210,7 +211,8 @@ export class ObjectReconciler {
   }
 
   #urlOf({ token, record }: TokenStanding): string {
-    return tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter')[0]
+    const inCluster = clusterUrlOf(token, record.owner, this.#options.policy.get().servicesConfig)
+    return tokenUrls(token, record, record['https-redirect'] ? 'https://waiter' : 'http://waiter', inCluster)[0]
   }
 
   #memoOf(token: string): Memo {

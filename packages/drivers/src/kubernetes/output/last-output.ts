@@ -6,12 +6,12 @@ import { isPrevious, type PodRun, readContainerLog } from './read-container-log.
 
 /** How much of the end of its log is kept for each instance. */
 export const LAST_OUTPUT_BYTES_MAX: number = 64 * 1024
-export const LAST_OUTPUT_LINES_MAX = 1_000
+const LAST_OUTPUT_LINES_MAX = 1_000
 /** The limits on instances whose output is kept: for each service, and in all. The oldest are dropped. */
 export const LAST_OUTPUT_INSTANCES_MAX = 16
 export const LAST_OUTPUT_TOTAL_MAX = 1_000
 /** The limit on logs that are copied at once. Each needs a connection. A drain ends at most 110 pods by default. */
-export const LAST_OUTPUT_COPIES_MAX = 256
+const LAST_OUTPUT_COPIES_MAX = 256
 /** A copy ends when the container does. This limit is for a kubelet that stops answering. */
 const COPY_MS_MAX = 3_600_000
 const LINE_FEED = 0x0a
@@ -124,7 +124,7 @@ export class LastOutput {
 }
 
 /** Appends bytes, and drops whole lines from the start to stay within the limit. Only a longer line is cut. */
-export function appendToTail(tail: Tail, chunk: Buffer): Tail {
+function appendToTail(tail: Tail, chunk: Buffer): Tail {
   const all = Buffer.concat([tail.bytes, chunk])
   const excess = all.length - LAST_OUTPUT_BYTES_MAX
   if (excess <= 0) return { ...tail, bytes: all }
