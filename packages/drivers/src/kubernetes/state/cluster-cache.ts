@@ -1,7 +1,7 @@
 import { BoundedMap, type Clock, type Logger, type Millis, type ServiceId } from '@waiter/base'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
-import { belongsIn } from '../spec/access.ts'
+import { belongsIn, namespaceOf } from '../spec/access.ts'
 import type { CurrentPolicy } from '../spec/current-policy.ts'
 import { findNoRoom } from './find-no-room.ts'
 import {
@@ -167,12 +167,20 @@ export class ClusterCache {
         if (seenAtMs < listedAtMs && isIn(scope, facts.namespace)) this.removePod(facts.uid)
   }
 
-  /** Removes the ReplicaSets and pods of all namespaces outside these scopes. They stay in Kubernetes. */
-  keepOnly(scopes: readonly string[]): void {
-    const isKept = (namespace: string): boolean => scopes.some(scope => isIn(scope, namespace))
-    for (const { set, pods } of this.services.values()) {
-      if (set !== undefined && !isKept(set.namespace)) this.removeSet(set.uid)
-      for (const { facts } of pods.values()) if (!isKept(facts.namespace)) this.removePod(facts.uid)
+  /**
+   * Forgets the services that may no longer use their namespaces, and the pods outside the watched scopes. Both stay in
+   * Kubernetes. The next request for such a service is refused like a first one.
+   */
+  forgetDenied(scopes: readonly string[]): void {
+    const policy = this.#options.policy.get()
+    for (const service of this.services.values()) {
+      const { definition, set, pods } = service
+      if (definition && !belongsIn(set?.namespace ?? namespaceOf(definition.effective, policy), definition, policy)) {
+        this.removeService(service)
+        this.#relistSoon()
+      }
+      for (const { facts } of pods.values())
+        if (!scopes.some(scope => isIn(scope, facts.namespace))) this.removePod(facts.uid)
     }
   }
 

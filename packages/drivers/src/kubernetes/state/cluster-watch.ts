@@ -76,12 +76,12 @@ export class ClusterWatch {
     const { cache, policy } = this.#options
     const scopes = listWatchedNamespaces(policy.get())
     for (const { scope, stop, watch } of this.#feeds) {
-      // A new list adopts the ReplicaSets that the policy now allows, and drops those that it no longer allows.
+      // A new list adopts the ReplicaSets that the policy now allows.
       if (scopes.includes(scope)) watch.listAgain()
       else stop.abort()
     }
     this.#feeds = this.#feeds.filter(({ scope }) => scopes.includes(scope))
-    cache.keepOnly(scopes)
+    cache.forgetDenied(scopes)
     const watched = new Set(this.#feeds.map(({ scope }) => scope))
     for (const scope of scopes.filter(scope => !watched.has(scope))) {
       this.#add<ReplicaSet>('replicasets', scope, {
