@@ -25,6 +25,8 @@ scheduler-config:
     access-file: /etc/waiter/access/access.yaml
     # Pods download the code of `waiter deploy` from the routers.
     release-url: http://waiter.waiter.svc
+    router-service: waiter.waiter.svc.cluster.local
+    dns-names: true
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

@@ -26,6 +26,8 @@ scheduler-config:
     access-file: /etc/waiter/access/access.yaml
     # Pods download the code of `waiter deploy` from the routers.
     release-url: http://{{ $service }}.svc
+    router-service: {{ $service }}.svc.{{ .Values.clusterDomain }}
+    dns-names: {{ .Values.dnsNames }}
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

@@ -22,7 +22,9 @@ t.test('the scheduler follows access rules that change while it runs', async t =
   const denial = { code: 'WTR_UNSUPPORTED_SERVICE', message: /alice may not use namespace ml/ }
   await t.rejects(scheduler.create(hers, 1, fence), denial)
 
+  await view.until('the first list', () => view.listings === 1)
   grant({ users: ['alice'], namespaces: ['ml'] })
+  await view.until('a list that makes the leader forget the refusal', () => view.listings === 2)
   await start(hers, 1)
 
   for (const [story, rules] of [

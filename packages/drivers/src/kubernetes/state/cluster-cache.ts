@@ -169,19 +169,19 @@ export class ClusterCache {
 
   /**
    * Forgets the services that may no longer use their namespaces, and the pods outside the watched scopes. Both stay in
-   * Kubernetes. The next request for such a service is refused like a first one.
+   * Kubernetes. The leader then forgets every service that is not listed, also those that were refused before. So the
+   * new policy decides about the next request for each of them.
    */
   forgetDenied(scopes: readonly string[]): void {
     const policy = this.#options.policy.get()
     for (const service of this.services.values()) {
       const { definition, set, pods } = service
-      if (definition && !belongsIn(set?.namespace ?? namespaceOf(definition.effective, policy), definition, policy)) {
+      if (definition && !belongsIn(set?.namespace ?? namespaceOf(definition.effective, policy), definition, policy))
         this.removeService(service)
-        this.#relistSoon()
-      }
       for (const { facts } of pods.values())
         if (!scopes.some(scope => isIn(scope, facts.namespace))) this.removePod(facts.uid)
     }
+    this.#relistSoon()
   }
 
   /**
