@@ -18,7 +18,6 @@ const WHOLE_SYSTEM_TESTS = [
   'packages/drivers/test/adoption.test.ts',
   'packages/drivers/test/builds.test.ts',
   'packages/drivers/test/bursts.test.ts',
-  'packages/drivers/test/kubernetes/contract.test.ts',
   'packages/drivers/test/mesos/contract.test.ts',
   'packages/drivers/test/mesos/crashes.test.ts',
   'packages/gossip/test/node/processes.test.ts',

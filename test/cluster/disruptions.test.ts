@@ -78,7 +78,12 @@ t.test('no request fails under POSTs of 10 s', async t => {
 t.test('after the restore of docs/operations/kubernetes-install.md, a cold start works', async t => {
   await createToken('idle')
   const spec = { image: IMAGES.shell, cmd: COMMAND, env: { BACKEND } }
-  await apply({ apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata: { name: 'kept', namespace: 'team' }, spec })
+  await apply({
+    apiVersion: OBJECT_API_VERSION,
+    kind: OBJECT_KIND,
+    metadata: { name: 'kept', namespace: 'team' },
+    spec,
+  })
   await kubectl(['wait', '--namespace=team', '--for=condition=Ready', 'waitertoken/kept', '--timeout=120s'])
   const backup = join(folder, 'backup')
   await command('cluster', 'snapshot', backup)

@@ -1,17 +1,12 @@
 import { type ObjectStore, timestamp } from './object-store.ts'
 import type { KubeObject, Pod } from './objects.ts'
-import { NAMESPACES, PODS, type Resource } from './resources.ts'
+import { PODS, type Resource } from './resources.ts'
 import { conflict } from './status-error.ts'
 
 export interface DeleteOptions {
   readonly gracePeriodSeconds?: number
-  readonly propagationPolicy?: 'Orphan' | 'Background' | 'Foreground'
   readonly preconditions?: { readonly uid?: string; readonly resourceVersion?: string }
 }
-
-/** The finalizers that keep an object until the garbage collector has handled its dependents. */
-export const FOREGROUND = 'foregroundDeletion'
-export const ORPHAN = 'orphan'
 
 /**
  * Starts deleting an object. A running pod is only marked; its kubelet stops it and then removes it.
@@ -27,8 +22,7 @@ export function deleteObject(
 ): KubeObject | undefined {
   checkPreconditions(resource, object, options)
   const graceSecs = resource === PODS ? chooseGrace(object as Pod, options) : 0
-  const finalizers = [...(object.metadata.finalizers ?? []), ...listFinalizers(options)]
-  if (graceSecs === 0 && finalizers.length === 0 && resource !== NAMESPACES) {
+  if (graceSecs === 0) {
     store.remove(resource, object)
     return undefined
   }
@@ -41,10 +35,7 @@ export function deleteObject(
       ...metadata,
       deletionTimestamp: timestamp(nowMs + graceSecs * 1_000),
       deletionGracePeriodSeconds: graceSecs,
-      ...(finalizers.length === 0 ? {} : { finalizers: [...new Set(finalizers)] }),
     },
-    // A namespace is removed once it is empty.
-    ...(resource === NAMESPACES ? { status: { phase: 'Terminating' } } : {}),
   } as KubeObject)
 }
 
@@ -66,9 +57,4 @@ function checkPreconditions(resource: Resource, { metadata }: KubeObject, { prec
 function chooseGrace({ spec, status }: Pod, { gracePeriodSeconds }: DeleteOptions): number {
   if (spec.nodeName === undefined || status.phase === 'Succeeded' || status.phase === 'Failed') return 0
   return gracePeriodSeconds ?? spec.terminationGracePeriodSeconds ?? 30
-}
-
-function listFinalizers({ propagationPolicy }: DeleteOptions): string[] {
-  if (propagationPolicy === 'Foreground') return [FOREGROUND]
-  return propagationPolicy === 'Orphan' ? [ORPHAN] : []
 }

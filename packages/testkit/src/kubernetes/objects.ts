@@ -18,7 +18,6 @@ export interface ObjectMeta {
   readonly labels?: Labels
   readonly annotations?: Labels
   readonly ownerReferences?: readonly OwnerReference[]
-  readonly finalizers?: readonly string[]
 }
 
 export type Labels = Readonly<Record<string, string>>
@@ -42,13 +41,6 @@ export interface Condition {
 
 export interface LabelSelector {
   readonly matchLabels?: Labels
-  readonly matchExpressions?: readonly SelectorRequirement[]
-}
-
-export interface SelectorRequirement {
-  readonly key: string
-  readonly operator: 'In' | 'NotIn' | 'Exists' | 'DoesNotExist'
-  readonly values?: readonly string[]
 }
 
 export interface ReplicaSet extends KubeObject {

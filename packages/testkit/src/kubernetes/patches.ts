@@ -14,54 +14,9 @@ export function applyMergePatch(target: unknown, patch: unknown): unknown {
   return result
 }
 
-/** The field that identifies the elements of a list in a strategic merge patch. Other lists are replaced. */
-const MERGE_KEYS: Readonly<Record<string, string>> = {
-  containers: 'name',
-  initContainers: 'name',
-  env: 'name',
-  volumes: 'name',
-  volumeMounts: 'mountPath',
-  ports: 'containerPort',
-  ownerReferences: 'uid',
-  conditions: 'type',
-  imagePullSecrets: 'name',
-}
-
-/** Applies a strategic merge patch. It works like a JSON merge patch, but merges the elements of known lists by key. */
-export function applyStrategicPatch(target: unknown, patch: unknown, field = ''): unknown {
-  const mergeKey = MERGE_KEYS[field]
-  if (Array.isArray(patch) && Array.isArray(target) && mergeKey !== undefined)
-    return mergeLists(target, patch, mergeKey)
-  if (!isFields(patch)) return patch
-  if (patch.$patch === 'replace') return withoutDirectives(patch)
-  const result: Record<string, unknown> = isFields(target) ? { ...target } : {}
-  for (const [key, value] of Object.entries(withoutDirectives(patch))) {
-    if (value === null) delete result[key]
-    else result[key] = applyStrategicPatch(result[key], value, key)
-  }
-  return result
-}
-
-function mergeLists(target: readonly unknown[], patch: readonly unknown[], mergeKey: string): unknown[] {
-  const result = [...target]
-  for (const element of patch as readonly Fields[]) {
-    const index = result.findIndex(existing => (existing as Fields)[mergeKey] === element[mergeKey])
-    if (element.$patch === 'delete') {
-      if (index >= 0) result.splice(index, 1)
-    } else if (index >= 0) result[index] = applyStrategicPatch(result[index], element)
-    else result.push(element)
-  }
-  return result
-}
-
-function withoutDirectives(patch: Fields): Fields {
-  return Object.fromEntries(Object.entries(patch).filter(([key]) => !key.startsWith('$')))
-}
-
 interface Operation {
   readonly op: string
   readonly path: string
-  readonly from?: string
   readonly value?: unknown
 }
 
@@ -78,7 +33,7 @@ function refuse(): StatusError {
   return new StatusError(422, 'Invalid', 'the server rejected our request due to an error in our request', {})
 }
 
-function applyOperation(box: { root: unknown }, { op, path, from, value }: Operation): void {
+function applyOperation(box: { root: unknown }, { op, path, value }: Operation): void {
   const steps = ['root', ...parsePointer(path)]
   const last = steps.pop() as string
   const parent = walk(box, steps)
@@ -89,15 +44,7 @@ function applyOperation(box: { root: unknown }, { op, path, from, value }: Opera
     if (read(parent, last) === undefined) throw refuse()
     write(parent, last, value, false)
   } else if (op === 'add') write(parent, last, value, true)
-  else if (op === 'copy' || op === 'move') {
-    const origin = ['root', ...parsePointer(from ?? '')]
-    const name = origin.pop() as string
-    const source = walk(box, origin)
-    const moved = structuredClone(read(source, name))
-    if (moved === undefined) throw refuse()
-    if (op === 'move') removeAt(source, name)
-    write(parent, last, moved, true)
-  } else throw refuse()
+  else throw refuse()
 }
 
 function parsePointer(path: string): string[] {

@@ -8,11 +8,10 @@ import type { ObjectStore } from '../object-store.ts'
 import type { KubeObject, Pod } from '../objects.ts'
 import { PODS } from '../resources.ts'
 import { notFound, StatusError } from '../status-error.ts'
-import { describeServer } from './discovery.ts'
 import { type ApiRequest, Faults } from './faults.ts'
 import { parsePath, type Target } from './parse-path.ts'
 import { readBody } from './read-body.ts'
-import { parseSelectors, Reads } from './reads.ts'
+import { Reads } from './reads.ts'
 import { renderObject } from './render.ts'
 import { checkRight, Users, type Verb } from './users.ts'
 import { Watches } from './watches.ts'
@@ -54,7 +53,7 @@ export class ApiServer {
   constructor(options: ApiServerOptions) {
     const { store, clock } = options
     this.#options = options
-    this.#reads = new Reads(store, clock)
+    this.#reads = new Reads(store)
     this.#writes = new Writes(store, () => clock.wallMs())
     this.watches = new Watches(store, clock)
     this.faults = new Faults(this.watches)
@@ -109,13 +108,6 @@ export class ApiServer {
     const asked = { method: request.method ?? 'GET', url: request.url ?? '/', isWatch }
     this.#record(asked, response)
     if (this.faults.answer(asked, response)) return
-    const about = describeServer(url.pathname)
-    if (about !== undefined) {
-      const isText = typeof about === 'string'
-      response.writeHead(200, { 'content-type': isText ? 'text/plain' : 'application/json' })
-      response.end(isText ? about : JSON.stringify(about))
-      return
-    }
     const user = this.users.identify(request.headers.authorization)
     const target = parsePath(url.pathname)
     if (target === undefined) {
@@ -131,7 +123,7 @@ export class ApiServer {
     const { method } = request
     if (method === 'GET' && target.subresource === 'log') await this.#answerLog(target, query, response)
     else if (method === 'GET' && target.name !== '') reply(response, 200, this.#reads.get(target))
-    else if (method === 'GET') reply(response, 200, await this.#reads.list(target, query))
+    else if (method === 'GET') reply(response, 200, this.#reads.list(target, query))
     else if (method === 'POST' && target.name === '') {
       checkJson(request)
       reply(response, 201, renderObject(this.#writes.create(target, (await readBody(request)) as KubeObject)))
@@ -141,10 +133,9 @@ export class ApiServer {
     } else if (method === 'PATCH' && target.name !== '') {
       const patch = await readBody(request)
       reply(response, 200, renderObject(this.#writes.patch(target, readContentType(request), patch)))
-    } else if (method === 'DELETE') {
-      const options = { ...readDeleteOptions(query), ...((await readBody(request)) as DeleteOptions | undefined) }
-      if (target.name === '') await this.#deleteAll(target, query, options, response)
-      else reply(response, 200, this.#delete(target, options))
+    } else if (method === 'DELETE' && target.name !== '') {
+      const options = ((await readBody(request)) ?? {}) as DeleteOptions
+      reply(response, 200, this.#delete(target, options))
     } else
       throw new StatusError(405, 'MethodNotAllowed', 'the server does not allow this method on the requested resource')
   }
@@ -157,16 +148,6 @@ export class ApiServer {
     const { plural, group } = target.resource
     const details = { name: target.name, ...(group === '' ? {} : { group }), kind: plural, uid: found.metadata.uid }
     return JSON.stringify({ kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', details })
-  }
-
-  async #deleteAll(target: Target, query: URLSearchParams, options: DeleteOptions, response: ServerResponse) {
-    const matches = parseSelectors(query)
-    const body = await this.#reads.list(target, query)
-    for (const object of this.#options.store.list(target.resource, target.namespace).filter(matches)) {
-      const { name, namespace = '' } = object.metadata
-      this.#writes.delete({ ...target, namespace, name }, options)
-    }
-    reply(response, 200, body)
   }
 
   async #answerLog({ namespace, name }: Target, query: URLSearchParams, response: ServerResponse): Promise<void> {
@@ -205,7 +186,7 @@ function chooseVerb({ method, isWatch }: ApiRequest, { name }: Target): Verb {
   if (method === 'POST') return 'create'
   if (method === 'PUT') return 'update'
   if (method === 'PATCH') return 'patch'
-  if (method === 'DELETE') return name === '' ? 'deletecollection' : 'delete'
+  if (method === 'DELETE') return 'delete'
   if (isWatch) return 'watch'
   return name === '' ? 'list' : 'get'
 }
@@ -225,13 +206,4 @@ function checkJson(request: IncomingMessage): void {
   if (contentType === '' || contentType === 'application/json') return
   const message = `the body of the request was in an unknown format - accepted media types include: application/json, application/yaml, application/vnd.kubernetes.protobuf, application/cbor`
   throw new StatusError(415, 'UnsupportedMediaType', message)
-}
-
-function readDeleteOptions(query: URLSearchParams): DeleteOptions {
-  const grace = query.get('gracePeriodSeconds')
-  const policy = query.get('propagationPolicy') as 'Orphan' | 'Background' | 'Foreground' | null
-  return {
-    ...(grace === null ? {} : { gracePeriodSeconds: Number(grace) }),
-    ...(policy === null ? {} : { propagationPolicy: policy }),
-  }
 }

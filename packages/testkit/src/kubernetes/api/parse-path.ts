@@ -7,7 +7,7 @@ export interface Target {
   readonly namespace: string
   /** The object's name. Empty if the target is the collection. */
   readonly name: string
-  /** The subresource, such as `scale`, `status` or `log`. Empty for the object itself. */
+  /** The subresource, such as `status` or `log`. Empty for the object itself. */
   readonly subresource: string
 }
 

@@ -13,7 +13,6 @@ export function renderObject(object: KubeObject): string {
 export interface ListPage {
   readonly resourceVersion: string
   readonly continue?: string
-  readonly remainingItemCount?: number
 }
 
 /** Renders a list as JSON. As in Kubernetes, the items omit their `kind` and `apiVersion`. */

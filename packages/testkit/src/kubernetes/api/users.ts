@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { StatusError } from '../status-error.ts'
 import type { Target } from './parse-path.ts'
 
-export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'delete' | 'deletecollection'
+export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'delete'
 
 /** Decides whether a user may perform a request. */
 export type Right = (request: { readonly verb: Verb } & Target) => boolean

@@ -3,10 +3,9 @@ import type { CancelTimer, Clock } from '@waiter/base'
 import type { ObjectStore, StoreEvent } from '../object-store.ts'
 import type { KubeObject } from '../objects.ts'
 import { apiVersionOf, type Resource } from '../resources.ts'
-import type { ObjectTest } from '../selectors.ts'
+import { type ObjectTest, parseSelectors } from '../selectors.ts'
 import { expired, StatusError } from '../status-error.ts'
 import type { Target } from './parse-path.ts'
-import { parseSelectors } from './reads.ts'
 import { renderObject } from './render.ts'
 
 /** The default watch timeout. A real server ends a watch after 30 to 60 minutes if the client sets none. */

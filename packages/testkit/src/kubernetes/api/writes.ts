@@ -2,12 +2,11 @@ import { admit } from '../admission.ts'
 import { type DeleteOptions, deleteObject } from '../deletion.ts'
 import type { NewObject, ObjectStore } from '../object-store.ts'
 import type { KubeObject, Pod, ReplicaSet } from '../objects.ts'
-import { applyJsonPatch, applyMergePatch, applyStrategicPatch } from '../patches.ts'
+import { applyJsonPatch, applyMergePatch } from '../patches.ts'
 import { checkQuota } from '../quota.ts'
 import { NAMESPACES, PODS, REPLICA_SETS, type Resource, SERVICE_ACCOUNTS } from '../resources.ts'
 import { badRequest, conflict, forbidden, invalid, notFound, StatusError } from '../status-error.ts'
 import type { Target } from './parse-path.ts'
-import { applyScale, readScale } from './scale.ts'
 
 /** Implements all API verbs that change objects. */
 export class Writes {
@@ -27,7 +26,8 @@ export class Writes {
     const object = admit(resource, wish)
     if (object.metadata.resourceVersion !== undefined)
       throw new StatusError(500, undefined, 'resourceVersion should not be set on objects to be created')
-    if (resource.isNamespaced) this.#checkNamespace(resource, namespace, object.metadata.name ?? '')
+    if (resource.isNamespaced && this.#store.get(NAMESPACES, '', namespace) === undefined)
+      throw notFound(NAMESPACES, namespace)
     const metadata = {
       ...object.metadata,
       ...(resource.isNamespaced ? { namespace } : {}),
@@ -43,7 +43,6 @@ export class Writes {
 
   replace(target: Target, wish: KubeObject): KubeObject {
     const current = this.#find(target)
-    if (target.subresource === 'scale') return this.#scale(current as ReplicaSet, wish)
     if (wish.metadata?.name !== undefined && wish.metadata.name !== target.name) {
       throw badRequest(
         `the name of the object (${wish.metadata.name}) does not match the name on the URL (${target.name})`,
@@ -59,10 +58,6 @@ export class Writes {
       const accepted = Object.keys(PATCHES).join(', ')
       const message = `the body of the request was in an unknown format - accepted media types include: ${accepted}`
       throw new StatusError(415, 'UnsupportedMediaType', message)
-    }
-    if (target.subresource === 'scale') {
-      const set = current as ReplicaSet
-      return this.#scale(set, apply(readScale(set), patch) as KubeObject)
     }
     return this.#write(target, current, apply(current, patch) as KubeObject)
   }
@@ -82,24 +77,10 @@ export class Writes {
     return found
   }
 
-  #checkNamespace(resource: Resource, namespace: string, name: string): void {
-    const found = this.#store.get(NAMESPACES, '', namespace)
-    if (found === undefined) throw notFound(NAMESPACES, namespace)
-    if (found.metadata.deletionTimestamp !== undefined) {
-      const why = `unable to create new content in namespace ${namespace} because it is being terminated`
-      throw forbidden(resource, name, why)
-    }
-  }
-
   #checkServiceAccount(namespace: string, { metadata, spec: { serviceAccountName: name = 'default' } }: Pod): void {
     if (name === 'default' || this.#store.get(SERVICE_ACCOUNTS, namespace, name) !== undefined) return
     const why = `error looking up service account ${namespace}/${name}: serviceaccount "${name}" not found`
     throw forbidden(PODS, metadata.generateName ?? metadata.name, why)
-  }
-
-  #scale(set: ReplicaSet, wish: KubeObject): KubeObject {
-    const next = applyScale(set, wish as Parameters<typeof applyScale>[1])
-    return readScale(this.#store.replace(REPLICA_SETS, withGeneration(set, next)))
   }
 
   /** Writes an object. The `status` subresource changes only the status, and other writes never change it. */
@@ -121,14 +102,6 @@ export class Writes {
     const admitted = admit(resource, { ...fields, ...(status === undefined ? {} : { status }) } as KubeObject)
     const next = { ...admitted, metadata: keepSystemFields(admitted, current) }
     checkFixedFields(resource, current, next)
-    if (
-      next.metadata.deletionTimestamp !== undefined &&
-      (next.metadata.finalizers ?? []).length === 0 &&
-      resource !== PODS
-    ) {
-      this.#store.remove(resource, current)
-      return next
-    }
     return this.#store.replace(resource, withGeneration(current, next))
   }
 }
@@ -138,7 +111,6 @@ type Statused = { readonly status?: unknown; readonly spec?: unknown }
 const PATCHES: Readonly<Record<string, (target: unknown, patch: unknown) => unknown>> = {
   'application/json-patch+json': applyJsonPatch,
   'application/merge-patch+json': applyMergePatch,
-  'application/strategic-merge-patch+json': applyStrategicPatch,
 }
 
 /** Preserves the metadata fields that the server sets, because clients cannot change them. */

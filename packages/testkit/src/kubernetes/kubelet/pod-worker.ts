@@ -66,7 +66,7 @@ export class PodWorker {
     const { store } = this.#tools
     const metadata = { ...current.metadata, deletionGracePeriodSeconds: 0 }
     const last = store.replace(PODS, { ...current, metadata })
-    if ((last.metadata.finalizers ?? []).length === 0) store.remove(PODS, last)
+    store.remove(PODS, last)
   }
 
   /** Simulates an eviction under node pressure: the containers are killed, and the pod stays in phase `Failed`. */
