@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Clock, Logger, ServiceId, Term } from '@waiter/base'
 import { schedulerClock } from '@waiter/schedulers'
-import { Inventory, KeyedLock, type RemoteInstance } from '@waiter/schedulers/driver'
+import { Inventory, KeyedLock, type LeaderStore, type RemoteInstance } from '@waiter/schedulers/driver'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
@@ -17,6 +17,7 @@ import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
 import { ClusterCache } from './state/cluster-cache.ts'
 import { ClusterWatch } from './state/cluster-watch.ts'
 import { TIMES, type Times } from './times.ts'
+import { PinRecords } from './write/pin-records.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
 import { type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
@@ -48,6 +49,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly log: Logger
   /** The password that authenticated health checks send. */
   passwordFor(id: ServiceId): string
+  /** Keeps the digests of images. If absent, images are not pinned. */
+  readonly pinStore?: LeaderStore | undefined
   /** If absent, pods get no secrets. */
   readonly readSecrets?: ReadSecrets
   /** If absent, tokens get no DNS names in this cluster. */
@@ -70,6 +73,8 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     objectNamespaces = [],
     capacityWaitMs = 0,
   } = options
+  const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock })
+  await pins?.load()
   const connection = await openConnection(options)
   const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
@@ -114,9 +119,10 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     watch,
     specOptions: () => ({ ...options, ...policy.get() }),
     readSecrets: options.readSecrets,
+    pins,
   })
   const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
-  const upkeep = new Upkeep({ ...parts, term: options.term, confirmTerm })
+  const upkeep = new Upkeep({ ...parts, pins, term: options.term, confirmTerm })
   const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()

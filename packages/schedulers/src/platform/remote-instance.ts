@@ -40,6 +40,8 @@ export class RemoteInstance {
   readonly #options: RemoteInstanceOptions
   readonly #health: HealthMonitor
   #record: InstanceRecord
+  #lastReport: HealthReport | undefined
+  #isReady = true
 
   constructor(facts: InstanceFacts, options: RemoteInstanceOptions) {
     const { clock, place } = options
@@ -94,6 +96,13 @@ export class RemoteInstance {
     this.#options.onChange(this.#record)
   }
 
+  /** Reports whether the platform's own conditions are met. If not, the instance is not healthy whatever its checks say. */
+  setReady(isReady: boolean): void {
+    if (this.#isReady === isReady) return
+    this.#isReady = isReady
+    if (this.#lastReport !== undefined) this.#onHealth(this.#lastReport)
+  }
+
   /** Reports that the instance's command has exited on its own. */
   exit(exit: Exit): void {
     this.end(describeExit(exit, this.#record.healthyAtMs !== null))
@@ -132,10 +141,14 @@ export class RemoteInstance {
     )
   }
 
-  #onHealth({ state, host, status, flags, check, isGivenUp }: HealthReport): void {
+  #onHealth(report: HealthReport): void {
     if (this.hasEnded) return
+    this.#lastReport = report
+    const { host, status, flags, check, isGivenUp } = report
     const { clock, hooks, definition, onChange } = this.#options
     const before = this.#record
+    const waiting = before.healthyAtMs === null ? 'starting' : 'unhealthy'
+    const state = this.#isReady ? report.state : waiting
     const isFirstPass = state === 'healthy' && before.healthyAtMs === null
     const healthyAtMs = isFirstPass ? clock.wallMs() : before.healthyAtMs
     this.#record = { ...before, state, flags, healthCheckStatus: status, findings: { check }, healthyAtMs }

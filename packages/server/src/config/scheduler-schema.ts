@@ -65,6 +65,10 @@ const kubernetes = section('Instances as pods.', {
     .describe('A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.'),
   'extra-pod-fields': extraPodFields,
   'object-namespaces': objectNamespaces,
+  'pin-images': z
+    .boolean()
+    .default(true)
+    .describe('Keep each version on the [digest](../operations/kubernetes.md#tags-and-digests) that it first ran.'),
   'eviction-wait-secs': z
     .int()
     .min(0)

@@ -61,6 +61,9 @@ export interface Pod extends KubeObject {
 
 export interface ContainerStatus {
   readonly name: string
+  readonly ready?: boolean
+  /** The image that the container runs or has run, in a form that depends on the container runtime. */
+  readonly imageID?: string
   readonly restartCount?: number
   readonly state?: ContainerState
   readonly lastState?: ContainerState

@@ -4,6 +4,7 @@ import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf, objectOfService } from './access.ts'
 import { addEvictionHooks, type EvictablePod, type EvictionOptions, spreadOverNodes } from './eviction.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
+import { type Pins, pinImages } from './pinned-images.ts'
 import { createPodSpec, type PodSpecOptions, portsOf } from './pod-spec.ts'
 import { assertPodRelease } from './release-fields.ts'
 
@@ -16,6 +17,8 @@ export const DEFINITION_BYTES_MAX: number = 176 * 1024
 export interface ReplicaSetSpecOptions extends PodSpecOptions, EvictionOptions, AccessPolicy {
   readonly clusterName: string
   readonly servicePrefix: string
+  /** The digests to which the service's images are pinned. */
+  readonly pins?: Pins
 }
 
 /** A ReplicaSet without its replica count. */
@@ -47,7 +50,7 @@ export function createReplicaSetSpec(
   const added = effective['pod-template']?.metadata
   const secret = secrets && { name: secretName(name), keys: Object.keys(secrets.values) }
   const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
-  const pod = createPodSpec(definition, options, secret) as EvictablePod
+  const pod = pinImages(createPodSpec(definition, options, secret) as EvictablePod, options.pins ?? {})
   const [port = 0] = portsOf(definition)
   return {
     metadata: {

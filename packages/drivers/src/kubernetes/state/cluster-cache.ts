@@ -1,4 +1,4 @@
-import { BoundedMap, type Clock, type Logger, type Millis, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Logger, type Millis, type ServiceId } from '@waiter/base'
 import type { Pod, ReplicaSet } from '../api/objects.ts'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { belongsIn, namespaceOf } from '../spec/access.ts'
@@ -17,7 +17,7 @@ import {
 import { type PodFacts, readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
-import { isLackOfRoom, toStartError } from './trouble.ts'
+import { isLackOfRoom, keepPullReason, toStartError } from './trouble.ts'
 
 /**
  * How many deleted ReplicaSets are remembered, so that late events about them can be ignored. Such events arrive within
@@ -34,7 +34,6 @@ const TERMINATING_MS_MAX = 60_000
 export interface ClusterCacheOptions extends InstanceContext {
   readonly policy: CurrentPolicy
   readonly capacityWaitMs: number
-  readonly clock: Clock
   readonly log: Logger
   /** Called after a service was reported. */
   onReport(service: KubeService): void
@@ -98,7 +97,7 @@ export class ClusterCache {
     service.setSeenAtMs = clock.nowMs()
     service.definition = set.definition
     this.#serviceOfUid.set(uid, service)
-    this.#sync(service)
+    this.sync(service)
   }
 
   /**
@@ -111,7 +110,7 @@ export class ClusterCache {
     this.#serviceOfUid.delete(uid)
     service.set = undefined
     service.postponed.cancelAbove(0)
-    this.#sync(service)
+    this.sync(service)
   }
 
   /** Removes a service that the leader has deleted. */
@@ -129,13 +128,15 @@ export class ClusterCache {
     if (facts === undefined) return
     const service = this.#serviceFor(facts.serviceId)
     const seenAtMs = this.#options.clock.nowMs()
+    const trouble = keepPullReason(service.pods.get(uid)?.facts.trouble, facts.trouble)
     const known = service.pods.get(uid) ?? {
       instance: undefined,
       endedBelow: 0,
       warning: null,
+      sidecar: undefined,
       eventsReadAtMs: seenAtMs,
     }
-    const entry = Object.assign(known, { facts, seenAtMs })
+    const entry = Object.assign(known, { facts: { ...facts, trouble }, seenAtMs })
     service.pods.set(uid, entry)
     this.#serviceOfUid.set(uid, service)
     if (owns(service, facts) || entry.instance !== undefined) this.#options.onPod(facts)
@@ -192,7 +193,7 @@ export class ClusterCache {
     const { definition } = service
     if (definition !== undefined) {
       const nowMs = clock.nowMs()
-      const { trouble, isBlocked } = findTrouble(service)
+      const { trouble, isBlocked } = findTrouble(service, nowMs)
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
@@ -216,7 +217,8 @@ export class ClusterCache {
     const overdueMs = this.#options.clock.nowMs() - TERMINATING_MS_MAX
     let count = 0
     for (const { facts, instance, seenAtMs } of service.pods.values()) {
-      if (facts.node === null || facts.isFinished || facts.isNodeLost) continue
+      const isDown = facts.trouble !== null && !facts.runs.some(({ end }) => end === null)
+      if (facts.node === null || facts.isFinished || facts.isNodeLost || isDown) continue
       const isDoomed = owns(service, facts)
         ? isRemoved(service, facts) || instance?.hasEnded
         : this.#tombstones.get(facts.ownerUid ?? '') !== undefined
@@ -225,9 +227,12 @@ export class ClusterCache {
     return count
   }
 
-  #sync(service: KubeService): void {
+  /** Reports a service and its instances again, after a change of its ReplicaSet or because time has passed. */
+  sync(service: KubeService): void {
+    // Instances can be reported only for a service that the inventory knows, and they can change its trouble.
     this.report(service)
     for (const entry of service.pods.values()) syncInstances(service, entry, this.#options)
+    this.report(service)
   }
 
   /**

@@ -5,6 +5,9 @@ import type { PodFacts } from './read-pod.ts'
 import type { SetFacts } from './read-replica-set.ts'
 import type { Trouble } from './trouble.ts'
 
+/** How long requests still get the former error while the pod of a retry neither runs nor fails. */
+const RETRY_MS_MAX = 60_000
+
 export interface PodEntry {
   facts: PodFacts
   seenAtMs: Millis
@@ -21,6 +24,8 @@ export interface PodEntry {
   /** The latest warning in the pod's events, and when the events were last read. */
   warning: Trouble | null
   eventsReadAtMs: Millis
+  /** Set while another container is not ready. The trouble gets a code when that has lasted too long. */
+  sidecar: { readonly sinceMs: Millis; readonly trouble: Trouble } | undefined
 }
 
 /** The Kubernetes objects of one service. */
@@ -44,8 +49,10 @@ export interface KubeService {
   /** The number of pods that are stopping or must be stopped, as of the last report. */
   stopping: number
   lacksRoomSinceMs: Millis | undefined
-  /** When the controller was last made to retry pods that a quota had refused. */
+  /** When Kubernetes was last made to try a failed start again. */
   retriedAtMs: Millis
+  /** The series of retries that requests have caused: their number, and the time and reason of the last one. */
+  retries: { readonly count: number; readonly sinceMs: Millis; readonly trouble: Trouble | null } | undefined
 }
 
 export function createService(id: ServiceId): KubeService {
@@ -61,6 +68,7 @@ export function createService(id: ServiceId): KubeService {
     stopping: 0,
     lacksRoomSinceMs: undefined,
     retriedAtMs: 0,
+    retries: undefined,
   }
   return service
 }
@@ -115,13 +123,46 @@ export function countRequested({ set, postponed, pendingRemovals }: KubeService)
   return Math.max(0, postponed.requested - [...pendingRemovals].filter(uid => !set.removed.has(uid)).length)
 }
 
+/** Whether the pod has failed to start and waits in a back-off of the kubelet, which a new pod would not have. */
+export function isStuck(entry: PodEntry): boolean {
+  if (entry.instance !== undefined) return false
+  const { code = null } = troubleOf(entry) ?? {}
+  const last = entry.facts.runs.at(-1)
+  return (code !== null && code !== 'unschedulable') || (last !== undefined && last.end !== null && last.restarts > 0)
+}
+
 /** Finds out why pods do not start. `isBlocked` is true if no pod is making progress. */
-export function findTrouble(service: KubeService): { readonly trouble: Trouble | null; readonly isBlocked: boolean } {
-  const troubles = stayingPods(service).map(({ facts, instance, warning }) =>
-    instance === undefined ? (facts.trouble ?? (facts.runs.length === 0 ? warning : null)) : null,
+export function findTrouble(
+  service: KubeService,
+  nowMs: Millis,
+): { readonly trouble: Trouble | null; readonly isBlocked: boolean } {
+  const troubles = stayingPods(service).map(troubleOf)
+  const trouble = troubles.find(one => one !== null) ?? service.set?.trouble ?? null
+  const former = trouble?.code ? null : findRetriedTrouble(service, nowMs)
+  if (former !== null) return { trouble: former, isBlocked: true }
+  return { trouble, isBlocked: troubles.every(one => one !== null && one.code !== null) }
+}
+
+/** Returns the error of a replaced pod until its replacement runs or fails, so that the error does not come and go. */
+function findRetriedTrouble(service: KubeService, nowMs: Millis): Trouble | null {
+  const { retries } = service
+  if (!retries?.trouble || nowMs >= retries.sinceMs + RETRY_MS_MAX || countRequested(service) === 0) return null
+  const hasRun = stayingPods(service).some(({ instance, endedBelow }) => instance !== undefined || endedBelow > 0)
+  return hasRun ? null : retries.trouble
+}
+
+/** Returns the error of a pod that `isStuck`, or null if it has only crashed. */
+export function findStuckTrouble(service: KubeService): Trouble | null {
+  return (
+    stayingPods(service)
+      .filter(isStuck)
+      .map(troubleOf)
+      .find(one => one?.code) ?? null
   )
-  return {
-    trouble: troubles.find(one => one !== null) ?? service.set?.trouble ?? null,
-    isBlocked: troubles.every(one => one !== null && one.code !== null),
-  }
+}
+
+function troubleOf({ facts, instance, warning, sidecar }: PodEntry): Trouble | null {
+  if (instance !== undefined) return null
+  if (sidecar !== undefined && (sidecar.trouble.code !== null || !facts.trouble?.code)) return sidecar.trouble
+  return facts.trouble ?? (facts.runs.length === 0 ? warning : null)
 }

@@ -2,6 +2,8 @@ import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
 import { ANNOTATIONS, HOLD_GATE, instanceIdOf } from '../spec/names.ts'
+import { readPin } from '../spec/pinned-images.ts'
+import { readSidecarTrouble } from './sidecars.ts'
 import { readPodTrouble, type Trouble } from './trouble.ts'
 
 /** One run of the pod's container, which is one instance. */
@@ -53,10 +55,15 @@ export interface PodFacts {
   /** The current run and the previous one. Empty until the container has started. */
   readonly runs: readonly Run[]
   readonly trouble: Trouble | null
+  /** Why another container is not ready while the service's own one runs. */
+  readonly sidecarTrouble: Trouble | null
+  /** By container name: its image, and that image with the digest that it runs, if that is known and can be pulled. */
+  readonly images: ReadonlyMap<string, { readonly image: string; readonly pin: string | null }>
 }
 
 /** Extracts the fields that Waiter needs from a pod. Returns undefined if the pod belongs to no service. */
-export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
+export function readPod(pod: Pod): PodFacts | undefined {
+  const { metadata, spec, status } = pod
   const annotations = metadata.annotations ?? {}
   const serviceId = annotations[ANNOTATIONS.serviceId]
   if (serviceId === undefined) return undefined
@@ -81,7 +88,19 @@ export function readPod({ metadata, spec, status }: Pod): PodFacts | undefined {
     secretsRevision: Number(annotations[ANNOTATIONS.secretsRevision]) || null,
     runs: container === undefined ? [] : readRuns(container, serviceId, metadata.name),
     trouble: readPodTrouble(status),
+    sidecarTrouble: container?.state?.running === undefined ? null : readSidecarTrouble(pod),
+    images: readImages(pod),
   }
+}
+
+function readImages({ spec, status }: Pod): PodFacts['images'] {
+  const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+  return new Map(
+    [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map(container => {
+      const imageId = statuses.find(({ name }) => name === container.name)?.imageID
+      return [container.name, { image: container.image ?? '', pin: readPin(container, imageId) }]
+    }),
+  )
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Term } from '@waiter/base'
 import { computeServiceId, type ServiceDefinition } from '@waiter/services'
-import type { ReplicaSet } from '../api/objects.ts'
+import type { PodSpec, ReplicaSet } from '../api/objects.ts'
 import { ANNOTATIONS, HOLD_GATE } from '../spec/names.ts'
 import { describeFailedCreate, type Trouble } from './trouble.ts'
 
@@ -24,6 +24,14 @@ export interface LeaderMark {
   readonly term: Term
 }
 
+/** The image of a container in a ReplicaSet's template. */
+export interface TemplateImage {
+  readonly name: string
+  readonly image: string
+  /** The container's JSON pointer in the ReplicaSet. */
+  readonly path: string
+}
+
 /** The fields of a ReplicaSet that Waiter keeps. */
 export interface SetFacts {
   readonly name: string
@@ -40,6 +48,7 @@ export interface SetFacts {
   readonly leader: LeaderMark
   /** Why the ReplicaSet cannot create pods, such as an exceeded quota or a missing service account. */
   readonly trouble: Trouble | null
+  readonly images: readonly TemplateImage[]
   /** True if new pods get the scheduling gate of a scale-down. */
   readonly isHeld: boolean
   /** The names of the template's other scheduling gates. */
@@ -78,10 +87,17 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
       failure === undefined || isHeld || (known?.trouble === null && !isObserved)
         ? null
         : describeFailedCreate(failure.message),
+    images: listImages(spec?.template?.spec),
     isHeld,
     otherGates: gates.filter(name => name !== HOLD_GATE),
     isObserved,
   }
+}
+
+function listImages(spec: PodSpec = {}): readonly TemplateImage[] {
+  return (['containers', 'initContainers'] as const).flatMap(list =>
+    (spec[list] ?? []).map(({ name, image = '' }, at) => ({ name, image, path: `/spec/template/spec/${list}/${at}` })),
+  )
 }
 
 export function renderLeader({ group, term }: LeaderMark): string {

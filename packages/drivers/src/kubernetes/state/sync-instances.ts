@@ -1,3 +1,4 @@
+import type { Clock } from '@waiter/base'
 import {
   describeExit,
   type Ending,
@@ -5,18 +6,22 @@ import {
   type InstanceHooks,
   type Inventory,
 } from '@waiter/schedulers/driver'
-import { SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
+import { APP_CONTAINER, SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
 import { portsOf } from '../spec/pod-spec.ts'
 import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'
+import { runsOtherImage } from './pinning.ts'
 import type { PodFacts, Run } from './read-pod.ts'
+import { judgeSidecar } from './sidecars.ts'
 
 export interface InstanceContext {
   readonly inventory: Inventory
   readonly hooks: InstanceHooks
+  readonly clock: Clock
 }
 
 /** Reports the runs of a pod's container as instances. Each restart is a new instance. */
-export function syncInstances(service: KubeService, entry: PodEntry, { inventory, hooks }: InstanceContext): void {
+export function syncInstances(service: KubeService, entry: PodEntry, context: InstanceContext): void {
+  const { inventory, hooks, clock } = context
   const { definition } = service
   const pod = entry.facts
   if (definition === undefined) return
@@ -25,6 +30,7 @@ export function syncInstances(service: KubeService, entry: PodEntry, { inventory
     entry.instance?.end(describePodEnd(service, pod))
     return
   }
+  entry.sidecar = followSidecar(entry, definition, clock.nowMs())
   for (const run of pod.runs) {
     if (run.restarts < entry.endedBelow) continue
     if (entry.instance?.record.instanceId !== run.instanceId) {
@@ -38,11 +44,25 @@ export function syncInstances(service: KubeService, entry: PodEntry, { inventory
       entry.instance = undefined
       entry.endedBelow = run.restarts + 1
     } else if (pod.ip !== null) {
-      entry.instance ??= inventory.addRunning(facts, hooks)
-      entry.instance.setHostContact(pod.isNodeLost ? 'lost' : undefined, { isRemovable: true })
       entry.endedBelow = run.restarts
+      const { trouble } = entry.sidecar ?? {}
+      const mayServe = trouble === undefined && (facts.healthyAtMs !== null || !runsOtherImage(service, pod))
+      if (mayServe) entry.instance ??= inventory.addRunning(facts, hooks)
+      entry.instance?.setHostContact(pod.isNodeLost ? 'lost' : undefined, { isRemovable: true })
+      entry.instance?.setReady(trouble === undefined)
+      if (trouble?.code) entry.instance?.end({ state: 'failed', message: trouble.message })
     }
   }
+}
+
+function followSidecar(
+  { facts, sidecar }: PodEntry,
+  { effective }: ServiceDefinition,
+  nowMs: number,
+): PodEntry['sidecar'] {
+  if (facts.sidecarTrouble === null) return undefined
+  const sinceMs = sidecar?.sinceMs ?? nowMs
+  return { sinceMs, trouble: judgeSidecar(facts.sidecarTrouble, nowMs - sinceMs, effective['grace-period-secs']) }
 }
 
 export function describePodEnd(service: KubeService, pod: PodFacts): Ending {
@@ -58,6 +78,7 @@ function describeRun(
   { instanceId, startedAtMs, restarts }: Run,
   definition: ServiceDefinition,
 ): InstanceFacts {
+  const app = pod.images.get(APP_CONTAINER)
   const [port = 0, ...extraPorts] = portsOf(definition)
   return {
     serviceId: pod.serviceId,
@@ -71,6 +92,7 @@ function describeRun(
       'k8s/namespace': pod.namespace,
       'k8s/pod-name': pod.name,
       'k8s/node-name': pod.node,
+      'k8s/image': app?.pin ?? app?.image ?? null,
       'k8s/restart-count': restarts,
       ...(pod.secretsRevision !== null && { [SECRETS_REVISION_FIELD]: pod.secretsRevision }),
     },

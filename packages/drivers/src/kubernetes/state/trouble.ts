@@ -2,6 +2,7 @@ import type { StartError } from '@waiter/schedulers'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
 import { adviseOnLimits } from './limit-advice.ts'
+import { adviseOnPull } from './pull-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 
@@ -10,6 +11,8 @@ const ADVICE = {
   'image-pull-failed': 'Check the name and tag in image. A private registry needs imagePullSecrets in pod-template.',
   'pod-misconfigured': 'Create what is missing in the namespace, or correct the token.',
   'init-container-failed': 'Read the log of the init container with kubectl logs.',
+  'sidecar-failed':
+    'Read the log of that container with kubectl logs, and check its probes. If it needs more time, raise grace-period-secs.',
   'release-download-failed':
     'If the release is gone, deploy its folder again. Otherwise an administrator must check release-url and release-image in scheduler-config.kubernetes, and that pods may reach Waiter.',
   'quota-exceeded': 'Lower cpus, mem or gpus, stop other services, or ask for a larger quota.',
@@ -95,7 +98,14 @@ export function isLackOfRoom(trouble: Trouble | null): boolean {
 }
 
 export function toStartError({ code, message }: Trouble): StartError | null {
-  return code === null ? null : { code, message, advice: adviseOnLimits(message) ?? ADVICE[code] }
+  if (code === null) return null
+  const advice = code === 'image-pull-failed' ? adviseOnPull(message) : adviseOnLimits(message)
+  return { code, message, advice: advice ?? ADVICE[code] }
+}
+
+/** Keeps the reason of a failed pull during the back-off, in which older kubelets name only the image. */
+export function keepPullReason(before: Trouble | null | undefined, after: Trouble | null): Trouble | null {
+  return after?.message.startsWith('ImagePullBackOff') && before?.message.startsWith('ErrImagePull') ? before : after
 }
 
 function findWaiting(containers: readonly ContainerStatus[] = []) {

@@ -10,7 +10,8 @@ import { createReplicaSetSpec, type ReplicaSetSpec, type ReplicaSetSpecOptions }
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
-import { renderLeader, type SetFacts } from '../state/read-replica-set.ts'
+import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-replica-set.ts'
+import type { PinRecords } from './pin-records.ts'
 import { ServiceSecrets } from './service-secrets.ts'
 
 /**
@@ -30,12 +31,14 @@ export interface ReplicaSetsOptions {
   /** Returns the options with the access policy that applies now. */
   readonly specOptions: () => ReplicaSetSpecOptions
   readonly readSecrets: ReadSecrets | undefined
+  readonly pins: PinRecords | undefined
   readonly group: string
   readonly clock: Clock
 }
 
 export interface SetChange {
   readonly spec?: { readonly replicas: number } | { readonly template: object }
+  readonly images?: readonly TemplateImage[]
   /** If true, new pods get a scheduling gate. Every other change removes that gate from the template. */
   readonly isHeld?: boolean
   readonly annotations?: Readonly<Record<string, string>>
@@ -107,13 +110,14 @@ export class ReplicaSets {
     await this.#compareAndSet(service, fence, async set => {
       const change = choose(set) ?? (set.isHeld ? {} : undefined)
       if (change === undefined) return
-      const { spec = {}, isHeld = false } = change
+      const { spec = {}, images = [], isHeld = false } = change
       const schedulingGates = [...set.otherGates, ...(isHeld ? [HOLD_GATE] : [])].map(name => ({ name }))
       // A JSON patch replaces the whole template. A merge patch would keep keys that the new template lacks.
       const operations = [
         { op: 'replace', path: '/metadata/resourceVersion', value: set.version },
         ...setFields('/metadata/annotations', { ...change.annotations, ...this.#sign(fence) }),
         ...(isHeld === set.isHeld ? [] : setFields('/spec/template/spec', { schedulingGates })),
+        ...images.flatMap(({ path, image }) => setFields(path, { image })),
         ...setFields('/spec', spec),
       ]
       if ('replicas' in spec) this.#expectEvents(set)
@@ -198,7 +202,8 @@ export class ReplicaSets {
   }
 
   #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined): ReplicaSetSpec {
-    const options = { ...this.#options.specOptions(), lacksSleepHooks: this.#lacksSleepHooks }
+    const pins = this.#options.pins?.get(definition.id) ?? {}
+    const options = { ...this.#options.specOptions(), pins, lacksSleepHooks: this.#lacksSleepHooks }
     return createReplicaSetSpec(definition, options, secrets)
   }
 

@@ -1,50 +1,38 @@
-import { type Clock, type Logger, sleep, type Term } from '@waiter/base'
+import { type Logger, sleep, type Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { computeRetryDelayMs, type KeyedLock } from '@waiter/schedulers/driver'
 import type { ApiClient } from '../api/api-client.ts'
 import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
 import { ANNOTATIONS } from '../spec/names.ts'
-import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
-import { activePods, isRemoved, type KubeService, type PodEntry } from '../state/kube-service.ts'
+import { activePods, isRemoved, isServing, type KubeService, type PodEntry } from '../state/kube-service.ts'
+import { findNewPins, listUnapplied, runsOtherImage } from '../state/pinning.ts'
 import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
-import { BACKGROUND_DELAY_MS, type Times } from '../times.ts'
+import { BACKGROUND_DELAY_MS } from '../times.ts'
+import type { PinRecords } from './pin-records.ts'
 import { exceedsLimit } from './pod-limit.ts'
-import type { Pods } from './pods.ts'
-import type { ReplicaSets } from './replica-sets.ts'
+import type { SetChange } from './replica-sets.ts'
+import { listRetries, type RetriesOptions } from './retries.ts'
 
 /** The concurrency limit for background calls. It leaves most connections free for calls that requests wait for. */
 const CALLS_AT_ONCE_MAX = 4
 /** The limit on event queries per round. The server scans all events of a namespace for each query. */
 const EVENT_QUERIES_MAX = 5
 const EVENTS_MAX = 100
-/**
- * For how many background rounds after a pod's deletion Waiter retries pods that a resource quota rejected. One round
- * is not enough, because Kubernetes updates quota usage with a short delay.
- */
-const QUOTA_RETRY_ROUNDS = 3
-/**
- * The limit on quota retries per round, because each is a write that makes the controller create pods. The remaining
- * services are retried in later rounds.
- */
-const QUOTA_RETRIES_MAX = 20
+/** The limit on records of digests that are deleted per round. */
+const PIN_DELETIONS_MAX = 20
 
-export interface UpkeepOptions {
+export interface UpkeepOptions extends RetriesOptions {
   readonly api: ApiClient
-  readonly cache: ClusterCache
   readonly watch: ClusterWatch
-  readonly pods: Pods
-  readonly sets: ReplicaSets
+  /** Undefined if images are not pinned. */
+  readonly pins: PinRecords | undefined
   readonly lock: KeyedLock
   readonly term: Term
-  readonly times: Times
-  readonly clock: Clock
   readonly signal: AbortSignal
   readonly log: Logger
-  /** Throws if this leader is deposed. */
-  confirmTerm(): Promise<void>
 }
 
 type Task = () => Promise<void>
@@ -72,9 +60,7 @@ export class Upkeep {
     let failures = 0
     while (!signal.aborted) {
       this.#wake = new AbortController()
-      for (const service of cache.services.values())
-        if (service.lacksRoomSinceMs !== undefined || service.stopping > 0 || !service.postponed.isEmpty)
-          cache.report(service)
+      for (const service of cache.services.values()) if (changesWithTime(service)) cache.sync(service)
       const error = watch.outage === null ? await runAll(this.#listTasks()) : undefined
       failures = error === undefined ? 0 : failures + 1
       if (failures === 1 && !signal.aborted)
@@ -93,6 +79,8 @@ export class Upkeep {
       // A scale-down has the lock until it has removed its gate. So a gate that is still there then was left by a failure.
       if (service.set?.isHeld)
         tasks.push(() => this.#order(service, fence => sets.change(service, fence, () => undefined)))
+      const pinning = this.#findPinning(service)
+      if (pinning !== undefined) tasks.push(pinning)
       for (const entry of activePods(service)) {
         const task = this.#findWrite(service, entry)
         if (task !== undefined) tasks.push(task)
@@ -102,29 +90,43 @@ export class Upkeep {
     slow.sort((a, b) => a.entry.eventsReadAtMs - b.entry.eventsReadAtMs)
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
-    return [...tasks, ...this.#listQuotaRetries()]
+    return [...tasks, ...listRetries(this.#options), ...this.#listPinDeletions()]
   }
 
-  #listQuotaRetries(): Task[] {
-    const { cache, sets, clock, times } = this.#options
-    const nowMs = clock.nowMs()
-    const dueMs = Math.min(nowMs - times.upkeepMs, cache.podGoneAtMs + QUOTA_RETRY_ROUNDS * times.upkeepMs)
-    const refused = [...cache.services.values()]
-      .filter(({ set, retriedAtMs }) => set?.trouble?.code === 'quota-exceeded' && retriedAtMs < dueMs)
-      .sort((a, b) => a.retriedAtMs - b.retriedAtMs)
-      .slice(0, QUOTA_RETRIES_MAX)
-    for (const service of refused) service.retriedAtMs = nowMs
-    return refused.map(service => () => sets.retry(service))
+  /** Stores the digests of a service's images first, and then writes them into its template. */
+  #findPinning(service: KubeService): Task | undefined {
+    const { pins, sets } = this.#options
+    const { id, set } = service
+    if (pins === undefined || set === undefined) return undefined
+    const added = findNewPins(service, pins.get(id))
+    const choose = (): SetChange | undefined => {
+      const images = listUnapplied(service, pins.get(id))
+      return images.length === 0 ? undefined : { images }
+    }
+    const mustSave = added !== undefined || pins.needsRenewal(id)
+    if (!mustSave && choose() === undefined) return undefined
+    return async () => {
+      if (mustSave) await pins.save(id, added ?? {})
+      if (choose() !== undefined) await this.#order(service, fence => sets.change(service, fence, choose))
+    }
   }
 
-  #findWrite(service: KubeService, { facts, instance }: PodEntry): Task | undefined {
+  #listPinDeletions(): Task[] {
+    const { pins, cache, inventory } = this.#options
+    if (pins === undefined || !inventory.isListed) return []
+    return pins.listObsolete(PIN_DELETIONS_MAX, id => cache.services.has(id)).map(id => () => pins.delete(id))
+  }
+
+  #findWrite(service: KubeService, entry: PodEntry): Task | undefined {
+    const { facts, instance } = entry
     const { pods, confirmTerm } = this.#options
     if (facts.isHeld)
       return service.set?.isHeld || !service.set?.isObserved ? undefined : () => pods.stop(service, facts)
     // Delete the pod if the controller skipped it in an earlier release's scale-down, or if its instance has failed its
     // health checks. At `max-instances`, `PodLimit` removes a failed pod instead, so that it is not replaced yet.
     const mustGo = isRemoved(service, facts) ? service.set?.isObserved : instance?.hasEnded && !exceedsLimit(service)
-    if (mustGo) return () => confirmTerm().then(() => pods.stop(service, facts))
+    if (mustGo || (runsOtherImage(service, facts) && !isServing(entry) && !instance?.hasEnded))
+      return () => confirmTerm().then(() => pods.stop(service, facts))
     if (instance === undefined) return undefined
     // Record the health on the pod, so that the next leader can route to the instance before checking it.
     const { instanceId, healthyAtMs } = instance.record
@@ -146,6 +148,12 @@ export class Upkeep {
     entry.warning = readEventTrouble(items ?? [])
     cache.report(service)
   }
+}
+
+/** Whether the service waits for something that has a time limit. */
+function changesWithTime({ lacksRoomSinceMs, stopping, postponed, retries, pods }: KubeService): boolean {
+  if (lacksRoomSinceMs !== undefined || stopping > 0 || !postponed.isEmpty || retries?.trouble) return true
+  return [...pods.values()].some(({ sidecar }) => sidecar !== undefined)
 }
 
 /** Whether the pod is scheduled but not running yet, and its status gives no reason. */
