@@ -8,7 +8,7 @@ import t from 'tap'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { run } from './commands.ts'
 import { apply, findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
-import { listPods, listWaiterPods, type Members, untilSettled, upgradeWaiter } from './installation.ts'
+import { listPods, listWaiterPods, type Members, readCommandsFrom, untilSettled, upgradeWaiter } from './installation.ts'
 import { BACKEND, Traffic } from './traffic.ts'
 
 const COMMAND = 'exec node -e "$BACKEND"'
@@ -85,18 +85,17 @@ t.test('after the restore of docs/operations/kubernetes-install.md, a cold start
     spec,
   })
   await kubectl(['wait', '--namespace=team', '--for=condition=Ready', 'waitertoken/kept', '--timeout=120s'])
-  const backup = join(folder, 'backup')
-  await command('cluster', 'snapshot', backup)
+  await command('cluster', 'snapshot', 'backup')
   await createToken('later')
   const routers = await listWaiterPods('router')
   const before = await untilSettled()
 
-  await kubectl(['delete', 'pvc,pods', '--namespace=waiter', '--selector=app.kubernetes.io/component=control'])
-  const isNew = ({ members }: Members) => members.every(({ host }) => !before.members.some(old => old.host === host))
-  await eventually(async () => isNew(await untilSettled()) || undefined, 'a new cluster', { timeoutMs: 200_000 })
-  // The new cluster is not empty, because its leader writes the tokens of objects.
-  await eventually(() => command('show', 'kept.team'), "the object's token", WAIT)
-  await command('cluster', 'restore', backup, '--force')
+  const commands = readCommandsFrom('kubectl -n waiter scale')
+  const restore = commands.find(line => line.startsWith('waiter cluster restore')) ?? ''
+  await run('bash', ['-ec', commands.slice(0, commands.indexOf(restore)).join('\n')])
+  await command(...restore.replace('FILE', 'backup').split(' ').slice(1))
+  const { members } = await untilSettled()
+  t.strictSame(members.filter(({ host }) => before.members.some(old => old.host === host)), [], 'all members are new')
 
   t.match(await ask('idle'), /^200 idle-/)
   t.match(await ask('kept.team'), /^200 kept/)

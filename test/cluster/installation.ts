@@ -21,19 +21,21 @@ export interface Members {
 
 export async function installWaiter(): Promise<void> {
   await apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } })
-  await run('bash', ['-c', `${readInstallCommand()} ${OPTIONS}`], { cwd: ROOT })
+  await run('bash', ['-c', `${readCommandsFrom('helm install')[0]} ${OPTIONS}`], { cwd: ROOT })
   await untilSettled()
 }
 
 export async function upgradeWaiter(tag: string): Promise<void> {
-  const command = readInstallCommand().replace('helm install', 'helm upgrade')
+  const command = readCommandsFrom('helm install')[0].replace('helm install', 'helm upgrade')
   await run('bash', ['-c', `${command} ${OPTIONS} --set image.tag=${tag}`], { cwd: ROOT })
 }
 
-function readInstallCommand(): string {
-  const example = readExamples(readFileSync(GUIDE, 'utf8')).find(({ command }) => command.startsWith('helm install'))
-  if (example === undefined) throw new Error(`${GUIDE} shows no \`helm install\`.`)
-  return example.command
+/** Returns the commands that the manual shows, beginning with the first one that starts with `first`. */
+export function readCommandsFrom(first: string): [string, ...string[]] {
+  const commands = readExamples(readFileSync(GUIDE, 'utf8')).map(({ command }) => command)
+  const index = commands.findIndex(command => command.startsWith(first))
+  if (index < 0) throw new Error(`${GUIDE} shows no \`${first}\`.`)
+  return commands.slice(index) as [string, ...string[]]
 }
 
 /** Waits until all pods of Waiter are ready, no old one is left, and the leader has all of them. */

@@ -3,7 +3,7 @@
 is_cgroup_v2() { [ -e /sys/fs/cgroup/cgroup.controllers ]; }
 
 # Prints the controllers and this process's cgroup, for each hierarchy of cgroup v1.
-list_hierarchies() { awk -F: '$2 != "" && $2 !~ /^name=/ { print $2, $3 }' /proc/self/cgroup; }
+list_hierarchies() { awk -F: '$2 != "" { print $2, $3 }' /proc/self/cgroup; }
 
 # Moves this process into a new cgroup with the name $1. With cgroup v1, the limits of the present cgroup still apply.
 join_new_cgroup() {
@@ -13,7 +13,7 @@ join_new_cgroup() {
     return
   fi
   while read -r controllers path; do
-    parent=/sys/fs/cgroup/$controllers$path
+    parent=/sys/fs/cgroup/${controllers#name=}$path
     mkdir "$parent/$1"
     for file in cpuset.cpus cpuset.mems; do
       if [ -e "$parent/$file" ]; then cat "$parent/$file" >"$parent/$1/$file"; fi
@@ -39,8 +39,8 @@ mount_own_sys() {
   fi
   mount -t tmpfs tmpfs /sys/fs/cgroup
   for controllers in $hierarchies; do
-    mkdir "/sys/fs/cgroup/$controllers"
-    mount -t cgroup -o "$controllers" cgroup "/sys/fs/cgroup/$controllers"
+    mkdir "/sys/fs/cgroup/${controllers#name=}"
+    mount -t cgroup -o "${controllers/#name=/none,name=}" cgroup "/sys/fs/cgroup/${controllers#name=}"
     if [[ $controllers = *,* ]]; then
       for controller in ${controllers//,/ }; do ln -s "$controllers" "/sys/fs/cgroup/$controller"; done
     fi

@@ -43,6 +43,8 @@ export class TestNamespace implements Disposable {
   /** Deletes everything that a Waiter has created here. */
   async empty(): Promise<void> {
     this.#kubectl(['delete', 'replicasets,leases', '--all'])
+    // Without a Waiter, nobody shortens the grace period of these pods.
+    this.#kubectl(['delete', 'pods', '--all', '--grace-period=1', '--wait=false'])
     const isEmpty = async () => (await this.#list(this.podsPath)).length === 0 || undefined
     await eventually(isEmpty, 'all pods to be gone', { everyMs: 200 })
   }
