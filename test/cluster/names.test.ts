@@ -85,7 +85,7 @@ t.test('the API answers at the short name and the cluster IP', async t => {
 
 t.test('the last output stays readable after an eviction, a crash and scale to zero', async t => {
   const readLog = async (token: string): Promise<string[]> => {
-    const { stdout, stderr } = await commandLine.runHere(['logs', token])
+    const { stdout, stderr } = await commandLine.runHere(['logs', token, '--since', '1h'])
     t.notMatch(stderr, 'Cannot read')
     return stdout.match(/hello|goodbye|crashing/g) ?? []
   }
