@@ -46,9 +46,19 @@ export class Certificate {
 
   /** Makes this the certificate for clients without SNI. Node stores that one separately. */
   makeFallbackOf(server: Server, ticketKeys: Buffer): void {
-    // Use the same ticket keys and context in all processes, so that any of them can resume a TLS session.
-    server.setSecureContext({ ...this.#secrets, ticketKeys, sessionIdContext: 'waiter' })
+    setFallback(server, this.#secrets, ticketKeys)
   }
+}
+
+/** Sets the context with which every handshake begins. SNI replaces only its certificate. */
+export function setFallback(server: Server, options: SecureContextOptions, ticketKeys: Buffer): void {
+  // Use the same ticket keys and context in all processes, so that any of them can resume a TLS session.
+  server.setSecureContext({ ...options, ticketKeys, sessionIdContext: 'waiter' })
+}
+
+export function protocolOptionsOf(minVersion: TlsVersion): SecureContextOptions {
+  // Repeated renegotiation costs the server more than the client, so it is disabled.
+  return { minVersion, honorCipherOrder: true, secureOptions: constants.SSL_OP_NO_RENEGOTIATION }
 }
 
 /** The minimum TLS version. */
@@ -68,10 +78,7 @@ export function loadCertificate(pem: CertificatePem, minVersion: TlsVersion = 'T
     return new Certificate(leaf, pem.names ?? namesOf(leaf), {
       cert: pem.cert,
       key: pem.key,
-      minVersion,
-      honorCipherOrder: true,
-      // Repeated renegotiation costs the server more than the client, so it is disabled.
-      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+      ...protocolOptionsOf(minVersion),
     })
   } catch (error) {
     // OpenSSL's reasons ("ee key too small", "ca md too weak") contain no secrets, so they are safe to show.

@@ -13,13 +13,14 @@ export function normalizeServerName(name: string): string | undefined {
  * first label only, and falls back to the first certificate. If several have the same name, the first wins.
  */
 export class SniTable<T> {
-  readonly #fallback: T
+  /** The first certificate, or undefined if there is none. */
+  readonly fallback: T | undefined
   readonly #exact = new Map<string, T>()
   /** Keyed by the name after `*.`. */
   readonly #wildcards = new Map<string, T>()
 
-  constructor(entries: readonly [SniEntry<T>, ...SniEntry<T>[]]) {
-    this.#fallback = entries[0].value
+  constructor(entries: readonly SniEntry<T>[]) {
+    this.fallback = entries[0]?.value
     for (const { names, value } of entries) {
       for (const name of names) {
         const normal = normalizeServerName(name)
@@ -32,12 +33,16 @@ export class SniTable<T> {
     }
   }
 
-  /** @param serverName the name that the client sent by SNI, if any */
-  find(serverName: string | undefined): T {
+  /**
+   * @param serverName the name that the client sent by SNI, if any
+   * @param findOther is asked for a valid name that no entry matches, before the fallback applies
+   */
+  find(serverName: string | undefined, findOther?: (name: string) => T | undefined): T | undefined {
     const name = serverName === undefined ? undefined : normalizeServerName(serverName)
-    if (name === undefined || name.startsWith('*')) return this.#fallback
+    if (name === undefined || name.startsWith('*')) return this.fallback
     const parent = name.slice(name.indexOf('.') + 1)
-    return this.#exact.get(name) ?? (name.includes('.') ? this.#wildcards.get(parent) : undefined) ?? this.#fallback
+    const listed = this.#exact.get(name) ?? (name.includes('.') ? this.#wildcards.get(parent) : undefined)
+    return listed ?? findOther?.(name) ?? this.fallback
   }
 }
 

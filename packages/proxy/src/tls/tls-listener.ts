@@ -1,16 +1,23 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls'
 import type { Logger } from '@waiter/base'
-import type { Certificate } from './certificate.ts'
-import { type SniEntry, SniTable } from './sni-table.ts'
+import { type Certificate, protocolOptionsOf, setFallback, type TlsVersion } from './certificate.ts'
+import { SniTable } from './sni-table.ts'
 import { deriveTicketKeys, TICKET_ROTATION_MS } from './ticket-keys.ts'
 
-/** The certificates of a listener. The first is the default for clients without SNI or with an unknown name. */
-export type Certificates = readonly [Certificate, ...Certificate[]]
+/**
+ * The certificates of a listener. The first is the default for clients without SNI or with an unknown name. If the list
+ * is empty, the handshakes of those clients fail.
+ */
+export type Certificates = readonly Certificate[]
 
 /** The identity and settings of a TLS listener. */
 export interface TlsTerms {
   readonly certificates: Certificates
+  /** Finds the certificate for a name that none of `certificates` has. */
+  readonly findOther?: ((serverName: string) => Certificate | undefined) | undefined
+  /** The oldest accepted version while `certificates` is empty. Otherwise the first certificate sets it. */
+  readonly minVersion?: TlsVersion
   /** The secret for session ticket keys. Processes that share it can resume each other's TLS sessions. */
   readonly ticketSecret: Uint8Array
 }
@@ -54,7 +61,7 @@ export class TlsListener {
     this.#tls = createTlsServer({
       handshakeTimeout: handshakeTimeoutMs,
       ALPNProtocols: [...protocols],
-      SNICallback: (name, done) => done(null, this.#certificates.find(name).context),
+      SNICallback: (name, done) => done(null, this.#certificates.find(name, terms.findOther)?.context),
     })
     this.#certificates = this.#use(terms.certificates)
     this.#tls.on('secureConnection', socket => this.#onSecure(socket))
@@ -88,13 +95,11 @@ export class TlsListener {
   }
 
   #use(certificates: Certificates): SniTable<Certificate> {
-    const [first, ...others] = certificates
-    first.makeFallbackOf(this.#tls, this.#ticketKeys())
-    const entryOf = (certificate: Certificate): SniEntry<Certificate> => ({
-      names: certificate.names,
-      value: certificate,
-    })
-    return new SniTable([entryOf(first), ...others.map(entryOf)])
+    const table = new SniTable(certificates.map(value => ({ names: value.names, value })))
+    const { minVersion = 'TLSv1.2' } = this.#options.terms
+    if (table.fallback === undefined) setFallback(this.#tls, protocolOptionsOf(minVersion), this.#ticketKeys())
+    else table.fallback.makeFallbackOf(this.#tls, this.#ticketKeys())
+    return table
   }
 
   #ticketKeys(): Buffer {
