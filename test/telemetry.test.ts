@@ -140,7 +140,8 @@ t.test('promtool accepts the metrics, the alerts and the queries of the dashboar
     .map(({ expr }, index) => ({ record: `query_${index}`, expr: expr.replaceAll('$__rate_interval', '1m') }))
   const queries = JSON.stringify({ groups: [{ name: 'dashboards', rules }] })
   await promtool(['check', 'rules', join(t.testdir({ queries }), 'queries')])
-  const exported = new Set(page.match(/^waiter_\w+/gm))
+  // The metrics of certificates need the section `acme`, so acme.test.ts checks them.
+  const exported = new Set([...(page.match(/^waiter_\w+/gm) ?? []), 'waiter_certificates', 'waiter_certificate_state'])
   t.strictSame(
     (queries + read('alerts.yaml')).match(/waiter_\w+/g)?.filter(name => !exported.has(name)),
     [],

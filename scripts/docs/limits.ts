@@ -4,6 +4,9 @@ import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
+import { ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
+import { ORDERS_AT_ONCE_MAX } from '../../packages/acme/src/leader/certificate-keeper.ts'
+import { CONTEXTS_MAX } from '../../packages/acme/src/router/served-certificates.ts'
 import { ANSWER_BYTES_MAX } from '../../packages/api/src/apps/app-logs.ts'
 import { LINES_MAX, SOURCES_MAX } from '../../packages/api/src/apps/service-logs.ts'
 import { SNAPSHOT_BYTES_MAX } from '../../packages/api/src/cluster/snapshot-routes.ts'
@@ -133,6 +136,14 @@ export const LIMITS: readonly LimitSection[] = [
         'the oldest unfinished one is dropped',
         linkTo('server-options.handshakes-max'),
       ],
+      [
+        'automatic certificates that a router process keeps loaded',
+        count(CONTEXTS_MAX),
+        'the oldest is loaded again when needed',
+        FIXED,
+      ],
+      ['orders of certificates at once', count(ORDERS_AT_ONCE_MAX), 'the others wait', FIXED],
+      ['orders for one host name in an hour', count(ATTEMPTS_PER_HOUR_MAX), 'the next one waits', FIXED],
     ],
   },
   {

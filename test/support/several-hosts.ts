@@ -33,12 +33,12 @@ export function createHosts(t: Test, { isHasty = true }: { readonly isHasty?: bo
     root,
     secretFile,
     directoryOf: (name: string) => join(root, name),
-    /** @param release runs another release than this one */
+    /** @param release runs another release than this one, or with a configuration */
     start: async (
       name: string,
       seeds: readonly StartedWaiter[] = [],
       args: readonly string[] = [],
-      release: Pick<StartWaiterOptions, 'programs' | 'environment'> = {},
+      release: Pick<StartWaiterOptions, 'programs' | 'environment' | 'config'> = {},
     ) => {
       const join_ = seeds.flatMap(({ nodes }) => ['--join', nodes[0]?.grpc ?? ''])
       const number = 10 + 'abcdefgh'.indexOf(name)

@@ -32,9 +32,9 @@ import {
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
 import type { Context } from 'hono'
+import type { Overview } from './status/overview.ts'
 import type { OverrideService } from './writers/override-service.ts'
 import type { SuspensionService } from './writers/suspension-service.ts'
-import type { Overview } from './status/overview.ts'
 import type { TokenService } from './writers/token-service.ts'
 
 /** The options of the router that API handlers read. Secrets are not among them. */
@@ -66,6 +66,7 @@ type ApiOptions = Pick<
   | 'readEventLoopDelay'
   | 'findContactProblem'
   | 'tlsState'
+  | 'acme'
   | 'warnings'
 >
 

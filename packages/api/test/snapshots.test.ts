@@ -208,3 +208,14 @@ t.test('reports an error if the snapshot cannot be spooled to disk', async t => 
     refusal,
   )
 })
+
+t.test('a restore only adds certificates, and a cluster that has nothing else counts as empty', async t => {
+  const saved = { 'acme-accounts/x': 'old', 'certificates/a': 'old', 'certificates/b': 'old', 'tokens/a': '1' }
+  const present = { 'acme-accounts/x': 'new', 'certificates/a': 'new', 'certificates/c': 'new' }
+  const bytes = await takeSnapshot(await storeWith(saved), header)
+  for (const force of [false, true]) {
+    const store = await storeWith(present)
+    await restoreSnapshot(store, bytes, force)
+    t.strictSame(await contentOf(store), { ...saved, ...present })
+  }
+})

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { planAcmeSection } from '../src/setup/acme-section.ts'
 import { Machine } from '../src/setup/machine.ts'
 import { copyRelease } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
@@ -33,4 +34,19 @@ t.test('a command that runs from its sources does not install an older build', a
 
 t.test('reload says what it needs when no supervisor runs', async t => {
   t.match(await cli.runHere(['reload']), { code: 1, stderr: /cannot reload: .*--data-dir.*waiter supervise/ })
+})
+
+t.test('setup offers automatic certificates, and --acme adds its section once', async t => {
+  const machine = new Machine(`${cli.directory}/acme`)
+  const file = '/etc/waiter/waiter.yaml'
+  const plan = (...args: string[]) => cli.runHere(['setup', '--root', machine.locate('/'), ...args])
+  machine.write(file, 'port: 80')
+  t.match((await plan()).stdout, /add --acme and your domain/)
+  t.match((await plan('--acme', 'example.com')).stdout, /add acme to .* and you agree to https/)
+  t.match(await plan('--acme', 'https://example.com'), { stderr: /is not a domain/ })
+  for (let round = 0; round < 2; round++)
+    for (const step of planAcmeSection(machine, 'Example.com, example.org')) await step.run()
+  t.equal(machine.read(file), 'port: 80\nacme:\n  agree-to-terms: true\n  domains: [example.com, example.org]\n')
+  t.notMatch((await plan()).stdout, /--acme|add acme/)
+  t.match(await plan('--acme', 'example.net'), { code: 1, stderr: /already has a section acme/ })
 })

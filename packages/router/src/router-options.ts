@@ -2,18 +2,34 @@ import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
 import type { ClusterReleases, ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
-import type { Entitlements, SecretSealer, ServicesConfig } from '@waiter/services'
+import type { Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
+import type { CertificateStatus } from '@waiter/services/status'
 import type { EjectionConfig, FindService } from '@waiter/slots'
 import type { KeyValueStore } from '@waiter/store'
-import type { SiblingMeasures } from './peers/sibling-measures.ts'
-import type { SlotExchange } from './peers/slot-exchange.ts'
 import type { AccessLog } from './access-log/access-log.ts'
 import type { ClusterLink } from './cluster/cluster-link.ts'
 import type { Messages } from './errors/messages.ts'
 import type { SupportInfo } from './errors/support-info.ts'
 import type { CorsSettings } from './gates/cors-gate.ts'
 import type { RouterGossipSettings } from './gossip/router-gossip.ts'
+import type { SiblingMeasures } from './peers/sibling-measures.ts'
+import type { SlotExchange } from './peers/slot-exchange.ts'
 import type { Tracer } from './request/tracer.ts'
+
+/** A router's copy of the automatic certificates in the store. */
+export interface AutomaticCertificates {
+  /** Resolves when the stored certificates have been read. */
+  readonly ready: Promise<void>
+  /** Watches the store until `stop`. */
+  run(): Promise<void>
+  stop(): void
+  setToken(token: string, record: TokenRecord | undefined): void
+  /** Returns true once this router answers the challenge. */
+  confirmChallenge(name: string, challengeToken: string): Promise<boolean>
+  describeToken(token: string): readonly CertificateStatus[]
+  /** Describes the certificates that Waiter orders: all, or only those that the configuration asks for. */
+  describeOrdered(scope: 'all' | 'configured'): readonly CertificateStatus[]
+}
 
 /** The settings and dependencies of a router. `startRouter` gives each part the ones that it needs. */
 export interface RouterOptions {
@@ -74,6 +90,8 @@ export interface RouterOptions {
   readonly supportInfo: readonly SupportInfo[]
   /** State of the certificates for `/state/tls`; absent without TLS. */
   readonly tlsState?: (() => unknown) | undefined
+  /** Absent without the section `acme`. */
+  readonly acme?: AutomaticCertificates | undefined
   /** Warnings for the operator, shown by `/status`. */
   readonly warnings: () => readonly string[]
   /** Returns why the router is cut off from its cluster, for `/ready`. */

@@ -83,7 +83,7 @@ t.test('mistakes are named with their line', async t => {
     [
       'HTTPS without a certificate',
       'port: 1\nserver-options:\n  ssl-port: 9443\n',
-      '3: server-options.ssl-port: needs at least one of server-options.certificates',
+      '3: server-options.ssl-port: needs at least one of server-options.certificates, or the section acme',
     ],
     [
       'a certificate without its key',
@@ -287,3 +287,21 @@ function provider(line: string, kind = 'one-user'): string {
   const jwks = line.startsWith('jwks-url') ? '' : '    jwks-url: "https://login.example.com/keys"\n'
   return `authenticator-config:\n  kind: ${kind}\n  jwt:\n    issuer: x\n${jwks}    ${line}\n`
 }
+
+t.test('the section acme says what is wrong with it', async t => {
+  const withAcme = (changes: object, server: object = { 'ssl-port': 443 }): string =>
+    JSON.stringify({ 'server-options': server, acme: { 'agree-to-terms': true, domains: ['a.test'], ...changes } })
+  t.equal(problemOf(t, withAcme({ resolvers: ['::1', '[::1]:53', '127.0.0.1:5353'] })), 'it was accepted')
+  t.match(problemOf(t, withAcme({}, {})), 'acme: needs server-options.ssl-port')
+  for (const [changes, problem] of [
+    [{ 'agree-to-terms': false }, 'acme.agree-to-terms: must be true'],
+    [{ domains: ['https://a.test'] }, 'acme.domains.0: a domain in lower case'],
+    [{ domains: ['*.a.test'] }, 'acme.domains: a wildcard certificate needs acme.dns-command'],
+    [{ directory: 'http://a.test' }, 'acme.directory: an https URL'],
+    [{ resolvers: ['dns.test'] }, 'acme.resolvers.0: an IP address'],
+    [{ resolvers: ['127.0.0.1:0'] }, 'acme.resolvers.0: an IP address'],
+    [{ 'dns-command': 'set-txt --zone a' }, 'acme.dns-command: a list of the program and its arguments'],
+    [{ 'dns-command': ['set-txt'] }, 'acme.dns-command: a list that begins with the absolute path'],
+  ] as const)
+    t.match(problemOf(t, withAcme(changes)), problem)
+})

@@ -257,7 +257,14 @@ export {
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
 export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
 export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
-export { domainKey, formatHostEntry, type HostEntry, hostEntriesOf } from './tokens/host-entry.ts'
+export {
+  domainKey,
+  formatHostEntry,
+  type HostEntry,
+  hostEntriesOf,
+  isWildcard,
+  wildcardOf,
+} from './tokens/host-entry.ts'
 export { isOwnHostName } from './tokens/host-ownership.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export {

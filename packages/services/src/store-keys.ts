@@ -16,6 +16,10 @@ export const STORE_PREFIXES = {
   secrets: 'secrets/',
   /** Hash of token name and owner → `DataRecord`. */
   dataDirectories: 'data-directories/',
+  /** Host name → `CertificateRecord` of `@waiter/acme`. */
+  certificates: 'certificates/',
+  /** Hash of an authority's directory URL → `AccountRecord` of `@waiter/acme`. */
+  acmeAccounts: 'acme-accounts/',
 } as const
 
 /**

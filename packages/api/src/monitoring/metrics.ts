@@ -1,13 +1,14 @@
 import { headOf, type Measures } from '@waiter/router'
 import { z } from 'zod'
+import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
+import type { Endpoints } from '../contract/endpoint.ts'
+import { badRequest, flag, text } from '../contract/query.ts'
 import { keepMatching } from '../reports/keep-matching.ts'
+import { measureCertificates } from '../reports/render-certificates.ts'
 import { renderJvm } from '../reports/render-process.ts'
 import { measureForPrometheus, measureSilence, renderPrometheus } from '../reports/render-prometheus.ts'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 import { renderWaiterMetrics } from '../reports/render-waiter.ts'
-import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
-import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, flag, text } from '../contract/query.ts'
 import { serviceMetricsSchema } from '../schemas/service.ts'
 import { sendPieces } from '../send-pieces.ts'
 
@@ -72,7 +73,7 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
     isLoggedIn(call, parts),
   ])
   const others = siblings === undefined ? [] : [...siblings.pages, measureSilence(siblings.silent)]
-  const pieces = [...own, ...others, ...control]
+  const pieces = [...own, ...others, ...control, measureCertificates(parts.options.acme, showsNames)]
   const { exchange, context } = call.env
   const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.ownAnswers.headersOf(context)]
   const writer = exchange.respondStream({ status: 200, headers })

@@ -43,7 +43,8 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
           status: 503,
           retryable: true,
         })
-      const { rows, warnings } = overview
+      const { rows } = overview
+      const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)]
       const named =
         name === undefined ? [...rows.values()] : [...new Set(name.split(','))].flatMap(one => rows.get(one) ?? [])
       const isWanted = (row: StatusRow): boolean =>
@@ -151,5 +152,17 @@ function requireName(parameter: string, value: string | undefined): string {
 
 function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
   const baseUrl = baseUrlOf(call)
-  return rows.map(row => ({ ...row, url: row.kind === 'token' ? urlOfToken(parts, row.name, baseUrl) : null }))
+  return rows.map(row => {
+    if (row.kind !== 'token') return { ...row, url: null }
+    const certificates = parts.options.acme?.describeToken(row.name)
+    const secureUrl = certificates?.find(({ url }) => url !== null)?.url
+    return { ...row, url: secureUrl ?? urlOfToken(parts, row.name, baseUrl), certificates }
+  })
+}
+
+/** Reports problems with the certificates that the configuration asks for, because no token's row may show them. */
+function warnOfOwnCertificates({ options }: ApiParts): readonly string[] {
+  return (options.acme?.describeOrdered('configured') ?? [])
+    .filter(({ error }) => error !== null)
+    .map(({ name, state, reason }) => `Certificate of ${name}: ${state}. ${reason}`)
 }

@@ -6,6 +6,7 @@ import {
   type GoalState,
   type Questions,
   type RouterGossip,
+  type RouterOptions,
   type ServiceTable,
   type UsageRow,
 } from '@waiter/router'
@@ -29,6 +30,7 @@ export interface QuestionParts {
   readonly findReferences: (serviceId: string) => TokenSets
   /** Undefined if gossip is disabled on this router. */
   readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
+  readonly acme?: RouterOptions['acme']
 }
 
 type Answers = {
@@ -45,6 +47,7 @@ export function createAnswers({
   findDescription,
   findReferences,
   gossip,
+  acme,
 }: QuestionParts): AnswerQuestion {
   const answers: Answers = {
     refresh: async ({ serviceId }) => {
@@ -73,6 +76,7 @@ export function createAnswers({
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
     'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
+    'acme-challenge': async ({ name, token }) => (await acme?.confirmChallenge(name, token)) ?? false,
     callers: async ({ serviceId, suspects }) => await findCallers(table.get(serviceId), suspects),
     drain: async argument => {
       if (argument.nodeId !== nodeId) return false

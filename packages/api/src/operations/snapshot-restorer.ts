@@ -78,10 +78,12 @@ export class SnapshotRestorer {
     const shared = await store.describeShared?.()
     const isLost = (shared?.lost ?? 0) > 0
     let present = await this.#readPresent()
+    // The leader of an empty cluster may already have ordered a certificate for the API.
+    const written = new Map([...present].filter(([key]) => !belongsToAcme(key)))
     // Restoring into a non-empty cluster needs `force`, with one exception. If Redis has lost its data, the cluster
     // serves tokens from its local copy, and a snapshot that contains all of that copy may be restored without `force`.
-    if (present.size > 0 && !force && !(isLost && (await containsAll(entries, present))))
-      throw notEmpty(present.size, isLost)
+    if (written.size > 0 && !force && !(isLost && (await containsAll(entries, written))))
+      throw notEmpty(written.size, isLost)
     if (isLost) {
       // Redis has lost its tokens. Write this cluster's local copy of them back to Redis before applying the snapshot,
       // so that no request finds its token missing in between.
@@ -90,12 +92,12 @@ export class SnapshotRestorer {
     }
     for await (const { key, value } of entries) {
       const there = present.get(key)
-      const isWanted = there === undefined || (force && !describesFiles(key) && there.digest !== digestOf(value))
+      const isWanted = there === undefined || (force && !isOnlyAdded(key) && there.digest !== digestOf(value))
       if (isWanted) await this.#change({ key, value, expected: there?.version ?? 0 })
     }
     let removed = 0
     for (const [key, { version }] of force ? present : []) {
-      if (keys.has(key) || describesFiles(key)) continue
+      if (keys.has(key) || isOnlyAdded(key)) continue
       removed += 1
       await this.#change({ key, value: undefined, expected: version })
     }
@@ -172,11 +174,16 @@ export class SnapshotRestorer {
 }
 
 /**
- * Returns true for the record of a data directory. A restore does not change the files on the hosts, so it only adds
- * such records. Replacing or deleting one would start its token with an outdated copy or an empty directory.
+ * Returns true for a record of something that a restore does not change: the files on the hosts, or what an authority
+ * has issued. Replacing or deleting such a record would start a token with an outdated copy or an empty directory, or
+ * throw a newer certificate away.
  */
-function describesFiles(key: string): boolean {
-  return key.startsWith(STORE_PREFIXES.dataDirectories)
+function isOnlyAdded(key: string): boolean {
+  return key.startsWith(STORE_PREFIXES.dataDirectories) || belongsToAcme(key)
+}
+
+function belongsToAcme(key: string): boolean {
+  return key.startsWith(STORE_PREFIXES.certificates) || key.startsWith(STORE_PREFIXES.acmeAccounts)
 }
 
 /** Hashes a value. Values with the same digest are treated as equal. */

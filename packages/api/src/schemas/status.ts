@@ -16,6 +16,17 @@ const deployment = () => ({
   instead: maybeText().meta({ description: 'The version that gets the requests in its place.' }),
 })
 
+const certificate = () =>
+  z.strictObject({
+    name: z.string(),
+    state: z.enum(['valid', 'pending', 'failing', 'renewal-failing', 'file', 'skipped']),
+    reason: z.string(),
+    error: maybeText().meta({ description: 'The type of the problem, such as `rateLimited`.' }),
+    expires: maybeText(),
+    'next-attempt': maybeText().meta({ description: 'The time of the next try, or of the planned renewal.' }),
+    url: maybeText(),
+  })
+
 const row = () =>
   z.strictObject({
     name: z.string(),
@@ -37,6 +48,7 @@ const row = () =>
     errors: z.int().nullable(),
     'median-latency-ms': z.number().nullable(),
     'last-request': maybeText(),
+    certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 
 export const overviewSchema: z.ZodType = z.lazy(() =>

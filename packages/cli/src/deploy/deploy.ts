@@ -11,6 +11,7 @@ import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import { type Outcome, progressOf } from '../status/wait.ts'
 import { APP_FILE, renderAppFile } from './app-file.ts'
+import { awaitCertificates } from './await-certificates.ts'
 import { type Plan, planDeployment } from './plan.ts'
 import { makeRelease, type Target, writeRelease } from './publish.ts'
 import { type ReadProject, readProject } from './read-project.ts'
@@ -99,7 +100,10 @@ async function serve(target: Target, release: string, options: DeployOptions, re
     for (const hint of listHints(target.plan, body, outcome)) io.err(hint)
     return EXIT.failed
   }
-  const [url = '', ...others] = listUrls(token, body, api.cluster.url, clusterUrl)
+  const certificates = await awaitCertificates(api, token, tell)
+  if (certificates.length > 0) report['certificates'] = certificates
+  const secureUrls = certificates.flatMap(({ url }) => url ?? [])
+  const [url = '', ...others] = new Set([...secureUrls, ...listUrls(token, body, api.cluster.url, clusterUrl)])
   report['url'] = url
   if (others.length > 0) tell(`It also answers at ${others.join(', ')}`)
   if (URL.parse(url)?.hostname.includes('.') === false)

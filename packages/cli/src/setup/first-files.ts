@@ -7,7 +7,7 @@ import { execute, type Machine, type Step } from './machine.ts'
 import { readTemplate } from './release.ts'
 
 export const ADMIN_CONFIG = '/etc/waiter/admin.json'
-const SERVER_CONFIG = '/etc/waiter/waiter.yaml'
+export const SERVER_CONFIG = '/etc/waiter/waiter.yaml'
 const CERTIFICATE = '/etc/waiter/tls/site.pem'
 const KEY_BYTES = 32
 const SELF_SIGNED =

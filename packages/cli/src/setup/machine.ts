@@ -1,5 +1,15 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  appendFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '@waiter/base/node'
 
@@ -49,6 +59,11 @@ export class Machine {
   write(path: string, text: string, mode = 0o644): void {
     mkdirSync(dirname(this.locate(path)), { recursive: true })
     replaceFile(this.locate(path), text, { mode, isDurable: true })
+  }
+
+  /** Adds text to a file of the operator, which keeps its owner and its permissions. */
+  append(path: string, text: string): void {
+    appendFileSync(this.locate(path), text, { flush: true })
   }
 
   link(path: string, target: string): void {

@@ -1,6 +1,7 @@
 /** Plans the steps that bring the machine to its desired state. Planning changes nothing. */
 import { readdirSync, rmdirSync } from 'node:fs'
 import { cliError } from '../errors.ts'
+import { planAcmeSection } from './acme-section.ts'
 import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
 import { planFirstFiles } from './first-files.ts'
 import { commandStep, type Machine, removalStep, type Step } from './machine.ts'
@@ -24,7 +25,7 @@ const MANAGED_FILES = {
 }
 
 /** Plans an installation or an upgrade. Both use the same steps, and skip files that are already correct. */
-export function planSetup(machine: Machine): readonly Step[] {
+export function planSetup(machine: Machine, acmeDomains: string | undefined): readonly Step[] {
   refuseForeignFiles(machine)
   const { rootOption } = machine
   const release = `releases/${nameRelease()}`
@@ -36,6 +37,7 @@ export function planSetup(machine: Machine): readonly Step[] {
     commandStep('create the user if it is missing', 'systemd-sysusers', ...rootOption, 'waiter.conf'),
     commandStep('create missing directories', 'systemd-tmpfiles', ...rootOption, '--create', 'waiter.conf'),
     ...planFirstFiles(machine),
+    ...planAcmeSection(machine, acmeDomains),
     commandStep('start at boot', 'systemctl', ...rootOption, 'enable', ...ENABLED_UNITS),
     ...ifBooted(
       machine,

@@ -11,6 +11,7 @@ import { type CommandContext, type FormatOptions, formatOf, print } from '../con
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { renderAge } from '../output/format.ts'
+import { describeCertificate } from './certificates.ts'
 import { ask, type ShownExplanation } from './status-api.ts'
 import { renderMs, renderTime, widthOf, wrap } from './text.ts'
 
@@ -54,6 +55,9 @@ function renderSummary(io: Io, { status, deployment, advice, output }: ShownExpl
   const fields: (readonly [string, string | null])[] = [
     [status.kind === 'token' ? 'Token' : 'Service', status.name],
     ['URL', status.url],
+    ...(status.certificates ?? []).map(
+      (one, index) => [index === 0 ? 'HTTPS' : '', describeCertificate(one, nowMs)] as const,
+    ),
     [
       'State',
       since === null ? status.state : `${status.state} since ${renderTime(since, nowMs)} (${renderAge(since, nowMs)})`,

@@ -1,6 +1,7 @@
 import type { StatusState } from '@waiter/services/status'
 import type { Io, Style } from '../io.ts'
 import { renderAge } from '../output/format.ts'
+import { describeCertificate } from './certificates.ts'
 import type { Overview, ShownRow } from './status-api.ts'
 import { clip, clipMiddle, renderMs, renderTime, widthOf, wrap } from './text.ts'
 
@@ -46,7 +47,11 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
     const details = detailsOf(row, width, screen.nowMs).map(text =>
       screen.style(row['needs-attention'] ? 'yellow' : 'dim', text),
     )
-    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details]
+    const certificates = (row.certificates ?? []).flatMap(one => {
+      const [lead, style] = one.error === null ? ([GAP, 'dim'] as const) : ([`${GAP}! `, 'yellow'] as const)
+      return wrap(lead, describeCertificate(one, screen.nowMs), width).map(text => screen.style(style, text))
+    })
+    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details, ...certificates]
     if (lines.length + block.length >= screen.linesMax) break
     lines.push(...block)
     shown += 1

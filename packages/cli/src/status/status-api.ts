@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type {
+  CertificateStatus,
   DeploymentReport,
   Explanation,
   HistoryEntry,
@@ -11,7 +12,11 @@ import { cliError, ERRORS } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 
-export type ShownRow = StatusRow & { readonly url: string | null }
+export type ShownRow = StatusRow & {
+  readonly url: string | null
+  /** Present only if the cluster has automatic certificates. */
+  readonly certificates?: readonly CertificateStatus[]
+}
 export type ShownExplanation = Explanation & { readonly status: ShownRow }
 
 export interface Overview {

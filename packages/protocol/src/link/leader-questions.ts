@@ -13,6 +13,8 @@ export interface CallSuspect {
 export interface LeaderQuestions {
   /** Returns true if this router can reach another one by gossip. The leader asks before it declares that one dead. */
   'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
+  /** Returns true once this router answers an HTTP-01 challenge. Routers of 0.2.0 return null. */
+  'acme-challenge': { readonly argument: { readonly name: string; readonly token: string }; readonly answer: boolean }
   /** Returns the ids of the suspects that have sent a request which waits for the service. Routers of 0.2.0 return null. */
   callers: {
     readonly argument: { readonly serviceId: string; readonly suspects: readonly CallSuspect[] }

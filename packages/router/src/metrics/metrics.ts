@@ -7,6 +7,15 @@ export const ROUTER_METRICS = {
     'gauge',
     '1 if the leader reaches the [platform](../operations/platforms.md#outages) that the label names.',
   ],
+  waiter_certificates: ['gauge', '[Automatic certificates](../operations/https.md#states), by state.'],
+  waiter_certificate_state: [
+    'gauge',
+    'Always 1. The labels are the host name, its state and the type of the error. Needs a login.',
+  ],
+  waiter_certificate_expiry_timestamp_seconds: [
+    'gauge',
+    'When the certificate of the host name expires. Needs a login.',
+  ],
   waiter_services: ['gauge', 'Services that the router knows.'],
   waiter_tokens: ['gauge', 'Tokens that the router knows.'],
   waiter_process_uptime_seconds: ['gauge', 'Time since the process started.'],

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { decodeText, nearestWord, WaiterError, withSyntaxHint } from '@waiter/base'
 import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml'
 import type { z } from 'zod'
+import { findHttpsProblems } from './acme-schema.ts'
 import { withEntitlementDefaults } from './administrators.ts'
 import { applyOverrides, nameOfOverride, type Override, readOverrides } from './environment.ts'
 import { findPlatformProblems } from './platforms.ts'
@@ -48,9 +49,11 @@ export function loadSettings(
   const source = file === undefined ? noFile(overrides) : readSource(file, overrides)
   const result = settingsSchema.safeParse(applyOverrides(source.plain, overrides))
   const mistakes = result.success
-    ? [...findServicesProblems(result.data), ...findPlatformProblems(result.data)].map(({ key, message }) =>
-        locate(source, key, message),
-      )
+    ? [
+        ...findServicesProblems(result.data),
+        ...findHttpsProblems(result.data),
+        ...findPlatformProblems(result.data),
+      ].map(({ key, message }) => locate(source, key, message))
     : result.error.issues.flatMap(issue => explain(source, issue))
   if (result.success && mistakes.length === 0) return withEntitlementDefaults(result.data)
   throw configError(mistakes.toSorted((a, b) => a.line - b.line))

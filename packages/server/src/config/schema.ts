@@ -2,6 +2,7 @@ import { findAddressProblem, MESSAGE_KEYS, SUPPORT_FIELDS } from '@waiter/router
 import { HISTORY_LENGTH_MAX } from '@waiter/services'
 import { z } from 'zod'
 import { AUTO_WORKERS_MAX, WORKERS_MAX } from '../count-workers.ts'
+import { acme } from './acme-schema.ts'
 import { apiKeys } from './api-keys-schema.ts'
 import { entitlementConfig } from './entitlement-schema.ts'
 import { identityProvider } from './identity-provider-schema.ts'
@@ -328,6 +329,7 @@ export const settingsSchema = z.strictObject({
     'Addresses and networks of proxies in front of Waiter. Their `x-forwarded-` headers are trusted. If the list is empty, services get those of proxies on this machine.',
   ),
   'server-options': server,
+  acme,
   'websocket-config': section('WebSockets.', {
     'max-age-ms': positive(
       86_400_000,

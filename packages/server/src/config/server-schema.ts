@@ -69,9 +69,5 @@ export const server = z
     'certificate-check-interval-ms': positive(2_000, 'How often Waiter checks whether certificate files have changed.'),
     'backend-tls': backendTls,
   })
-  .refine(({ 'ssl-port': port, certificates }) => port === undefined || certificates.length > 0, {
-    path: ['ssl-port'],
-    message: 'needs at least one of server-options.certificates',
-  })
   .prefault({})
   .describe('HTTPS.')

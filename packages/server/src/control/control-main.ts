@@ -52,6 +52,7 @@ import { openOutputForwarder } from '../telemetry/output-forwarder.ts'
 import { VERSION } from '../version.ts'
 import { asClusterNode, followMembers, selfOf } from './group-node.ts'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
+import type { AcmeSession } from './open-acme.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
@@ -72,6 +73,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const accessFiles = await openAccessFiles(message.settings, log)
   const tokenStore = await openTokenStore(message.settings, log)
   const forwarder = await openOutputForwarder(message, log)
+  const { acme } = message.settings
+  const keepCertificates = acme && (await (await import('./open-acme.ts')).openAcme(message, acme, log))
   const auth = openNodeAuth(message)
   const calls = createClusterCalls(auth)
   const [secret] = message.clusterSecrets
@@ -131,6 +134,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           hostParts,
           secrets,
           dataRecords,
+          keepCertificates,
           accessFiles,
           log,
         },
@@ -252,6 +256,8 @@ interface SessionParts {
   readonly accessFiles: AccessFiles
   readonly dataRecords: DataRecords
   readonly secrets: SecretsReader
+  /** Undefined without the section `acme`. */
+  readonly keepCertificates: ((session: AcmeSession) => Promise<void>) | undefined
   /** The capacity of this host. */
   readonly capacity: HostCapacity
   readonly auth: NodeAuth
@@ -349,6 +355,8 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     stopped = hostScheduler.stop()
   }
   const running = leader.run()
+  const write = ownStore.compareAndSet
+  const certificates = parts.keepCertificates?.({ leader, store: parts.store, write, signal: end.signal })
   leading.resolve(leader)
   const aborted = new Promise<void>(resolve => {
     const onAbort = (): void => {
@@ -366,7 +374,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     hostScheduler,
     halt,
     ended: async () => {
-      await Promise.all([running, stopped, members])
+      await Promise.all([running, stopped, certificates, members])
     },
   }
 }

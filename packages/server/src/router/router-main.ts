@@ -16,7 +16,7 @@ import {
   type RpcServer,
   startRpcServer,
 } from '@waiter/protocol'
-import { type Certificates, createProxyServer, renderHeader } from '@waiter/proxy'
+import { type Certificates, createProxyServer, renderHeader, type TlsTerms } from '@waiter/proxy'
 import {
   AccessLog,
   ClusterContact,
@@ -28,6 +28,7 @@ import {
   SlotExchange,
   type Tracer,
 } from '@waiter/router'
+import type { KeyValueStore } from '@waiter/store/port'
 import { toEntitlements } from '../config/administrators.ts'
 import { openKeyFiles } from '../config/key-files.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
@@ -43,7 +44,7 @@ import { createPasswordFor } from '../service-password.ts'
 import { createEventLoopProbe } from '../telemetry/event-loop-delay.ts'
 import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
-import { CertificateFiles } from '../tls/certificate-files.ts'
+import { CertificateFiles, namesOf } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { type Router, startRouter } from './start-router.ts'
@@ -64,10 +65,10 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   )
   const services = toServicesConfig(settings)
   const routerId = createRouterId(message)
-  const tls =
-    message.tls === undefined ? undefined : await openTls(message, certs => router.setCertificates(certs), log)
-  const keyFiles = await openKeyFiles(settings, process.env, log)
   let securePort: number | undefined
+  const httpsPort = () => securePort
+  const tls = message.tls && (await openTls(message, { store, httpsPort, log }, certs => router.setCertificates(certs)))
+  const keyFiles = await openKeyFiles(settings, process.env, log)
   let contact: ClusterContact | undefined
   const router: Router = await startRouter({
     routerId,
@@ -83,7 +84,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     consentMaxAgeSecs: settings['consent-expiry-days'] * SECS_PER_DAY,
     trustedProxies: settings['trusted-proxies'],
     hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
-    httpsPort: () => securePort,
+    httpsPort,
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store,
     cluster,
@@ -91,7 +92,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     spoolDirectory: message.spoolDirectory,
     gossip: toGossip(settings),
     createProxyServer: options =>
-      createProxyServer(withAcmeChallenges(options, settings['server-options']['acme-webroot'])),
+      createProxyServer(withAcmeChallenges(options, settings['server-options']['acme-webroot'], tls?.acme)),
     renderHeader,
     ejection: toEjection(settings),
     connectTimeoutMs: settings['instance-request-properties']['connection-timeout-ms'],
@@ -105,8 +106,9 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     handshakeTimeoutMs: settings['server-options']['handshake-timeout-ms'],
     webSocketAgeMsMax: settings['websocket-config']['max-age-ms'],
     handshakesMax: settings['server-options']['handshakes-max'],
-    tlsState: tls && (() => tls.files.state()),
-    warnings: () => [tls?.files, keyFiles].flatMap(files => files?.warnings() ?? []),
+    tlsState: tls && (() => ({ ...tls.files.state(), acme: tls.acme?.describeOrdered('all') })),
+    acme: tls?.acme,
+    warnings: () => [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []),
     findContactProblem: () => contact?.findProblem(),
     settings: message.shownSettings,
     version: VERSION,
@@ -245,31 +247,39 @@ async function listenForPeers(router: Router, { host, peerBind }: RouterStart, a
   return await startRpcServer({ ...peerBind, advertise: host.advertise }, services, auth)
 }
 
-interface OpenTls {
-  readonly files: CertificateFiles
-  readonly port: number
-  readonly ticketSecret: Buffer
-}
+type OpenTls = Awaited<ReturnType<typeof openTls>>
 
+/** Opens the certificate files, and the automatic certificates if they are configured. */
 async function openTls(
-  { settings, tls }: RouterStart,
+  message: RouterStart,
+  parts: { readonly store: KeyValueStore; readonly httpsPort: () => number | undefined; readonly log: Logger },
   onChange: (certificates: Certificates) => void,
-  log: Logger,
-): Promise<OpenTls> {
+) {
+  const { settings, tls } = message
   const options = settings['server-options']
+  const acme = settings.acme && (await import('./open-acme.ts')).openAcme(message, settings.acme, parts)
   const files = await CertificateFiles.open({
     sources: options.certificates,
     minVersion: options['ssl-min-version'],
     checkIntervalMs: options['certificate-check-interval-ms'],
-    onChange,
-    log,
+    onChange: certificates => {
+      acme?.setFileNames(namesOf(certificates))
+      onChange(certificates)
+    },
+    log: parts.log,
   })
-  return { files, port: tls?.port ?? 0, ticketSecret: Buffer.from(tls?.ticketSecret ?? '', 'base64') }
+  acme?.setFileNames(namesOf(files.certificates))
+  const terms: Omit<TlsTerms, 'certificates'> = {
+    findOther: acme && (name => acme.find(name)),
+    minVersion: options['ssl-min-version'],
+    ticketSecret: Buffer.from(tls?.ticketSecret ?? '', 'base64'),
+  }
+  return { files, acme, port: tls?.port ?? 0, terms }
 }
 
 async function listenSecurely(router: Router, bind: RouterStart['bind'], tls: OpenTls): Promise<number> {
   const where = { host: bind.host, port: tls.port }
-  const terms = { certificates: tls.files.certificates, ticketSecret: tls.ticketSecret }
+  const terms = { ...tls.terms, certificates: tls.files.certificates }
   return await listenOrExplain(
     () => router.listen({ ...where, reusePort: bind.isShared, tls: terms }),
     where,

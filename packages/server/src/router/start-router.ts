@@ -70,7 +70,7 @@ const { nowMs } = systemClock
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
-  const { routerId, store, services, entitlements, endProcess, onDrain, log } = options
+  const { routerId, store, services, entitlements, endProcess, onDrain, acme, log } = options
   const tokens = createTokenReplica(options)
   const mirror = <Stored>(name: keyof typeof STORE_PREFIXES, onChange: (id: string) => void): StoreMirror<Stored> =>
     new StoreMirror({ store, log, prefix: STORE_PREFIXES[name], parse: text => JSON.parse(text) as Stored, onChange })
@@ -94,7 +94,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     wallMs: systemClock.wallMs,
   })
   const references = new ReferenceRecorder()
-  const mirrors = [tokens, overrides, suspensions, storedRollouts, withdrawals]
+  const mirrors = [tokens, overrides, suspensions, storedRollouts, withdrawals, ...(acme ? [acme] : [])]
   let proxy: ProxyServer | undefined
   let link: LeaderLink | undefined
   let overview: Overview | undefined
@@ -171,6 +171,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   tokens.onChange(token => {
     versions.onOutdated()
     pipeline.waiting.tokenChanged(token)
+    acme?.setToken(token, tokens.find(token)?.record)
   })
   references.onNews = () => link?.noteLoadChange()
 
@@ -190,6 +191,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       drain,
       gossip,
       asyncRequests,
+      acme,
       findDescription: id => descriptions.find(id),
       findReferences: id => references.history.find(id),
       refresh: id => refresh(store, { overrides, suspensions }, id),

@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { Exchange, ProxyServerOptions } from '@waiter/proxy'
 
 /** A challenge token is base64url (RFC 8555, section 8.3), so it cannot be used for path traversal. */
@@ -8,13 +8,22 @@ const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/[\w-]{1,200}$/
 export const ANSWER_BYTES_MAX = 1_024
 
 /**
- * Serves HTTP-01 challenges for every host from the files that an ACME client puts below `webroot`. If there is no such
- * file, the request is routed normally, because a service may have its own ACME client.
+ * Serves HTTP-01 challenges for every host: those of Waiter's own orders, and the files that an ACME client puts below
+ * `webroot`. The request for an unknown challenge is routed normally, because a service may have its own ACME client.
  */
-export function withAcmeChallenges(options: ProxyServerOptions, webroot: string | undefined): ProxyServerOptions {
-  if (webroot === undefined) return options
+export function withAcmeChallenges(
+  options: ProxyServerOptions,
+  webroot: string | undefined,
+  own?: { findAnswer(token: string): string | undefined },
+): ProxyServerOptions {
+  if (webroot === undefined && own === undefined) return options
+  const findAnswer = async (path: string): Promise<Buffer | undefined> => {
+    const text = own?.findAnswer(basename(path))
+    if (text !== undefined) return Buffer.from(text)
+    return webroot === undefined ? undefined : await readAnswer(join(webroot, path))
+  }
   const answer = async (exchange: Exchange): Promise<void> => {
-    const body = await readAnswer(join(webroot, exchange.head.path)).catch((error: NodeJS.ErrnoException) => {
+    const body = await findAnswer(exchange.head.path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT')
         options.log.warn({ err: error }, 'could not read the response file of an ACME challenge')
       return undefined

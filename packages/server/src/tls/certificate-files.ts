@@ -68,9 +68,7 @@ export class CertificateFiles {
   }
 
   get certificates(): Certificates {
-    const [first, ...others] = this.#entries.map(({ certificate }) => certificate)
-    if (first === undefined) throw new WaiterError('server-options.certificates is empty', { code: 'WTR_CERTIFICATE' })
-    return [first, ...others]
+    return this.#entries.map(({ certificate }) => certificate)
   }
 
   /** Warnings for the operator. */
@@ -87,7 +85,7 @@ export class CertificateFiles {
   }
 
   /** Returns the body of `/state/tls`. */
-  state(): unknown {
+  state(): object {
     return {
       certificates: this.#entries.map(({ source, certificate, loadedAtMs, problem }) => ({
         cert: source.cert,
@@ -138,6 +136,11 @@ export class CertificateFiles {
     log.info({ cert: source.cert, names, fingerprint, validTo: new Date(validToMs) }, 'reloaded a certificate')
     return true
   }
+}
+
+/** Returns the host names that certificates serve. */
+export function namesOf(certificates: Certificates): readonly string[] {
+  return certificates.flatMap(({ names }) => names)
 }
 
 async function load({ cert, key, names }: CertificateSource, minVersion: TlsVersion): Promise<Certificate> {

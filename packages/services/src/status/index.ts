@@ -2,6 +2,7 @@
 
 export { writesOf } from '../versions/former-versions.ts'
 export type * from './answers.ts'
+export type * from './certificate-status.ts'
 export { deploymentOf } from './deployment.ts'
 export { planSuccession } from './plan-succession.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken } from './rows.ts'

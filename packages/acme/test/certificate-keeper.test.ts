@@ -1,0 +1,207 @@
+import { createStoreSealer } from '@waiter/auth'
+import { createPrng, silentLogger } from '@waiter/base'
+import type { TokenRecord } from '@waiter/services'
+import t, { type Test } from 'tap'
+import { OrderError } from '../src/client/authority.ts'
+import { ServedCertificates } from '../src/index.ts'
+import { DAY_MS, HOUR_MS, MINUTE_MS, RULES, SECRET, World } from './support/world.ts'
+
+const NAME = 'shop.example.test'
+
+async function open(t: Test, seed = 1): Promise<World> {
+  const world = new World(seed)
+  t.teardown(() => world.stop())
+  await world.writeToken(NAME)
+  await world.lead()
+  return world
+}
+
+for (const [what, name, isRenewal] of [
+  ['a first order', NAME, false],
+  ['a wildcard', '*.example.test', false],
+  ['a renewal', NAME, true],
+] as const)
+  t.test(`the death of the leader at any point of ${what} costs at most one order`, async t => {
+    const extraOrders: number[] = []
+    const wrong: unknown[] = []
+    for (let point = 1; point < 100; point++) {
+      const world = new World(point)
+      await world.writeToken('shop', { hosts: [name] })
+      await world.lead()
+      if (isRenewal) {
+        world.advice = { startMs: world.clock.wallMs() + 10_000, endMs: world.clock.wallMs() + 11_000 }
+        await world.clock.advance(5_000)
+      }
+      world.pointsToLive = point
+      await world.clock.advance(15_000)
+      await world.stop()
+      if (world.pointsToLive > 0) break
+      await world.lead()
+      await world.clock.advance(5_000)
+      await world.stop()
+      const { certificate, order, problem } = (await world.read(name))!
+      const issued = world.orders.filter(({ status }) => status === 'valid').length
+      const isStored = certificate?.chain === `chain-${world.orders.length - 1}` && issued === (isRenewal ? 2 : 1)
+      if (!isStored || order || problem || world.accountKeys.size !== 1 || world.txtRecords.size > 0)
+        wrong.push({ point, order, problem, orders: world.orders })
+      extraOrders.push(world.orders.length - issued)
+    }
+    t.comment(`${extraOrders.length} points; extra orders: ${extraOrders.join('')}`)
+    t.strictSame(wrong, [])
+    t.ok(extraOrders.length >= 30)
+    t.equal(Math.max(...extraOrders), 1)
+  })
+
+t.test('a failing name gets at most four validations an hour, whatever restarts and writes there are', async t => {
+  for (let seed = 1; seed <= (process.env.TEST_LONG === undefined ? 2 : 100); seed++) {
+    const world = await open(t, seed)
+    const prng = createPrng(seed)
+    world.wrongNames.add(NAME)
+    for (let round = 0; round < 60; round++) {
+      await world.clock.advance(prng.below(10 * MINUTE_MS))
+      world.missingRouters = prng.below(5) === 0 ? ['old'] : []
+      if (prng.below(2) === 0) await world.lead({ settingsRevision: String(round) })
+      else await world.writeToken(NAME, { deleted: prng.below(4) === 0 })
+    }
+    const times = world.validationsMs
+    t.ok(times.length > 4)
+    t.strictSame(
+      times.filter((atMs, index) => index >= 4 && atMs - times[index - 4]! <= HOUR_MS),
+      [],
+    )
+  }
+})
+
+t.test('failures back off from a minute to a day, and a write of the token ends the wait', async t => {
+  const world = await open(t)
+  world.wrongNames.add(NAME)
+  await world.clock.advance(4 * DAY_MS)
+  const gaps = world.validationsMs.slice(1).map((atMs, index) => atMs - world.validationsMs[index]!)
+  t.ok(gaps[0]! >= MINUTE_MS && gaps[0]! < 3 * MINUTE_MS)
+  t.ok(gaps.at(-1)! >= DAY_MS / 2 && gaps.at(-1)! < DAY_MS + MINUTE_MS)
+  t.match((await world.read(NAME))?.problem, { type: 'unauthorized', detail: 'wrong answer' })
+  world.wrongNames.clear()
+  await world.writeToken(NAME)
+  await world.clock.advance(5_000)
+  t.ok((await world.read(NAME))?.certificate)
+})
+
+t.test('Retry-After outlasts a new leader and a write of the token', async t => {
+  const world = await open(t)
+  world.refuse = call =>
+    call === 'createOrder' ? new OrderError('rateLimited', 'retry', 'wait', 3 * HOUR_MS) : undefined
+  await world.clock.advance(5_000)
+  world.refuse = () => undefined
+  await world.writeToken(NAME)
+  await world.lead()
+  await world.clock.advance(3 * HOUR_MS - MINUTE_MS)
+  t.equal(world.orders.length, 0)
+  await world.clock.advance(2 * MINUTE_MS)
+  t.equal(world.orders.length, 1)
+})
+
+t.test('a missing DNS record and an outage of the authority cost no attempt', async t => {
+  const world = await open(t)
+  world.unknownNames.add(NAME)
+  await world.clock.advance(MINUTE_MS)
+  t.match((await world.read(NAME))?.problem, { type: 'no-address' })
+  world.unknownNames.clear()
+  world.refuse = () => new OrderError('unreachable', 'wait', 'down')
+  await world.clock.advance(MINUTE_MS)
+  t.strictSame((await world.read(NAME))?.attempts, [])
+  world.refuse = () => undefined
+  await world.clock.advance(MINUTE_MS / 2)
+  t.ok((await world.read(NAME))?.certificate)
+})
+
+t.test('an owner gets a limited number of new names in a week, also if tokens are deleted', async t => {
+  const world = new World()
+  t.teardown(() => world.stop())
+  for (const name of 'abc') await world.writeToken(`${name}.example.test`)
+  for (const name of 'def') await world.writeToken(`${name}.example.test`, { owner: 'admin' })
+  await world.writeToken('g.example.test', { owner: 'bob' })
+  await world.lead({ namesPerOwner: 2 })
+  await world.clock.advance(5_000)
+  t.strictSame(world.orders.map(({ name }) => name[0]).sort(), [...'abdefg'])
+  for (const name of 'abdefg') await world.writeToken(`${name}.example.test`, { deleted: true })
+  await world.lead({ namesPerOwner: 2 })
+  await world.clock.advance(MINUTE_MS)
+  t.match((await world.read('c.example.test'))?.problem, { type: 'owner-limit' })
+  t.ok((await world.read('a.example.test'))?.certificate, 'the certificate of a deleted token stays')
+  world.clock.setWallClock(7 * DAY_MS)
+  await world.clock.advance(HOUR_MS + MINUTE_MS)
+  t.ok((await world.read('c.example.test'))?.certificate)
+  t.equal(await world.read('a.example.test'), undefined, 'until it has expired')
+})
+
+t.test('without advice, a certificate is renewed shortly before two thirds of its lifetime', async t => {
+  const world = await open(t)
+  await world.clock.advance(3.79 * DAY_MS)
+  t.equal(world.orders.length, 1)
+  await world.clock.advance(0.22 * DAY_MS)
+  t.strictSame(
+    world.orders.map(({ replaces }) => replaces),
+    [undefined, 'id-0'],
+  )
+})
+
+t.test('a name that a certificate file covers is ordered only when the file no longer does', async t => {
+  const world = await open(t)
+  world.keeper?.setFileNames(['*.example.test'])
+  await world.clock.advance(5_000)
+  t.strictSame([world.orders.length, world.accountKeys.size, await world.read(NAME)], [0, 0, undefined])
+  world.keeper?.setFileNames([])
+  await world.clock.advance(5_000)
+  t.equal(world.orders.length, 1)
+})
+
+t.test('a rotated cluster secret costs no order, but a lost one and a new authority do', async t => {
+  const world = await open(t)
+  const ordersAfter = async (secrets: readonly string[], directory = 'https://authority.test/') => {
+    await world.lead({ sealer: createStoreSealer(secrets, 'test'), directory })
+    await world.clock.advance(5_000)
+    return [world.orders.length, world.accountKeys.size]
+  }
+  t.strictSame(await ordersAfter([SECRET]), [1, 1])
+  t.strictSame(await ordersAfter(['second', SECRET]), [1, 1])
+  await world.stop()
+  await world.writeToken('other.example.test')
+  t.strictSame(await ordersAfter(['second']), [2, 1], 'the keys of the certificate and the account were sealed again')
+  t.strictSame(await ordersAfter(['third']), [4, 2])
+  t.strictSame(await ordersAfter(['third'], 'https://other.test/'), [6, 3])
+  t.notMatch(JSON.stringify(await Array.fromAsync(world.store.list(''))), 'PRIVATE KEY')
+})
+
+t.test('a router creates a context at its first use, and reports a renewal that no leader makes', async t => {
+  const world = await open(t)
+  await world.clock.advance(5_000)
+  await world.stop()
+  const loaded: string[] = []
+  const openRouter = async (secret: string) => {
+    const router = new ServedCertificates({
+      rules: RULES,
+      store: world.store,
+      sealer: createStoreSealer([secret], 'test'),
+      load: ({ cert }) => loaded.push(cert),
+      httpsPort: () => 443,
+      clock: world.clock,
+      log: silentLogger,
+    })
+    void router.run()
+    t.teardown(() => router.stop())
+    await router.ready
+    router.setToken(NAME, { owner: 'alice' } as TokenRecord)
+    return router
+  }
+  const router = await openRouter(SECRET)
+  t.strictSame(loaded, [])
+  t.strictSame([router.find(NAME), router.find(NAME), router.find('other.example.test')], [1, 1, undefined])
+  t.match(router.describeToken(NAME), [{ state: 'valid', url: `https://${NAME}/` }])
+  t.strictSame(router.warnings(), [])
+  t.match((await openRouter('another secret')).describeToken(NAME), [{ state: /^failing/, error: 'unreadable-key' }])
+  await world.clock.advance(5.1 * DAY_MS)
+  t.match(router.describeToken(NAME), [{ state: 'renewal-failing', error: 'overdue' }])
+  t.strictSame(router.warnings(), ['1 certificate cannot be ordered or renewed; `waiter status --all` says why'])
+  await world.clock.advance(DAY_MS)
+  t.equal(router.describeToken(NAME)[0]?.state, 'failing')
+})
