@@ -125,3 +125,33 @@ tests:
           - exp_labels: { job: waiter, severity: critical }
             exp_annotations:
               summary: Redis has lost tokens. Run `waiter cluster recover` to write them back.
+
+  - name: WaiterCertificateFailing, with the name if Prometheus has a login
+    interval: 1m
+    input_series:
+      - {
+          series: 'waiter_certificate_state{job="waiter",instance="a",name="shop.example.com",state="failing",error="dns"}',
+          values: "1x30",
+        }
+      - {
+          series: 'waiter_certificate_state{job="waiter",instance="b",name="shop.example.com",state="failing",error="dns"}',
+          values: "1x30",
+        }
+      - {
+          series: 'waiter_certificate_state{job="waiter",instance="a",name="www.example.com",state="valid"}',
+          values: "1x30",
+        }
+      - { series: 'waiter_certificates{job="waiter",instance="a",state="failing"}', values: "1x30" }
+      - { series: 'waiter_certificates{job="anonymous",instance="c",state="failing"}', values: "0x30" }
+      - { series: 'waiter_certificates{job="anonymous",instance="c",state="renewal-failing"}', values: "2x30" }
+    alert_rule_test:
+      - { alertname: WaiterCertificateFailing, eval_time: 10m, exp_alerts: [] }
+      - alertname: WaiterCertificateFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: waiter, severity: warning, name: shop.example.com, state: failing, error: dns }
+            exp_annotations:
+              summary: A certificate is failing (shop.example.com, dns). Run `waiter status --all`.
+          - exp_labels: { job: anonymous, severity: warning, state: renewal-failing }
+            exp_annotations:
+              summary: A certificate is renewal-failing. Run `waiter status --all`.

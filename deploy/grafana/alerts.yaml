@@ -68,3 +68,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Redis has lost tokens. Run `waiter cluster recover` to write them back.
+
+      # Host names need a login. Without one, the second line gives one alert for each state.
+      - alert: WaiterCertificateFailing
+        expr: |
+          max by (job, name, state, error) (waiter_certificate_state{state=~"failing|renewal-failing"})
+            or on (job) max by (job, state) (waiter_certificates{state=~"failing|renewal-failing"} > 0)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate is {{ $labels.state }}{{ with $labels.name }} ({{ . }}, {{ $labels.error }}){{ end }}. Run `waiter status --all`.
