@@ -139,7 +139,11 @@ spec: {template: {spec: {containers: [{image: example.com/a:1, command: [ls], en
   t.match(await run(['apply', '-f', '-'], { stdin: foreign.stdout }), { code: 0, stdout: /^imported: created/ })
   const { stdout } = await run(['import', '-'], { stdin: service })
   t.match(await run(['apply', '-f', '-'], { stdin: stdout }), { code: 0, stdout: /^imported: updated/ })
-  t.match(await waiter.api('/token?token=imported'), { image: 'example.com/a:1', cmd: 'exec ls', env: { A: 'b' } })
+  t.match(await waiter.api('/token?token=imported'), {
+    image: 'example.com/a:1',
+    'pod-template': { spec: { containers: [{ command: ['ls'] }] } },
+    env: { A: 'b' },
+  })
   t.equal((await run(['delete', 'imported'])).code, 0)
 })
 

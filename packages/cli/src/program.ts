@@ -4,11 +4,11 @@ import { addClientCommands, addSelfCommands } from './client-commands.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
 import { createContext, type GlobalOptions, wantsOriginal } from './context.ts'
+import { addDataCommands } from './data-commands.ts'
 import { addDeploy } from './deploy-command.ts'
 import { EXIT, isNotFound } from './errors.ts'
 import { addExamples } from './help/examples.ts'
 import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
-import { addDataCommands } from './data-commands.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
@@ -301,6 +301,7 @@ function addImport(add: AddCommand): void {
     return await importServices(context, files, options)
   })
     .option('--domain <domain>', 'domain of Knative; the tokens get the host names that the services have there')
+    .option('--objects', 'print WaiterToken objects for kubectl apply instead')
     .option('--run-as-user <user>', 'user that the services run as (default: the user who asks)')
 }
 

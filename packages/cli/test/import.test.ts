@@ -1,8 +1,8 @@
+import { OBJECT_SPEC_KEYS } from '@waiter/services'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
 import { convertService } from '../src/knative/convert-service.ts'
 import { parseDurationSecs, parseQuantity } from '../src/knative/quantity.ts'
-import { toShellCommand } from '../src/knative/shell-command.ts'
 import { createCommandLine } from './support/command-line.ts'
 
 const commandLine = createCommandLine('')
@@ -67,6 +67,7 @@ const GREETER = {
   'concurrency-level': 20,
   'scaling-policy': 'kpa',
   'socket-timeout-ms': 300_000,
+  'pod-template': { spec: { containers: [{ name: 'app', resources: { limits: { cpu: '1' } } }] } },
 }
 
 t.test('import prints tokens, and reports unconverted fields', async t => {
@@ -85,7 +86,10 @@ t.test('import prints tokens, and reports unconverted fields', async t => {
     parseAllDocuments(both.stdout).map(document => document.get('token')),
     ['hello', 'other'],
   )
-  t.match(both.stderr, /^standard input:7: hello: cpu: there is none; `cpus` is 0.1$/m)
+  t.match(both.stderr, /^standard input:7: hello: cpu: there is none; `cpus` is 0.1 \(also in 1 other Service\)$/m)
+  const lines = both.stderr.trim().split('\n')
+  for (const remark of ['`cpus` is', '`mem` is', '0 is no limit', 'no logins', 'termination-grace-period-secs'])
+    t.equal(lines.filter(line => line.includes(remark)).length, 1, `${remark}: printed once`)
 })
 
 t.test('import rejects invalid input, and prints no tokens', async t => {
@@ -182,16 +186,22 @@ t.test('converts Knative fields to token parameters', async t => {
       { 'grace-period-secs': 120 },
     ],
     [
-      'a command',
-      `containers: [{command: [sh, -c], args: ["echo $(PORT)"], ${SIZE}}]`,
+      'a time-out of 0',
+      `timeoutSeconds: 60, responseStartTimeoutSeconds: 0, terminationGracePeriodSeconds: 20, containers: [{${SIZE}}]`,
       '{}',
-      { cmd: `exec sh -c 'echo '"$PORT"` },
+      { 'socket-timeout-ms': 60_000, 'termination-grace-period-secs': 20 },
+    ],
+    [
+      'a probe of the serving port',
+      `containers: [{ports: [{containerPort: 80}], readinessProbe: {httpGet: {path: /a, port: 80}}, ${SIZE}}]`,
+      '{}',
+      { 'health-check-url': '/a' },
     ],
   ]
   for (const [story, spec, annotations, expected] of rows) {
     const { body, notes } = convertService(parse(service(spec, annotations)))
     t.match(body, expected, story)
-    const others = notes.filter(({ message }) => !message.startsWith('containerConcurrency: 0 is no limit'))
+    const others = notes.filter(({ message }) => !/0 is no limit|add `always-on/.test(message))
     t.strictSame(others, [], `${story}: nothing is left out`)
   }
 })
@@ -236,6 +246,26 @@ t.test('reports fields without a counterpart', async t => {
       '{autoscaling.knative.dev/target-burst-capacity: "10"}',
       /target-burst-capacity: Waiter has no parameter/,
     ],
+    ['a minimum', 'containers: [{}]', '{autoscaling.knative.dev/min-scale: "1"}', /min-scale: .*`always-on: true`/],
+    ['another autoscaler', 'containers: [{}]', '{autoscaling.knative.dev/class: keda}', /class: Waiter scales by/],
+    ['a long delay', 'containers: [{}]', '{autoscaling.knative.dev/scale-down-delay: 1h}', /raise `idle-timeout-mins`/],
+    ['a setting of Cloud Run', 'containers: [{}]', '{run.googleapis.com/sandbox: gvisor}', /sandbox: Waiter has no/],
+    ['a key of Waiter', 'containers: [{}]', '{waiter/service-id: x}', /service-id: `pod-template` does not allow/],
+    ['no memory limit', 'containers: [{resources: {requests: {memory: 1Gi}}}]', '{}', /`mem` is also the limit/],
+    ['a sidecar without a limit', 'containers: [{}, {image: b}]', '{}', /without a memory limit gets/],
+    ['a variable of Knative', 'containers: [{args: ["$(K_SERVICE)"]}]', '{}', /args uses \$\(K_SERVICE\)/],
+    ['a slow probe', 'containers: [{readinessProbe: {timeoutSeconds: 9}}]', '{}', /timeoutSeconds: Waiter waits 5 s/],
+    ['a late probe', 'containers: [{readinessProbe: {initialDelaySeconds: 9}}]', '{}', /as soon as a check passes/],
+    ['a frequent probe', 'containers: [{livenessProbe: {periodSeconds: 1}}]', '{}', /periodSeconds: .* 1 becomes 5/],
+    ['another port', 'containers: [{readinessProbe: {tcpSocket: {port: 9}}}]', '{}', /port: Waiter asks the port/],
+    ['a long shutdown', 'terminationGracePeriodSeconds: 900', '{}', /900 becomes 300/],
+    ['no API token', 'serviceAccountName: a, automountServiceAccountToken: false', '{}', /mounts the API token/],
+    [
+      'one container as root',
+      'securityContext: {runAsNonRoot: true}, containers: [{securityContext: {runAsNonRoot: false}}]',
+      '{}',
+      /containers\[0\]: it may not run as root/,
+    ],
     ['a wrong kind', `containers: {image: a}`, '{}', /containers: it must be a list/],
   ]
   for (const [story, spec, annotations, expected] of rows) {
@@ -276,6 +306,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
         args: ['--fast'],
         env: [{ name: 'KEY', valueFrom: { secretKeyRef: { name: 'db', key: 'k' } } }],
         envFrom: [{ secretRef: { name: 'shop' } }],
+        resources: { limits: { cpu: '1' } },
         securityContext: { runAsUser: 7 },
         volumeMounts: [{ name: 'site', mountPath: '/site' }],
       },
@@ -283,8 +314,147 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
     ],
   })
   const reported = Array.from(stderr.matchAll(/hello: (\S+):/g), ([, field]) => field)
-  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'spec'])
+  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'spec', 'resources'])
   t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
+})
+
+t.test('variables keep the values that Kubernetes gives them', async t => {
+  const secret = { valueFrom: { secretKeyRef: { name: 'db', key: 'k' } } }
+  const rows: [story: string, given: [string, string | object][], env: object | undefined, template?: object[]][] = [
+    [
+      'an earlier value',
+      [
+        ['A', 'db'],
+        ['B', 'x://$(A)/$(A)'],
+      ],
+      { A: 'db', B: 'x://db/db' },
+    ],
+    [
+      'escapes',
+      [
+        ['A', '$$(B) $$ $A $('],
+        ['B', '$(A)'],
+      ],
+      { A: '$(B) $ $A $(', B: '$(B) $ $A $(' },
+    ],
+    [
+      'a later value',
+      [
+        ['A', '$(B)'],
+        ['B', 'b'],
+      ],
+      { B: 'b' },
+      [{ name: 'A', value: '$(B)' }],
+    ],
+    [
+      'a Secret',
+      [
+        ['A', 'a$'],
+        ['KEY', secret],
+        ['URL', '$(A):$(KEY)'],
+      ],
+      { A: 'a$' },
+      [
+        { name: 'KEY', ...secret },
+        { name: 'URL', value: 'a$$:$(KEY)' },
+      ],
+    ],
+    [
+      'the same name twice',
+      [
+        ['A', 'a'],
+        ['A', secret],
+      ],
+      undefined,
+      [{ name: 'A', ...secret }],
+    ],
+    [
+      'unusual names',
+      [
+        ['a.b', '1'],
+        ['a-b', '$'],
+      ],
+      { 'a.b': '1' },
+      [{ name: 'a-b', value: '$$' }],
+    ],
+  ]
+  for (const [story, given, env, template] of rows) {
+    const variables = given.map(([name, value]) => (typeof value === 'string' ? { name, value } : { name, ...value }))
+    const { body } = convertService(parse(service(`containers: [{env: ${JSON.stringify(variables)}}]`)))
+    const expected = template && { spec: { containers: [{ name: 'app', env: template }] } }
+    t.strictSame([body.env, body['pod-template']], [env, expected], story)
+  }
+})
+
+t.test('the pod template keeps the command, limits, labels, annotations and security settings', async t => {
+  const limit = { name: 'N', valueFrom: { resourceFieldRef: { containerName: 'web', resource: 'limits.cpu' } } }
+  const document = parse(
+    service(
+      `hostUsers: false, containers: [
+        {name: web, command: [/shop], args: ["$(PORT)"], env: [${JSON.stringify(limit)}],
+         resources: {limits: {cpu: 1.5, memory: 1Gi, ephemeral-storage: 1Gi}},
+         securityContext: {runAsNonRoot: true, capabilities: {drop: [ALL], add: [SYS_TIME]}}},
+        {name: proxy, image: b, resources: {limits: {cpu: 1, memory: 1Gi}}}]`,
+      '{prometheus.io/scrape: "true", autoscaling.knative.dev/max-scale: "2", client.knative.dev/user-image: a}',
+    ),
+  )
+  const labels = { team: 'shop', 'sidecar.istio.io/inject': 'true' }
+  document.spec.template.metadata.labels = labels
+  const { body, notes } = convertService(document)
+  t.strictSame([body.cmd, body.metadata], [undefined, { team: 'shop' }])
+  t.strictSame(body['pod-template'], {
+    metadata: { labels, annotations: { 'prometheus.io/scrape': 'true' } },
+    spec: {
+      hostUsers: false,
+      containers: [
+        {
+          name: 'app',
+          command: ['/shop'],
+          args: ['$(PORT)'],
+          env: [{ name: 'N', valueFrom: { resourceFieldRef: { containerName: 'app', resource: 'limits.cpu' } } }],
+          resources: { limits: { cpu: '1500m', 'ephemeral-storage': '1Gi' } },
+          securityContext: { runAsNonRoot: true, capabilities: { drop: ['ALL'] } },
+        },
+        { name: 'proxy', image: 'b', resources: { limits: { cpu: '1', memory: '1Gi' } } },
+      ],
+    },
+  })
+  t.strictSame(
+    notes.filter(({ isGeneral }) => !isGeneral).map(({ path }) => path.at(-1)),
+    ['add', 'spec'],
+    'it reports the added capability and the grants',
+  )
+})
+
+t.test('import --objects prints WaiterToken objects', async t => {
+  const printed = await commandLine.runHere(['import', '-', '--objects', '--domain', 'example.com'], { stdin: PRINTED })
+  const { token: _, version: __, ...spec } = GREETER
+  t.strictSame(parse(printed.stdout), {
+    apiVersion: 'waiter.internal/v1alpha1',
+    kind: 'WaiterToken',
+    metadata: { name: 'greeter', namespace: 'shop' },
+    spec: { ...spec, hosts: ['greeter.shop.example.com'] },
+  })
+  const stdin = service(
+    'priorityClassName: high, serviceAccountName: a, containers: [{image: a, envFrom: [{secretRef: {name: s}}]}]',
+    '{autoscaling.knative.dev/min-scale: "1"}',
+  ).replace('name: hello', 'name: hello, labels: {app.kubernetes.io/name: shop}')
+  const { stdout, stderr } = await commandLine.runHere(['import', '-', '--objects'], { stdin })
+  const object = parse(stdout)
+  t.strictSame(object.metadata, { name: 'hello', labels: { 'app.kubernetes.io/name': 'shop' } })
+  t.strictSame(
+    Object.keys(object.spec).filter(key => !OBJECT_SPEC_KEYS.includes(key)),
+    [],
+  )
+  t.match(stderr, /must grant priority-classes high in \S+ to the user namespace:default$/m)
+  t.notMatch(stderr, /always-on|default namespace/)
+  const refused: [args: string[], stdin: string, code: number, RegExp][] = [
+    [['--run-as-user', 'a'], stdin, 2, /--run-as-user does not go with --objects/],
+    [[], stdin.replace('hello', 'a.b'), 1, /:3: name: it must begin with a letter/],
+    [[], service('containers: [{}]'), 1, /:3: an object needs an image/],
+  ]
+  for (const [args, stdin, code, stderr] of refused)
+    t.match(await commandLine.runHere(['import', '-', '--objects', ...args], { stdin }), { code, stdout: '', stderr })
 })
 
 t.test('converts traffic rules for the newest and the previous version', async t => {
@@ -300,9 +470,11 @@ t.test('converts traffic rules for the newest and the previous version', async t
     notes.map(({ message }) => message),
     [/^container/, /^revisionName: .* hello-00001/, /^tag: write a token/],
   )
+  split.spec.template.metadata.name = 'hello-00001'
+  t.equal(convertService(split).body['traffic-split'], undefined, 'the revision of the file is the newest')
 })
 
-t.test('parses Kubernetes quantities, durations and commands', async t => {
+t.test('parses Kubernetes quantities and durations', async t => {
   const amounts: [string, number | undefined][] = [
     ...([
       ['100m', 0.1],
@@ -327,10 +499,4 @@ t.test('parses Kubernetes quantities, durations and commands', async t => {
     ['90', undefined],
   ] as const)
     t.equal(parseDurationSecs(text), seconds, text)
-  const commands: [readonly string[], string][] = [
-    [['/app', '--port=8080'], 'exec /app --port=8080'],
-    [['a b', "it's", ''], `exec 'a b' 'it'\\''s' ''`],
-    [['x$(HOME)y', '$(NONE)', '$$(HOME)', '$HOME'], `exec x"$HOME"y '$(NONE)' '$(HOME)' '$HOME'`],
-  ]
-  for (const [words, command] of commands) t.equal(toShellCommand(words, new Set(['HOME'])), command)
 })

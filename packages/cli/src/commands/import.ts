@@ -5,6 +5,9 @@ import {
   findTokenKeyProblems,
   isJsonObject,
   type JsonObject,
+  OBJECT_API_VERSION,
+  OBJECT_KIND,
+  OBJECT_NAME,
 } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
@@ -12,7 +15,13 @@ import { type DocumentFile, readMaps, type WrittenMap } from '../documents/read-
 import { nameOf, readText } from '../documents/read-text.ts'
 import { type Place, renderPlace } from '../documents/token-document.ts'
 import { cliError, EXIT } from '../errors.ts'
-import { convertService, isKnativeService, type ConvertOptions } from '../knative/convert-service.ts'
+import {
+  type ConvertedService,
+  type ConvertOptions,
+  convertService,
+  isKnativeService,
+} from '../knative/convert-service.ts'
+import { listGeneralRemarks } from '../knative/general-remarks.ts'
 import { renderData } from '../output/format.ts'
 
 /** An object from an imported file: either a whole YAML document, or one item of a Kubernetes `List`. */
@@ -22,14 +31,17 @@ interface Found {
 }
 
 /**
- * `waiter import FILE…`: prints Knative Services as tokens for `waiter apply -f -`, and reports unconverted fields on
- * standard error.
+ * `waiter import FILE…`: prints Knative Services as tokens for `waiter apply -f -`, or as objects for `kubectl apply`.
+ * It reports unconverted fields on standard error.
  */
 export async function importServices(
   { io }: Pick<CommandContext, 'io'>,
   names: readonly string[],
   options: ConvertOptions,
 ): Promise<number> {
+  const { objects = false } = options
+  if (objects && options.runAsUser !== undefined)
+    throw cliError('usage', '--run-as-user does not go with --objects: an object runs as its namespace')
   const found: Found[] = []
   for (const name of names) found.push(...findObjects({ name: nameOf(name), text: await readText(io, name) }))
   const services = found.filter(({ value }) => isKnativeService(value))
@@ -37,36 +49,64 @@ export async function importServices(
   if (services.length === 0)
     throw cliError('document', 'there is no Service of serving.knative.dev in what was read; nothing was converted')
   const places = new Map<string, Place>()
+  const remarks = new Map<string, { readonly line: string; readonly tokens: Set<string> }>()
   const texts: string[] = []
   for (const { value, placeOf } of services) {
-    const { token, body, notes } = convertService(value, options)
+    const converted = convertService(value, options)
+    const { token, metadata, notes } = converted
     const place = placeOf(['metadata', 'name'])
-    const checked = checkTokenName(token, createServicesConfig())
-    if (!checked.ok) throw cliError('document', `${renderPlace(place)}: name: ${explainName(checked.error)}`)
-    const before = places.get(token)
-    if (before !== undefined)
-      throw cliError(
-        'document',
-        `${renderPlace(place)}: ${token} is there twice, first in ${renderPlace(before)}; with --domain tokens have the namespace in their names`,
-      )
+    const problem = findProblem(converted, objects, places.get(token))
+    if (problem !== undefined) throw cliError('document', `${renderPlace(place)}: ${problem}`)
     places.set(token, place)
-    for (const note of notes) io.err(`${renderPlace(placeOf(note.path))}: ${token}: ${note.message}`)
-    const fitting = Object.entries(body).filter(([key, item]) => {
-      const problems = findTokenKeyProblems({ [key]: item })
-      for (const problem of problems)
-        io.err(
-          `${renderPlace(place)}: ${token}: ${key} is left out: ${'message' in problem ? problem.message : problem.kind}`,
-        )
-      return problems.length === 0
-    })
-    texts.push(await renderData({ token, ...Object.fromEntries(fitting) }, 'yaml'))
+    for (const { path, message, isGeneral } of notes) {
+      const line = `${renderPlace(placeOf(path))}: ${token}: ${message}`
+      if (isGeneral) remarks.set(message, remarks.get(message) ?? { line, tokens: new Set() })
+      else io.err(line)
+      remarks.get(message)?.tokens.add(token)
+    }
+    const body = keepValid(converted.body, message => io.err(`${renderPlace(place)}: ${token}: ${message}`))
+    const document = objects
+      ? { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata, spec: body }
+      : { token, ...body }
+    texts.push(await renderData(document, 'yaml'))
   }
+  for (const { line, tokens } of remarks.values())
+    io.err(tokens.size === 1 ? line : `${line} (also in ${countOf(tokens.size - 1, 'other Service')})`)
+  for (const remark of listGeneralRemarks(objects)) io.err(`waiter: for all Services: ${remark}`)
   if (others > 0)
     io.err(
       `waiter: ${countOf(others, 'other object')} ${others === 1 ? 'is' : 'are'} left out: only Services of Knative are converted`,
     )
   io.out(texts.join('\n---\n'))
   return EXIT.ok
+}
+
+/**
+ * Returns the reason why a Service cannot be printed at all.
+ *
+ * @param before where an earlier Service with the same token name is
+ */
+function findProblem(
+  { token, metadata, body }: ConvertedService,
+  isObject: boolean,
+  before: Place | undefined,
+): string | undefined {
+  if (isObject && !OBJECT_NAME.test(metadata.name))
+    return 'name: it must begin with a letter, and have at most 63 lower-case letters, digits and dashes'
+  if (isObject && body.image === undefined) return 'an object needs an image, and this Service has none'
+  const checked = checkTokenName(token, createServicesConfig())
+  if (!checked.ok) return `name: ${explainName(checked.error)}`
+  if (before === undefined) return undefined
+  const hint = isObject ? '' : '; with --domain tokens have the namespace in their names'
+  return `${token} is there twice, first in ${renderPlace(before)}${hint}`
+}
+
+/** Leaves out the keys whose values Waiter would refuse, and reports them. */
+function keepValid(body: JsonObject, report: (message: string) => void): JsonObject {
+  const problems = findTokenKeyProblems(body)
+  for (const problem of problems)
+    report(`${problem.key} is left out: ${'message' in problem ? problem.message : problem.kind}`)
+  return Object.fromEntries(Object.entries(body).filter(([key]) => !problems.some(problem => problem.key === key)))
 }
 
 /** Lists a file's objects, and unwraps the `List` that `kubectl get -o yaml` produces. */

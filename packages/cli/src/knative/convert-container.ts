@@ -1,65 +1,86 @@
-import { findTokenKeyProblems, type JsonObject } from '@waiter/services'
+import type { JsonObject } from '@waiter/services'
+import { type ConvertedEnv, convertEnv, noteKnativeReferences } from './convert-env.ts'
 import type { Fields } from './fields.ts'
 import { parseQuantity } from './quantity.ts'
-import { toShellCommand } from './shell-command.ts'
 
 const GPU = 'nvidia.com/gpu'
 const MIB = 2 ** 20
+const MILLICPUS = 1000
 /** The CPUs and the memory (in MiB) that a token gets if the container has no resource requests. */
 const CPUS_DEFAULT = 0.1
 const MEM_DEFAULT = 512
+/** The port of a container that declares none, in Knative and in Waiter. */
+const PORT_DEFAULT = 8080
 
-/** Converts a container's image, command, environment, resources and port. */
-export function convertContainer(container: Fields): JsonObject {
-  container.skip('name', 'terminationMessagePath', 'terminationMessagePolicy')
+/** The serving container, as far as it becomes parameters. The other fields remain for the pod template. */
+export interface ConvertedContainer {
+  readonly fields: Fields
+  readonly name: string | undefined
+  readonly parameters: JsonObject
+  /** The number of the port that gets requests, and its name if it has one. */
+  readonly portNames: readonly string[]
+  readonly env: ConvertedEnv['resolved']
+  /** The requests and limits. Those that have become parameters are consumed. */
+  readonly requests: Fields
+  readonly limits: Fields
+  readonly cpuLimit: string | undefined
+}
+
+/** Converts a container's image, environment, resources and port. */
+export function convertContainer(container: Fields): ConvertedContainer {
+  const name = container.text('name')
   const image = container.text('image')
   const port = readPort(container)
-  const env = { ...convertEnv(container), ...(port.number === undefined ? {} : { PORT: String(port.number) }) }
-  const command = container.texts('command')
-  // Without a `command`, the `args` are for the image's entry point. Leave them unread here, so that they go into the
-  // pod template.
-  const args = command.length === 0 ? [] : container.texts('args')
-  const variables = new Set([...container.maps('env').map(({ value }) => String(value.name)), 'PORT'])
-  return {
-    ...(image === undefined ? {} : { image }),
-    ...(command.length === 0 ? {} : { cmd: toShellCommand([...command, ...args], variables) }),
-    ...(Object.keys(env).length === 0 ? {} : { env }),
-    ...convertResources(container.map('resources')),
-    ...(port.name === 'h2c' ? { 'backend-proto': 'h2c' } : {}),
-  }
-}
-
-function convertEnv(container: Fields): Record<string, string> {
-  const env: Record<string, string> = {}
-  for (const variable of container.maps('env')) {
-    const name = variable.text('name') ?? ''
-    if (variable.has('valueFrom')) continue // References go into the pod template.
-    const value = variable.text('value') ?? ''
-    const [problem] = findTokenKeyProblems({ env: { [name]: value } })
-    if (problem === undefined) env[name] = value
-    else variable.note(['name'], `${name} is left out: ${'message' in problem ? problem.message : problem.kind}`)
-    variable.end()
-  }
-  return env
-}
-
-function convertResources(resources: Fields): JsonObject {
+  const { plain, resolved } = convertEnv(container)
+  const env = { ...plain, ...(port.number === undefined ? {} : { PORT: String(port.number) }) }
+  noteKnativeReferences(container)
+  const resources = container.map('resources')
   const requests = resources.map('requests')
   const limits = resources.map('limits')
-  const cpus = amountOf(requests, 'cpu') ?? amountOf(limits, 'cpu')
-  const bytes = amountOf(limits, 'memory') ?? amountOf(requests, 'memory')
-  const gpus = limits.number(GPU) ?? requests.number(GPU)
-  limits.skip('cpu')
-  requests.skip('memory', GPU)
-  for (const fields of [requests, limits]) fields.end()
   resources.end()
-  if (cpus === undefined) resources.note(['requests', 'cpu'], `there is none; \`cpus\` is ${CPUS_DEFAULT}`)
-  if (bytes === undefined) resources.note(['limits', 'memory'], `there is none; \`mem\` is ${MEM_DEFAULT}`)
+  const cpuLimit = amountOf(limits, 'cpu')
   return {
-    cpus: cpus === undefined ? CPUS_DEFAULT : Number(cpus.toFixed(3)),
+    fields: container,
+    name,
+    parameters: {
+      ...(image === undefined ? {} : { image }),
+      ...(Object.keys(env).length === 0 ? {} : { env }),
+      ...convertResources(requests, limits),
+      ...(port.name === 'h2c' ? { 'backend-proto': 'h2c' } : {}),
+    },
+    portNames: [String(port.number ?? PORT_DEFAULT), ...(port.name === undefined ? [] : [port.name])],
+    env: resolved,
+    requests,
+    limits,
+    cpuLimit: cpuLimit === undefined ? undefined : renderCpus(cpuLimit),
+  }
+}
+
+function convertResources(requests: Fields, limits: Fields): JsonObject {
+  const cpus = amountOf(requests, 'cpu') ?? amountOf(limits, 'cpu')
+  const [request, limit] = [amountOf(requests, 'memory'), amountOf(limits, 'memory')]
+  const bytes = limit ?? request
+  const gpus = limits.number(GPU) ?? requests.number(GPU)
+  requests.skip(GPU)
+  if (cpus === undefined) requests.remark(['cpu'], `there is none; \`cpus\` is ${CPUS_DEFAULT}`)
+  if (bytes === undefined) limits.remark(['memory'], `there is none; \`mem\` is ${MEM_DEFAULT}`)
+  else if (limit === undefined) requests.note(['memory'], '`mem` is also the limit, so a pod that uses more is killed')
+  else if (request !== undefined && request < limit)
+    requests.remark(['memory'], 'the request rises to the limit, because `mem` is both')
+  return {
+    cpus: cpus === undefined ? CPUS_DEFAULT : toMillicpus(cpus) / MILLICPUS,
     mem: bytes === undefined ? MEM_DEFAULT : Math.max(1, Math.ceil(bytes / MIB)),
     ...(gpus === undefined ? {} : { gpus }),
   }
+}
+
+function toMillicpus(cpus: number): number {
+  return Math.max(1, Math.round(cpus * MILLICPUS))
+}
+
+function renderCpus(cpus: number): string {
+  const millicpus = toMillicpus(cpus)
+  return millicpus % MILLICPUS === 0 ? String(millicpus / MILLICPUS) : `${millicpus}m`
 }
 
 function amountOf(fields: Fields, key: string): number | undefined {
@@ -72,8 +93,9 @@ function amountOf(fields: Fields, key: string): number | undefined {
 }
 
 function readPort(container: Fields): { readonly name?: string | undefined; readonly number?: number | undefined } {
-  const [port] = container.maps('ports')
+  const [port, ...others] = container.maps('ports')
   if (port === undefined) return {}
+  for (const other of others) other.note([], 'only the first port gets requests')
   port.skip('protocol')
   const name = port.text('name')
   const number = port.number('containerPort')

@@ -1,4 +1,5 @@
 import type { JsonObject } from '@waiter/services'
+import type { ConvertedContainer } from './convert-container.ts'
 import type { Fields } from './fields.ts'
 
 /** Knative's default progress deadline for a new revision. */
@@ -9,17 +10,30 @@ const FAILURES_MAX = 36
 /** The Kubernetes defaults for a probe's period and failure threshold. */
 const PERIOD_SECS = 10
 const FAILURES = 3
+/** How long Waiter waits for the answer to a health check. */
+const CHECK_TIMEOUT_SECS = 5
+const DEADLINE = 'serving.knative.dev/progress-deadline'
 const OTHER_KINDS = ['exec', 'grpc']
-const BY_HTTP = 'Waiter asks by HTTP, or only whether the port is open'
+const BY_HTTP = 'Waiter asks by HTTP'
 
-/** Converts startup and liveness probes. Waiter uses one health check path for both. */
-export function convertProbes(container: Fields, annotations: Fields): JsonObject {
+/** Converts the probes of the serving container. Waiter uses one health check for all three. */
+export function convertProbes({ fields: container, portNames }: ConvertedContainer, annotations: Fields): JsonObject {
   const readiness = container.map('readinessProbe')
   const liveness = container.map('livenessProbe')
   const startup = container.map('startupProbe')
-  const deadlineSecs = annotations.seconds('serving.knative.dev/progress-deadline') ?? DEADLINE_SECS
+  const deadlineSecs = annotations.seconds(DEADLINE) ?? DEADLINE_SECS
+  const budgetSecs = budgetOf(startup)
+  const graceSecs =
+    budgetSecs === undefined
+      ? annotations.clamp(DEADLINE, Math.ceil(deadlineSecs), 0, GRACE_SECS_MAX)
+      : container.clamp('startupProbe', Math.ceil(budgetSecs), 0, GRACE_SECS_MAX)
+  for (const probe of [readiness, liveness, startup]) noteTiming(probe)
+  if ((readiness.number('initialDelaySeconds') ?? 0) > 0)
+    readiness.note(['initialDelaySeconds'], 'an instance gets requests as soon as a check passes')
+  if ((liveness.number('initialDelaySeconds') ?? 0) > graceSecs)
+    liveness.note(['initialDelaySeconds'], `failed checks count after \`grace-period-secs\`, which is ${graceSecs}`)
   const [path, ...others] = [readiness, liveness, startup].flatMap(probe => {
-    const asked = pathOf(probe)
+    const asked = pathOf(probe, portNames)
     return asked === undefined ? [] : [{ probe, asked }]
   })
   for (const { probe, asked } of others)
@@ -27,17 +41,28 @@ export function convertProbes(container: Fields, annotations: Fields): JsonObjec
   return {
     ...(path === undefined ? {} : { 'health-check-url': path.asked }),
     ...frequencyOf(liveness),
-    'grace-period-secs': Math.min(GRACE_SECS_MAX, Math.ceil(budgetOf(startup) ?? deadlineSecs)),
+    'grace-period-secs': graceSecs,
   }
 }
 
-function pathOf(probe: Fields): string | undefined {
+function noteTiming(probe: Fields): void {
+  if ((probe.number('timeoutSeconds') ?? 0) > CHECK_TIMEOUT_SECS)
+    probe.note(['timeoutSeconds'], `Waiter waits ${CHECK_TIMEOUT_SECS} s for a check`)
+  if ((probe.number('successThreshold') ?? 1) > 1) probe.note(['successThreshold'], 'one passed check is enough')
+  if (probe.has('terminationGracePeriodSeconds'))
+    probe.note(['terminationGracePeriodSeconds'], '`termination-grace-period-secs` holds for every stop')
+}
+
+function pathOf(probe: Fields, portNames: readonly string[]): string | undefined {
   for (const kind of OTHER_KINDS) if (probe.has(kind)) probe.note([kind], BY_HTTP)
   const http = probe.map('httpGet')
+  for (const action of [http, probe.map('tcpSocket')]) {
+    const port = action.scalar('port') ?? ''
+    if (!['', '0', ...portNames].includes(port)) action.note(['port'], 'Waiter asks the port of the service')
+  }
   if (http.isEmpty) return undefined
   const path = http.text('path') ?? '/'
-  if (!['', '0', undefined].includes(http.scalar('port'))) http.note(['port'], 'Waiter asks the port of the service')
-  if (http.text('scheme') === 'HTTPS') http.note(['scheme'], 'set `health-check-proto` to https')
+  if (http.text('scheme') === 'HTTPS') http.note(['scheme'], 'Waiter checks health in the protocol of `backend-proto`')
   http.end()
   return path.startsWith('/') ? path : `/${path}`
 }
@@ -47,8 +72,8 @@ function frequencyOf(liveness: Fields): JsonObject {
   const interval = liveness.number('periodSeconds') ?? PERIOD_SECS
   const failures = liveness.number('failureThreshold') ?? FAILURES
   return {
-    'health-check-interval-secs': Math.min(INTERVAL_SECS.max, Math.max(INTERVAL_SECS.min, interval)),
-    'health-check-max-consecutive-failures': Math.min(FAILURES_MAX, Math.max(1, failures)),
+    'health-check-interval-secs': liveness.clamp('periodSeconds', interval, INTERVAL_SECS.min, INTERVAL_SECS.max),
+    'health-check-max-consecutive-failures': liveness.clamp('failureThreshold', failures, 1, FAILURES_MAX),
   }
 }
 

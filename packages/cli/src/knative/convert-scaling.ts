@@ -4,6 +4,7 @@ import type { Fields } from './fields.ts'
 const PREFIX = 'autoscaling.knative.dev/'
 /** Knative's concurrency target for a service without its own limit. */
 const CONCURRENCY_DEFAULT = 100
+const IDLE_SECS_DEFAULT = 1_800
 const BY_REQUESTS = 'Waiter scales by requests, not by CPU, memory or custom metrics'
 
 /** Annotations that tune Knative's autoscaler. */
@@ -26,12 +27,21 @@ const TUNING: readonly (readonly [
 ]
 
 /** Converts the concurrency and instance count settings. */
-export function convertScaling(annotations: Fields, spec: Fields): JsonObject {
-  if (/^hpa\./.test(annotations.text(`${PREFIX}class`) ?? '')) annotations.note([`${PREFIX}class`], BY_REQUESTS)
+export function convertScaling(annotations: Fields, spec: Fields, isObject: boolean): JsonObject {
+  if (!/^kpa\./.test(annotations.text(`${PREFIX}class`) ?? 'kpa.')) annotations.note([`${PREFIX}class`], BY_REQUESTS)
   const min = annotations.number(`${PREFIX}min-scale`) ?? annotations.number(`${PREFIX}minScale`) ?? 0
   const max = annotations.number(`${PREFIX}max-scale`) ?? annotations.number(`${PREFIX}maxScale`) ?? 0
   annotations.skip(`${PREFIX}minScale`, `${PREFIX}maxScale`)
   const tuning = readTuning(annotations)
+  // An object with `min-instances` is always on by itself.
+  if (min > 0 && !isObject)
+    annotations.note(
+      [annotations.has(`${PREFIX}minScale`) ? `${PREFIX}minScale` : `${PREFIX}min-scale`],
+      'the instances start with the first request; add `always-on: true` to start them when you write the token',
+    )
+  for (const [annotation, kind, parameter] of TUNING)
+    if (min === 0 && kind === 'seconds' && Number(tuning.get(parameter)) > IDLE_SECS_DEFAULT)
+      annotations.note([PREFIX + annotation], 'raise `idle-timeout-mins`, or the service stops after 30 idle minutes')
   const target = tuning.get('kpa-metric') === 'rps' ? undefined : tuning.get('kpa-target')
   return {
     'concurrency-level': concurrencyOf(spec, Number(target ?? CONCURRENCY_DEFAULT)),
@@ -64,7 +74,9 @@ function readTuning(annotations: Fields): ReadonlyMap<ParameterName, string | nu
 function concurrencyOf(spec: Fields, target: number): number {
   const limit = spec.number('containerConcurrency') ?? 0
   if (limit > 0) return limit
-  const level = Math.max(1, Math.round(target))
-  spec.note(['containerConcurrency'], `0 is no limit, and Waiter needs one: it is ${level}, what Knative aims at`)
-  return level
+  spec.remark(
+    ['containerConcurrency'],
+    `0 is no limit, and Waiter needs one: it is ${CONCURRENCY_DEFAULT}, or the target that Knative aims at`,
+  )
+  return Math.max(1, Math.round(target))
 }

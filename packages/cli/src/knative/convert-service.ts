@@ -1,32 +1,33 @@
-import type { JsonObject } from '@waiter/services'
+import { inspectPodParameters, type JsonObject, namespaceUser } from '@waiter/services'
+import { OBJECT_GRANTS } from '@waiter/services/objects'
 import { convertContainer } from './convert-container.ts'
-import { convertPod, noteGrants } from './convert-pod.ts'
+import { noteUnplaced, readOwnMetadata, toPodMetadata, toTokenMetadata } from './convert-metadata.ts'
+import { convertPod } from './convert-pod.ts'
 import { convertProbes } from './convert-probes.ts'
 import { convertScaling } from './convert-scaling.ts'
 import { convertTimeouts, convertTraffic } from './convert-traffic.ts'
-import { Fields, type Note } from './fields.ts'
+import { Fields, type Note, withoutEmpty } from './fields.ts'
 
 export interface ConvertOptions {
   /**
    * The domain under which Knative serves its services. If set, the token is named after the service's host name in
-   * that domain. Otherwise it gets the service's name.
+   * that domain, or the object lists that name in `hosts`.
    */
   readonly domain?: string | undefined
   /** The run-as user and the token's owner. The default is the requester. */
   readonly runAsUser?: string | undefined
+  /** If true, the body is the spec of a WaiterToken object. */
+  readonly objects?: boolean | undefined
 }
 
 export interface ConvertedService {
   readonly token: string
+  /** The `metadata` for a WaiterToken object. */
+  readonly metadata: JsonObject & { readonly name: string }
   readonly body: JsonObject
   readonly notes: readonly Note[]
 }
 
-/** Internal metadata keys that Knative and its tools write. */
-const OWN_KEYS =
-  /^(?:kubectl\.kubernetes\.io|client\.knative\.dev|serving\.knative\.dev)\/(?!rollout-duration|progress-deadline)/
-const VISIBILITY = 'networking.knative.dev/visibility'
-const METADATA_KEY = /^[a-z][a-z0-9-]*$/
 const NAMESPACE_DEFAULT = 'default'
 
 /** Distinguishes a Knative Service from a Kubernetes Service. */
@@ -35,40 +36,72 @@ export function isKnativeService({ apiVersion, kind }: JsonObject): boolean {
 }
 
 /** Converts a Knative Service to a token. Fields without a counterpart are reported as notes. */
-export function convertService(document: JsonObject, { domain, runAsUser }: ConvertOptions = {}): ConvertedService {
+export function convertService(document: JsonObject, options: ConvertOptions = {}): ConvertedService {
+  const { domain, runAsUser, objects = false } = options
   const notes: Note[] = []
   const service = new Fields(document, [], notes)
   service.skip('apiVersion', 'kind', 'status')
   const metadata = service.map('metadata')
   const name = metadata.text('name') ?? ''
-  const namespace = metadata.text('namespace') ?? NAMESPACE_DEFAULT
+  const givenNamespace = metadata.text('namespace')
+  const namespace = givenNamespace ?? NAMESPACE_DEFAULT
+  const host = domain === undefined ? undefined : `${name}.${namespace}.${domain}`
+  const from = { labels: metadata.map('labels'), annotations: metadata.map('annotations') }
+  const own = readOwnMetadata(from)
+  if (!objects) noteUnplaced(own, from)
   const spec = service.map('spec')
-  const template = spec.map('template')
-  const revision = template.map('metadata')
-  const annotations = revision.map('annotations')
-  const pod = template.map('spec')
-  const labels = { ...convertLabels(metadata.map('labels')), ...convertLabels(revision.map('labels')) }
-  const containers = choose(pod.maps('containers'))
-  const [container] = containers
-  const what =
-    container === undefined ? {} : { ...convertContainer(container), ...convertProbes(container, annotations) }
   const body = {
     ...(runAsUser === undefined ? {} : { 'run-as-user': runAsUser }),
-    version: versionOf(revision.text('name'), what),
-    ...what,
-    ...convertScaling(annotations, pod),
+    ...(objects && host !== undefined ? { hosts: [host] } : {}),
+    ...convertSpec(spec, toTokenMetadata(own.labels), objects),
+  }
+  noteGrants(spec.map('template').map('spec'), body, namespace, objects)
+  for (const fields of [spec, service]) fields.end()
+  return {
+    token: objects ? `${name}.${namespace}` : (host ?? name),
+    metadata: { name, ...withoutEmpty({ namespace: givenNamespace, ...own }) },
+    body,
+    notes: withoutRepeats(notes),
+  }
+}
+
+function convertSpec(spec: Fields, serviceLabels: JsonObject, isObject: boolean): JsonObject {
+  const template = spec.map('template')
+  const revision = template.map('metadata')
+  const revisionName = revision.text('name')
+  const annotations = revision.map('annotations')
+  const pod = template.map('spec')
+  template.end()
+  const [serving, ...sidecars] = choose(pod.maps('containers'))
+  const app = serving && convertContainer(serving)
+  // An object without a version gets one that follows its image.
+  const version = revisionName ?? (isObject ? undefined : versionOf(app?.parameters.image))
+  const parameters = {
+    ...(version === undefined ? {} : { version }),
+    ...(app && { ...app.parameters, ...convertProbes(app, annotations) }),
+    ...convertScaling(annotations, pod, isObject),
     ...convertTimeouts(pod),
-    ...convertTraffic(spec),
-    ...(Object.keys(labels).length === 0 ? {} : { metadata: labels }),
-    ...convertPod(pod, containers),
+    ...convertTraffic(spec, revisionName),
   }
-  noteGrants(pod, body, namespace)
-  for (const fields of [metadata.map('annotations'), annotations]) {
-    fields.skip(...fields.keys.filter(key => OWN_KEYS.test(key)))
-    fields.end()
+  // The annotations that are left now are those of the pods.
+  const from = { labels: revision.map('labels'), annotations }
+  const own = readOwnMetadata(from)
+  return {
+    ...parameters,
+    ...withoutEmpty({ metadata: { ...serviceLabels, ...toTokenMetadata(own.labels) } }),
+    ...convertPod(pod, { app, sidecars, metadata: toPodMetadata(own, from) }),
   }
-  for (const fields of [template, spec, service]) fields.end()
-  return { token: domain === undefined ? name : `${name}.${namespace}.${domain}`, body, notes: withoutRepeats(notes) }
+}
+
+/** Tells the user which Kubernetes objects an administrator must allow the service to use. */
+function noteGrants(pod: Fields, body: JsonObject, namespace: string, isObject: boolean): void {
+  const needed = inspectPodParameters(body).grants.filter(({ kind }) => !(isObject && OBJECT_GRANTS.includes(kind)))
+  const grants = [...new Set(needed.map(({ kind, name }) => `${kind} ${name}`))].join(', ')
+  if (grants === '') return
+  const how = isObject
+    ? ` to the user ${namespaceUser(namespace)}`
+    : `; to use objects of the Service's namespace, add \`namespace: ${namespace}\``
+  pod.note([], `an administrator must grant ${grants} in scheduler-config.kubernetes.access${how}`)
 }
 
 /** Removes duplicate notes, because a malformed field is reported each time it is read. */
@@ -85,20 +118,6 @@ function choose(containers: readonly Fields[]): readonly Fields[] {
   return serving === undefined ? [] : [serving, ...containers.filter(container => container !== serving)]
 }
 
-function versionOf(revision: string | undefined, { image }: JsonObject): string {
-  const tag = typeof image === 'string' ? /[:@]([^:/@]+)$/.exec(image)?.[1] : undefined
-  return revision ?? tag ?? '1'
-}
-
-/** Converts the Service's Kubernetes labels to token metadata, except the internal labels of Knative and its tools. */
-function convertLabels(labels: Fields): JsonObject {
-  if (labels.text(VISIBILITY) === 'cluster-local')
-    labels.note([VISIBILITY], 'whoever reaches a router reaches its services')
-  const kept: Record<string, string> = {}
-  for (const key of labels.keys) {
-    if (key === VISIBILITY || OWN_KEYS.test(key)) labels.skip(key)
-    else if (METADATA_KEY.test(key)) kept[key] = labels.text(key) ?? ''
-  }
-  labels.end('keys of `metadata` have lower-case letters, digits and hyphens')
-  return kept
+function versionOf(image: unknown): string {
+  return (typeof image === 'string' ? /[:@]([^:/@]+)$/.exec(image)?.[1] : undefined) ?? '1'
 }

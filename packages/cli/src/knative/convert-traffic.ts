@@ -1,14 +1,20 @@
 import type { JsonObject } from '@waiter/services'
 import type { Fields } from './fields.ts'
 
-/** Converts the request timeouts. */
+const GRACE_SECS_MAX = 300
+
+/** Converts the request timeouts and the time to shut down. */
 export function convertTimeouts(spec: Fields): JsonObject {
   const total = spec.number('timeoutSeconds')
   const start = spec.number('responseStartTimeoutSeconds')
   const idle = spec.number('idleTimeoutSeconds')
+  const grace = spec.number('terminationGracePeriodSeconds')
   return {
-    ...milliseconds('socket-timeout-ms', start ?? total),
+    ...milliseconds('socket-timeout-ms', start || total),
     ...milliseconds('streaming-timeout-ms', idle),
+    ...(grace === undefined
+      ? {}
+      : { 'termination-grace-period-secs': spec.clamp('terminationGracePeriodSeconds', grace, 0, GRACE_SECS_MAX) }),
   }
 }
 
@@ -19,14 +25,16 @@ function milliseconds(key: string, seconds: number | undefined): JsonObject {
 /**
  * Converts traffic rules. The file describes only the newest revision; Waiter knows older ones only from earlier writes
  * of the token.
+ *
+ * @param newestName the name that the file gives its revision, if any
  */
-export function convertTraffic(spec: Fields): JsonObject {
+export function convertTraffic(spec: Fields, newestName: string | undefined): JsonObject {
   let newest: number | undefined
   let older = 0
   for (const target of spec.maps('traffic')) {
     const revision = target.text('revisionName')
     const percent = target.number('percent') ?? 0
-    const isNewest = revision === undefined
+    const isNewest = revision === undefined || revision === newestName
     target.skip('latestRevision', 'url')
     if (target.has('tag')) target.note(['tag'], 'write a token of its own for it')
     target.end()

@@ -7,6 +7,8 @@ export interface Note {
   readonly path: readonly string[]
   /** Says what was not converted, and why. */
   readonly message: string
+  /** True for a remark that holds for many Services in the same words. The import prints it once. */
+  readonly isGeneral: boolean
 }
 
 const NO_PARAMETER = 'Waiter has no parameter for this'
@@ -112,13 +114,29 @@ export class Fields {
   /** Reports a key as unconverted, and consumes it. */
   note(path: readonly string[], reason: string): void {
     this.skip(...path.slice(0, 1))
-    const full = [...this.#path, ...path]
-    this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}` })
+    this.#report(path, reason, false)
+  }
+
+  /** Returns the nearest value that Waiter allows, and reports the key if that is another one. */
+  clamp(key: string, value: number, min: number, max: number): number {
+    const allowed = Math.min(max, Math.max(min, value))
+    if (allowed !== value) this.note([key], `Waiter allows ${min} to ${max}, so ${value} becomes ${allowed}`)
+    return allowed
+  }
+
+  /** Reports a difference that many Services share, such as another default. */
+  remark(path: readonly string[], reason: string): void {
+    this.#report(path, reason, true)
   }
 
   /** Reports all keys that were not consumed, except empty maps and lists. */
   end(reason: string = NO_PARAMETER): void {
     for (const key of this.remainingKeys) if (!isNothing(ownValue(this.#map, key))) this.note([key], reason)
+  }
+
+  #report(path: readonly string[], reason: string, isGeneral: boolean): void {
+    const full = [...this.#path, ...path]
+    this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}`, isGeneral })
   }
 
   #list(key: string): readonly unknown[] {

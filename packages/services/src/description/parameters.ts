@@ -459,7 +459,7 @@ export interface ParameterRule {
   readonly isTextHeader: boolean
   readonly hasNoEffect: boolean
   /** Without `config`, the check accepts every value that some cluster may allow. */
-  check(value: unknown, name: string, config?: PodFieldsConfig): string | undefined
+  readonly check: ValueCheck & ((value: unknown, name: string, config?: PodFieldsConfig) => string | undefined)
 }
 
 /** All service parameters, in the order in which they are hashed into a service id. */

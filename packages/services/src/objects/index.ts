@@ -14,3 +14,4 @@ export {
   planObject,
   type TokenObject,
 } from './plan-object.ts'
+export { OBJECT_GRANTS } from './spec-keys.ts'

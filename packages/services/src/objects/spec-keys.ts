@@ -1,4 +1,5 @@
 import { findParameter } from '../description/parameters.ts'
+import type { GrantKind } from '../pods/shapes.ts'
 import { editableKeys } from '../tokens/token-record.ts'
 
 /** The keys of a token that the spec of an object cannot have. */
@@ -28,3 +29,13 @@ export const OBJECT_SPEC_KEYS: readonly string[] = editableKeys().filter(
 
 /** The size of an object whose spec has none. */
 export const OBJECT_SIZE_DEFAULTS = { cpus: 0.1, mem: 256 } as const
+
+/** What an object may use in its own namespace. Whatever reaches beyond the namespace needs an administrator's rule. */
+export const OBJECT_GRANTS: readonly GrantKind[] = [
+  'annotations',
+  'config-maps',
+  'labels',
+  'secrets',
+  'service-accounts',
+  'volume-claims',
+]

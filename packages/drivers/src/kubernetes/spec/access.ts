@@ -13,6 +13,7 @@ import {
   type ServiceDefinition,
   type ServicesConfig,
 } from '@waiter/services'
+import { OBJECT_GRANTS } from '@waiter/services/objects'
 import { ALL_NAMESPACES } from '../api/paths.ts'
 import { DNS_LABEL, isOwnSecretName } from './names.ts'
 
@@ -37,16 +38,8 @@ export interface AdoptionPolicy extends AccessPolicy {
   readonly servicesConfig: ServicesConfig
 }
 
-/** What an object may use in its own namespace. Whatever reaches beyond the namespace needs an administrator's rule. */
-const OBJECT_RULE: AccessRule = {
-  users: [],
-  'service-accounts': ['*'],
-  secrets: ['*'],
-  'config-maps': ['*'],
-  'volume-claims': ['*'],
-  labels: ['*'],
-  annotations: ['*'],
-}
+/** The rule that every object has in its own namespace. */
+const OBJECT_RULE: AccessRule = { users: [], ...Object.fromEntries(OBJECT_GRANTS.map(kind => [kind, ['*']])) }
 
 const USER = '{user}'
 const DENIALS_SHOWN_MAX = 10
