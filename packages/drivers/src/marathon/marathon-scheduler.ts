@@ -22,7 +22,7 @@ import {
 } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { HttpClient, type HttpClientOptions } from '../mesos/api/http-client.ts'
-import { removeMesosLines } from '../mesos/mesos-lines.ts'
+import { removeExecutorLines } from '../mesos/mesos-lines.ts'
 import { AppChanges } from './app-changes.ts'
 import { type AppSettings, appIdOf } from './app-spec.ts'
 import { AppTable } from './app-table.ts'
@@ -141,7 +141,7 @@ export class MarathonScheduler implements Scheduler {
   }
 
   removePlatformLines(text: string): string {
-    return removeMesosLines(text)
+    return removeExecutorLines(text)
   }
 
   #requireRecord(instance: InstanceRef): InstanceRecord {

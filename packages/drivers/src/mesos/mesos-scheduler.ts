@@ -19,7 +19,7 @@ import { HttpClient, type HttpClientOptions } from './api/http-client.ts'
 import type { FrameworkSettings } from './api/subscribe-call.ts'
 import { EventHandler } from './event-handler.ts'
 import { staySubscribed } from './master-link.ts'
-import { removeMesosLines } from './mesos-lines.ts'
+import { removeExecutorLines } from './mesos-lines.ts'
 import { AgentHistory } from './offers/agent-history.ts'
 import { Maintenance } from './offers/maintenance.ts'
 import { type Sandbox, SandboxFiles } from './sandbox-files.ts'
@@ -197,7 +197,7 @@ export class MesosScheduler implements Scheduler {
   }
 
   removePlatformLines(text: string): string {
-    return removeMesosLines(text)
+    return removeExecutorLines(text)
   }
 
   async #load(): Promise<void> {

@@ -51,6 +51,18 @@ t.test("if the only agent drops a task, the error has the agent's message until 
   t.has(view.services.get('s'), { startError: null, startTrouble: null })
 })
 
+t.test("a dropped task does not at once hide the service's own failure before it", async t => {
+  const { mesos, lead, skipUntil } = await startRig(t, { agents: [] })
+  const agent = await mesos.addAgent()
+  const { scheduler, view, logged } = lead()
+  mesos.faults.onCall = ({ type }) => void (type === 'ACKNOWLEDGE' && agent.missingUsers.add('bob'))
+  await scheduler.create(define({ ...AS_BOB, cmd: 'exit 3' }), 1, FENCE)
+  await view.until('the drop', () => view.services.get('s')?.startTrouble?.includes('No such user'))
+  t.equal(view.services.get('s')?.startError, null)
+  await skipUntil('an error after further drops', () => view.services.get('s')?.startError)
+  t.equal(logged('did not launch').length, 3)
+})
+
 t.test('launches that are lost again and again are reported, but fail no request', async t => {
   const { mesos, lead, skipUntil } = await startRig(t)
   const { scheduler, view } = lead()

@@ -27,6 +27,8 @@ const RELAUNCH_MS = 500
 const CONFIRMATION_MS_MAX = 10_000
 /** Requests fail after launches have failed this many times in a row, even if other agents have not been tried. */
 const FAILED_LAUNCHES_MAX = 2
+/** The same limit after a task has run and failed. Its failure is the likelier cause, so it gets time to recur. */
+const FAILED_LAUNCHES_AFTER_CRASH_MAX = 3
 /** Users are told about lost launches after this many in a row. A single loss is normal. */
 const LOSSES_TOLERATED = 3
 
@@ -240,8 +242,12 @@ export class TaskTracker {
 
   /** Lets requests fail with the reason of a failed launch, unless another agent deserves a try first. */
   #failLaunch({ service }: Task, status: TaskStatus, message: string): void {
-    if (service.streak >= FAILED_LAUNCHES_MAX || !this.#options.agents.hasAlternative(service.definition.id))
-      service.startError = describeLaunchFailure(status, message)
+    const { streak, streakAtCrash, definition } = service
+    const isConclusive =
+      streakAtCrash === undefined
+        ? streak >= FAILED_LAUNCHES_MAX || !this.#options.agents.hasAlternative(definition.id)
+        : streak - streakAtCrash >= FAILED_LAUNCHES_AFTER_CRASH_MAX
+    if (isConclusive) service.startError = describeLaunchFailure(status, message)
   }
 
   /** Counts a failure against the task's agent, unless the task had proved that it can run there. */
@@ -259,6 +265,8 @@ export class TaskTracker {
     const isFirst = this.#hasSucceeded(task) || (!stored.healthyAtMs && service.hasRecovered)
     service.streak = isFirst ? 1 : Math.max(service.streak, streak + 1)
     service.hasRecovered = false
+    if (task.instance !== undefined) service.streakAtCrash = service.streak
+    else if (isFirst) service.streakAtCrash = undefined
     const delayMs = computeBackoffMs(service.streak, service.definition.effective['restart-backoff-factor'])
     service.startsFromMs = Math.max(service.startsFromMs, this.#options.clock.nowMs() + delayMs)
   }
