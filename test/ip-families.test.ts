@@ -1,5 +1,6 @@
 // Runs for each loopback address that the machine has.
 import { networkInterfaces } from 'node:os'
+import { withBrackets } from '@waiter/base'
 import { eventually, fastKitchenCommand, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { readRequestLog } from './support/request-log.ts'
@@ -10,7 +11,7 @@ for (const host of ['127.0.0.1', '::1']) {
   const skip = !own.some(({ address }) => address === host) && `this machine lacks ${host}`
   t.test(`a cluster that listens on :: works at ${host}`, { skip }, async t => {
     await using waiter = await startWaiter({
-      args: ['--nodes', '2', '--host', '::', '--advertise', host],
+      args: ['--nodes', '2', '--host', '::', '--advertise', withBrackets(host)],
       config: {
         'authenticator-config': { 'one-user': { 'allow-remote-access': true } },
         'cluster-config': { host: '::' },

@@ -72,7 +72,6 @@ export async function withUsableAddresses(
     host: await toListen(settings.host),
     'cluster-config': {
       ...cluster,
-      advertise: withoutBrackets(cluster.advertise),
       ...(cluster.host !== undefined && { host: await toListen(cluster.host) }),
     },
   }

@@ -5,18 +5,18 @@ import { withUsableAddresses } from '../src/listening.ts'
 async function resolve(host: string, code?: string): Promise<readonly (string | undefined)[]> {
   const variables = {
     WAITER_HOST: host,
-    WAITER_CLUSTER_CONFIG: `{ host: "${host.slice(1, -1)}", advertise: "fd00::1" }`,
+    WAITER_CLUSTER_CONFIG: `{ host: "${host.slice(1, -1)}" }`,
   }
   const listen = async (): Promise<void> => {
     if (code !== undefined) throw Object.assign(new Error(code), { code })
   }
   const settings = await withUsableAddresses(loadSettings(undefined, variables), listen)
-  return [settings.host, settings['cluster-config'].host, settings['cluster-config'].advertise]
+  return [settings.host, settings['cluster-config'].host]
 }
 
 t.test(':: becomes 0.0.0.0 only if the kernel has no IPv6, and brackets are removed', async t => {
-  t.strictSame(await resolve('[::]'), ['::', '::', 'fd00::1'])
-  t.strictSame(await resolve('[::]', 'EMFILE'), ['::', '::', 'fd00::1'])
-  t.strictSame(await resolve('[::]', 'EAFNOSUPPORT'), ['0.0.0.0', '0.0.0.0', 'fd00::1'])
-  t.strictSame(await resolve('[::1]', 'EAFNOSUPPORT'), ['::1', '::1', 'fd00::1'])
+  t.strictSame(await resolve('[::]'), ['::', '::'])
+  t.strictSame(await resolve('[::]', 'EMFILE'), ['::', '::'])
+  t.strictSame(await resolve('[::]', 'EAFNOSUPPORT'), ['0.0.0.0', '0.0.0.0'])
+  t.strictSame(await resolve('[::1]', 'EAFNOSUPPORT'), ['::1', '::1'])
 })

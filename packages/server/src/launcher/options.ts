@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { WaiterError } from '@waiter/base'
+import { WaiterError, withoutBrackets } from '@waiter/base'
 import { HOST_NAME } from '@waiter/cluster/host'
 import type { Override } from '../config/environment.ts'
 import { WORKERS_MAX } from '../count-workers.ts'
@@ -112,7 +112,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
 export function overridesOf({ host, advertise, clusterPort }: StartOptions): readonly Override[] {
   const all: Override[] = [
     { variable: '--host', path: ['host'], value: host },
-    { variable: '--advertise', path: ['cluster-config', 'advertise'], value: advertise },
+    { variable: '--advertise', path: ['cluster-config', 'advertise'], value: advertise && withoutBrackets(advertise) },
     { variable: '--cluster-port', path: ['cluster-config', 'port'], value: clusterPort },
   ]
   return all.filter(({ value }) => value !== undefined)
