@@ -97,7 +97,8 @@ t.test('the last output stays readable after an eviction, a crash and scale to z
   await waiter.request({ method: 'POST', path: '/crash', headers: { 'x-waiter-token': 'shop' } })
   await ask('shop', '/')
   await Promise.all([untilGone('shop-'), untilGone(pod)])
-  t.strictSame((await readLog('shop')).slice(-4), ['hello', 'crashing', 'hello', 'goodbye'])
+  // The service may have been at zero before, and its crashed pod may have been replaced.
+  t.match((await readLog('shop')).join(' '), /hello crashing .*hello goodbye$/)
   t.match(await commandLine.runHere(['kill', 'caller', '--force']), { code: 0 })
   t.strictSame((await readLog('caller')).slice(0, 2), ['hello', 'goodbye'], 'also after the service is deleted')
 })

@@ -265,7 +265,6 @@ export {
   isWildcard,
   wildcardOf,
 } from './tokens/host-entry.ts'
-export { isOwnHostName } from './tokens/host-ownership.ts'
 export { type HostRoute, matchRoute } from './tokens/host-routes.ts'
 export {
   findHostToken,
@@ -273,6 +272,7 @@ export {
   hostKey,
   hostReadings,
   hostToken,
+  isOwnHostName,
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'

@@ -156,5 +156,3 @@ function warnIfHidden({ name, prefix }: HostEntry, { token, findNamed }: HostOwn
     ? []
     : [`${name} in hosts has no effect while the token ${named.token} exists, because a token's own name wins.`]
 }
-
-export { isOwnHostName }
