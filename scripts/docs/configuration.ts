@@ -35,6 +35,7 @@ WAITER_PASSWORD_STORE_CONFIG__CONFIGURED__PASSWORDS_FILE=/run/secrets/waiter
 
 - The value replaces the one in the file. It is read as YAML, unless the key takes text.
 - With \`_FILE\` at the end, the variable names a file with the value (at most 64 KiB). Use this for secrets.
+  So \`…KUBERNETES__ACCESS_FILE\` sets \`access\`, not \`access-file\`.
 - A variable without a matching key is an error. Waiter ignores variables that it gives to its instances, and those that Kubernetes makes for
   services called \`waiter\`.
 
