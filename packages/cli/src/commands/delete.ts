@@ -11,6 +11,7 @@ export interface DeleteOptions extends FormatOptions, AllClustersOptions {
   /** `--force` is an alias of `--in-use`, or of `--all-clusters` if `--original` is given. */
   readonly force?: boolean
   readonly inUse?: boolean
+  readonly orphan?: boolean
 }
 
 /** `waiter delete TOKEN`: deletes a token, unless one of its services is in use or the token changes concurrently. */
@@ -21,7 +22,7 @@ export async function deleteToken(context: CommandContext, token: string, option
   const copies = await chooseCopies(context, found, options)
   if (!(options.inUse || (options.force && !isOriginal))) await refuseIfInUse(isOriginal ? found : copies, token)
   const clusters = await tryEach(io, copies, async ({ api, stored }) => {
-    const notices = await api.deleteToken(token, stored.etag)
+    const notices = await api.deleteToken(token, stored.etag, { isOrphan: options.orphan === true })
     if (format === 'text') io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
     for (const notice of notices) io.err(printable(notice))
     return api.cluster.name

@@ -132,9 +132,14 @@ export class WaiterApi {
    * @param how `isHard` also erases the token's history, and is for administrators only
    * @returns the server's notices, such as where the token's data remains
    */
-  async deleteToken(token: string, etag: string, how: { readonly isHard?: boolean } = {}): Promise<readonly string[]> {
+  async deleteToken(
+    token: string,
+    etag: string,
+    how: { readonly isHard?: boolean; readonly isOrphan?: boolean } = {},
+  ): Promise<readonly string[]> {
     const hardDelete = how.isHard === true ? 'true' : undefined
-    const path = `/token?${query({ token, 'hard-delete': hardDelete })}`
+    const orphan = how.isOrphan === true ? 'true' : undefined
+    const path = `/token?${query({ token, 'hard-delete': hardDelete, orphan })}`
     const request: ApiRequest = { method: 'DELETE', path, headers: { 'if-match': etag } }
     return warningsOf(this.#json(request, await this.#expect(request)))
   }
