@@ -323,7 +323,7 @@ t.test('one host with Redis, a certificate file and a webroot', { skip: skip || 
   const [pem, port] = [join(hosts.root, 'site.pem'), pebble.sparePort(0)]
   const start = async (host: string, prefix: string, passwords: readonly string[]) => {
     const config = {
-      'kv-config': { kind: 'redis', redis: { host: '127.0.0.1', port: redis.port, 'key-prefix': prefix } },
+      'kv-config': { kind: 'redis', redis: { ...redis.address, 'key-prefix': prefix } },
       'password-store-config': { configured: { passwords } },
       'server-options': {
         'ssl-port': port,

@@ -28,8 +28,6 @@ export interface Answer {
 /** Replaces, delays or breaks Pebble's answer. `undefined` lets the call pass. */
 export type Interceptor = (call: AcmeCall) => Promise<Answer | 'break' | undefined> | Answer | 'break' | undefined
 
-export type Pebble = Awaited<ReturnType<typeof startPebble>>
-
 /**
  * Starts Pebble and its DNS server on loopback. Every name resolves to loopback, and 15 % of the nonces are rejected.
  * Two proxies stand around it: one records Waiter's calls and adds renewal information, which Pebble 2.4 lacks. The other
