@@ -141,10 +141,14 @@ export class SnapshotRestorer {
     } catch (error) {
       if (!(error instanceof WaiterError && error.code === 'WTR_STORE_SPLIT')) throw error
       // Split the batch, because tokens are stored in Redis and cannot be written atomically with the other entries.
-      // Write the tokens first, because the other entries refer to them.
+      // Certificates come first, because the leader would order new ones for the tokens. The rest refers to the tokens.
       const isShared = ({ key }: Write): boolean => SHARED_PREFIXES.some(prefix => key.startsWith(prefix))
-      const parts = [piece.filter(isShared), piece.filter(write => !isShared(write))]
-      if (parts.some(part => part.length === 0)) throw error
+      const parts = [
+        piece.filter(({ key }) => belongsToAcme(key)),
+        piece.filter(isShared),
+        piece.filter(write => !isShared(write) && !belongsToAcme(write.key)),
+      ].filter(part => part.length > 0)
+      if (parts.length === 1) throw error
       for (const part of parts) await this.#apply(part)
     }
   }
