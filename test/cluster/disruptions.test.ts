@@ -8,7 +8,14 @@ import t from 'tap'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { run } from './commands.ts'
 import { apply, findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
-import { listPods, listWaiterPods, type Members, readCommandsFrom, untilSettled, upgradeWaiter } from './installation.ts'
+import {
+  listPods,
+  listWaiterPods,
+  type Members,
+  readCommandsFrom,
+  untilSettled,
+  upgradeWaiter,
+} from './installation.ts'
 import { BACKEND, Traffic } from './traffic.ts'
 
 const COMMAND = 'exec node -e "$BACKEND"'
@@ -95,7 +102,11 @@ t.test('after the restore of docs/operations/kubernetes-install.md, a cold start
   await run('bash', ['-ec', commands.slice(0, commands.indexOf(restore)).join('\n')])
   await command(...restore.replace('FILE', 'backup').split(' ').slice(1))
   const { members } = await untilSettled()
-  t.strictSame(members.filter(({ host }) => before.members.some(old => old.host === host)), [], 'all members are new')
+  t.strictSame(
+    members.filter(({ host }) => before.members.some(old => old.host === host)),
+    [],
+    'all members are new',
+  )
 
   t.match(await ask('idle'), /^200 idle-/)
   t.match(await ask('kept.team'), /^200 kept/)

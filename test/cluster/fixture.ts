@@ -4,7 +4,6 @@ import { isIPv6 } from 'node:net'
 import { type CommandOptions, run } from './commands.ts'
 import { assertInsideCluster } from './layout.ts'
 
-export { createLayerOfFiles } from './images/layers.ts'
 export { pushImage } from './images/registry.ts'
 export { IMAGES } from './images/test-images.ts'
 

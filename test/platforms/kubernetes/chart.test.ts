@@ -96,7 +96,7 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
     t.equal(spec.containers[0].image, `registry.example.com/waiter:1@sha256:${DIGEST}`)
   }
   const control = find(objects, 'StatefulSet', 'waiter-control').spec
-  t.notSame(control.template.metadata, find(plain, 'StatefulSet', 'waiter-control').spec.template.metadata)
+  t.strictNotSame(control.template.metadata, find(plain, 'StatefulSet', 'waiter-control').spec.template.metadata)
   t.not(find(objects, 'Job', '').metadata.name, find(plain, 'Job', '').metadata.name)
   t.equal(control.template.spec.terminationGracePeriodSeconds, 3_640)
   t.equal(control.volumeClaimTemplates[0].spec.storageClassName, 'fast')
