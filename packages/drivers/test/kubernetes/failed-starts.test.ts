@@ -8,12 +8,17 @@ import { keepPullReason, toStartError } from '../../src/kubernetes/state/trouble
 import { TIMES } from '../../src/kubernetes/times.ts'
 import { listRetries, type RetriesOptions } from '../../src/kubernetes/write/retries.ts'
 
-t.test('every container but the own one and finished init containers must be ready', async t => {
+t.test('every other container must be ready, unless it has done its work', async t => {
   const exit = { terminated: { exitCode: 4 } }
+  const done = { terminated: { exitCode: 0 } }
   const backOff = { state: { waiting: { reason: 'CrashLoopBackOff' } }, restartCount: 1 }
   const cases: [init: ContainerStatus[], others: ContainerStatus[], expected: string | undefined][] = [
     [[], [], undefined],
     [[{ name: 'setup', state: exit }], [{ name: 'injected', ready: true }], undefined],
+    [[], [{ name: 'copies', state: done }], undefined],
+    [[], [{ name: 'copies', ...backOff, lastState: done }], undefined],
+    [[], [{ name: 'copies', state: exit, lastState: done }], 'null The container copies is not ready'],
+    [[], [{ name: 'probed', state: done }], 'null The container probed is not ready'],
     [[{ name: 'native' }], [], 'null The container native is not ready'],
     [[], [{ name: 'injected', state: exit }], 'null The container injected is not ready'],
     [
@@ -25,7 +30,10 @@ t.test('every container but the own one and finished init containers must be rea
   for (const [initContainerStatuses, others, expected] of cases) {
     const trouble = readSidecarTrouble({
       metadata: { name: 'p', uid: 'p', resourceVersion: '1' },
-      spec: { initContainers: [{ name: 'setup' }, { name: 'native', restartPolicy: 'Always' }] },
+      spec: {
+        containers: [{ name: 'probed', readinessProbe: {} }],
+        initContainers: [{ name: 'setup' }, { name: 'native', restartPolicy: 'Always' }],
+      },
       status: { initContainerStatuses, containerStatuses: [{ name: 'app', ready: false }, ...others] },
     })
     t.equal(trouble ? `${trouble.code} ${trouble.message}` : undefined, expected)

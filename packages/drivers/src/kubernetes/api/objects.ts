@@ -43,7 +43,14 @@ export interface Container {
   readonly imagePullPolicy?: string
   /** `Always` makes an init container a native sidecar. */
   readonly restartPolicy?: string
-  readonly lifecycle?: { readonly preStop?: { readonly sleep?: { readonly seconds?: number } } }
+  readonly readinessProbe?: object
+  readonly startupProbe?: object
+  readonly lifecycle?: {
+    readonly preStop?: {
+      readonly sleep?: { readonly seconds?: number }
+      readonly exec?: { readonly command?: readonly string[] }
+    }
+  }
 }
 
 export interface Pod extends KubeObject {
