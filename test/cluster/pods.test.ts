@@ -110,7 +110,7 @@ t.test('an evicted pod without a shell finishes its requests, and its sidecar ou
 })
 
 for (const [name, fields, graceSecs] of [
-  ['stop-shell', { ...withCmd, 'termination-grace-period-secs': 5 }, 5],
+  ['stop-shell', withCmd, 3],
   ['stop-bare', withoutShell(), 1],
 ] as const)
   t.test(`Waiter's own stop does not use the grace period of evictions: ${name}`, async t => {

@@ -1,10 +1,13 @@
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
 import { APP_CONTAINER, type EffectiveDescription, isJsonObject, type JsonObject } from '@waiter/services'
+import type { Container as ApiContainer } from '../api/objects.ts'
 
 export const EVICTION_WAIT_SECS_DEFAULT = 30
 /** The kubelet allows this long between SIGTERM and SIGKILL, even if a hook has used up the grace period. */
 const KUBELET_GRACE_MS_MIN = 2_000
 const SPREAD_WEIGHT = 100
+/** Finds the time limit in a script of `renderWaitScript`. */
+const LOOP_LIMIT = /^n=0; while \[ \$n -lt (\d+) \] && busy;/m
 
 export interface EvictionOptions {
   /** How long the requests of an evicted pod may still run. With 0, pods get no hooks. */
@@ -16,6 +19,12 @@ export interface EvictionOptions {
 interface Container {
   readonly name: string
   readonly lifecycle?: JsonObject
+}
+
+/** A `preStop` hook of the kinds that Waiter adds, and the longest time that it takes. */
+export interface WaitHook {
+  readonly kind: 'loop' | 'sleep'
+  readonly secs: number
 }
 
 /** The fields of a pod spec that this file reads or changes. */
@@ -33,11 +42,13 @@ export interface EvictablePod {
 export function addEvictionHooks<Pod extends EvictablePod>(
   pod: Pod,
   { effective, port }: { readonly effective: EffectiveDescription; readonly port: number },
-  { evictionWaitSecs: seconds = EVICTION_WAIT_SECS_DEFAULT, lacksSleepHooks }: EvictionOptions,
+  { evictionWaitSecs = EVICTION_WAIT_SECS_DEFAULT, lacksSleepHooks }: EvictionOptions,
 ): Pod {
   // Only `cmd` proves that the image has a shell. Nothing is known about the images of sidecars.
   const usesShell = effective.cmd !== '' && (pod.containers.length === 1 || lacksSleepHooks)
-  if (seconds === 0 || hasOwnHook(effective) || (!usesShell && lacksSleepHooks)) return pod
+  if (evictionWaitSecs === 0 || hasOwnHook(effective) || (!usesShell && lacksSleepHooks)) return pod
+  // The loop ends with the requests, so it can wait longer. A longer `sleep` would delay every stop.
+  const seconds = Math.max(evictionWaitSecs, usesShell ? effective['termination-grace-period-secs'] : 0)
   const preStop = usesShell
     ? { exec: { command: ['/bin/sh', '-c', renderWaitScript(port, seconds)] } }
     : { sleep: { seconds } }
@@ -68,25 +79,34 @@ export function renderWaitScript(port: number, seconds: number): string {
   ].join('\n')
 }
 
+/** Reads the hook of a pod's container. Returns null if it has none, or one of another kind. */
+export function readWaitHook(container: Pick<ApiContainer, 'lifecycle'> | undefined): WaitHook | null {
+  const { sleep, exec } = container?.lifecycle?.preStop ?? {}
+  if (sleep?.seconds) return { kind: 'sleep', secs: sleep.seconds }
+  const [, limit] = LOOP_LIMIT.exec(exec?.command?.at(-1) ?? '') ?? []
+  return limit === undefined ? null : { kind: 'loop', secs: Number(limit) }
+}
+
 /**
- * Returns the grace period with which Waiter deletes a pod that has no requests. The kubelet cannot skip a `sleep` hook,
- * but it cuts the hook off when the grace period ends. So the pod gets either the shortest period, or one that includes
- * the whole hook.
+ * Returns the grace period with which Waiter deletes a pod that has no requests. The kubelet cannot skip a hook, and
+ * counts its time towards the period. Even the loop may take all its time, because it also waits for clients such as
+ * Prometheus. So a service that asks for time after SIGTERM gets a period that includes the whole hook.
  *
- * @param sleepSecs the length of the `sleep` hook of the service's container, or 0
+ * @param hook the hook of the service's container
  * @param graceMs the wanted time from SIGTERM to SIGKILL
  */
 export function chooseStopGraceSecs(
   effective: EffectiveDescription,
-  sleepSecs: number,
+  hook: WaitHook | null,
   graceMs: number = computeStopGraceMs(effective),
 ): number {
   // Never use a grace period of 0: Kubernetes would remove the pod object while the pod may still be running.
   const graceSecs = Math.max(1, Math.ceil(graceMs / 1000))
-  if (sleepSecs === 0 || hasOwnHook(effective)) return graceSecs
+  if (hook === null || hasOwnHook(effective)) return graceSecs
   const isDefault = graceMs === computeStopGraceMs(effective)
   const askedMs = isDefault ? effective['termination-grace-period-secs'] * 1000 : graceMs
-  return askedMs <= KUBELET_GRACE_MS_MIN ? 1 : sleepSecs + graceSecs
+  if (hook.kind === 'loop') return isDefault && askedMs > KUBELET_GRACE_MS_MIN ? hook.secs + graceSecs : graceSecs
+  return askedMs > KUBELET_GRACE_MS_MIN ? hook.secs + graceSecs : 1
 }
 
 /**

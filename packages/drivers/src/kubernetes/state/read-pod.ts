@@ -1,6 +1,7 @@
 import type { InstanceId, Millis, ServiceId } from '@waiter/base'
 import { APP_CONTAINER } from '@waiter/services'
 import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
+import { readWaitHook, type WaitHook } from '../spec/eviction.ts'
 import { ANNOTATIONS, HOLD_GATE, instanceIdOf } from '../spec/names.ts'
 import { readPin } from '../spec/pinned-images.ts'
 import { readSidecarTrouble } from './sidecars.ts'
@@ -38,8 +39,8 @@ export interface PodFacts {
   readonly isTerminating: boolean
   /** The grace period of the pod's deletion, or else the one that Kubernetes would give it. */
   readonly graceSecs: number
-  /** How long the `preStop` hook of the service's container sleeps. 0 if it is another kind of hook. */
-  readonly sleepSecs: number
+  /** The `preStop` hook of the service's container. */
+  readonly waitHook: WaitHook | null
   /** True if the pod's containers will not start again, for example after an eviction. */
   readonly isFinished: boolean
   /** Why Kubernetes is terminating the pod, such as eviction, preemption or a node drain. */
@@ -79,7 +80,7 @@ export function readPod(pod: Pod): PodFacts | undefined {
     isHeld: spec?.schedulingGates?.some(({ name }) => name === HOLD_GATE) ?? false,
     isTerminating: metadata.deletionTimestamp !== undefined,
     graceSecs: metadata.deletionGracePeriodSeconds ?? spec?.terminationGracePeriodSeconds ?? 0,
-    sleepSecs: spec?.containers?.find(({ name }) => name === APP_CONTAINER)?.lifecycle?.preStop?.sleep?.seconds ?? 0,
+    waitHook: readWaitHook(spec?.containers?.find(({ name }) => name === APP_CONTAINER)),
     isFinished: status?.phase === 'Failed' || status?.phase === 'Succeeded',
     disruption: readDisruption(status),
     isNodeLost: isNodeLost(status),

@@ -24,7 +24,7 @@ export class Pods {
 
   /** Deletes a pod that has no requests. `graceMs` is the time from SIGTERM to SIGKILL; by default, the service's. */
   async stop({ definition }: KubeService, pod: PodFacts, graceMs?: number): Promise<void> {
-    const gracePeriodSeconds = definition && chooseStopGraceSecs(definition.effective, pod.sleepSecs, graceMs)
+    const gracePeriodSeconds = definition && chooseStopGraceSecs(definition.effective, pod.waitHook, graceMs)
     this.#watch.expectEvent('pods', pod.namespace)
     try {
       await unlessGone(
