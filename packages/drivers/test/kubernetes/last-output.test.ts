@@ -64,6 +64,26 @@ t.test('a crash loop does not displace the output of other services', async t =>
   t.equal(lastOutput.find({ serviceId: 's', instanceId: 'other.1' }), undefined, 'an instance belongs to its service')
 })
 
+t.test("an instance does not keep the next run's log, and a crash is kept even if its log is gone", async t => {
+  // The kubelet has restarted the container before Waiter asks, and removes the first run before Waiter asks again.
+  const answer = (query: Query): string => (query['previous'] ? 'unable to retrieve container logs for c' : 'goodbye\n')
+  for (const [output, expected] of [
+    ['crashing\n', 'crashing\n'],
+    ['', undefined],
+  ]) {
+    const { lastOutput, end, untilKept } = createLogs(answer)
+    end('s.0')
+    await untilKept('s.0')
+    const runs = [
+      { instanceId: 's.0', end: { output } },
+      { instanceId: 's.1', end: null },
+    ]
+    lastOutput.notePod({ name: 'p', namespace: 'n', serviceId: 's', isTerminating: true, runs } as unknown as PodFacts)
+    await untilKept('s.1')
+    t.equal(lastOutput.find({ serviceId: 's', instanceId: 's.0' })?.bytes.toString(), expected)
+  }
+})
+
 t.test('an ended instance without output is left out, unless the reader names it', async t => {
   const { driver, end } = createLogs(() => 'unable to retrieve container logs for containerd://1f')
   end('s.1')

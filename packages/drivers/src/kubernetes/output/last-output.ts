@@ -1,7 +1,7 @@
 import { BoundedMap, type Clock, type InstanceId, type Logger, type ServiceId } from '@waiter/base'
 import type { InstanceRef, OutputSource } from '@waiter/schedulers'
 import type { ApiClient } from '../api/api-client.ts'
-import type { PodFacts, Run } from '../state/read-pod.ts'
+import type { PodFacts, Run, RunEnd } from '../state/read-pod.ts'
 import { isPrevious, type PodRun, readContainerLog } from './read-container-log.ts'
 
 /** How much of the end of its log is kept for each instance. */
@@ -75,8 +75,10 @@ export class LastOutput {
   #start(pod: PodFacts, { instanceId, startedAtMs, end }: Run): void {
     const run = { pod, instanceId }
     // The kubelet may restart a container before it reports the exit, and then answers with the log of the next run. So
-    // a run is copied again once the pod's status shows it as the previous one.
+    // a run is copied again once the pod's status shows it as the previous one, and the first copy is dropped.
     const state = `${instanceId} ${isPrevious(run)}`
+    const known = this.#kept.get(instanceId)
+    if (known !== undefined) known.tail ??= tailOfStatus(end)
     if (this.#seen.has(state) || this.#copies >= LAST_OUTPUT_COPIES_MAX) return
     this.#seen.set(state, true)
     const endedAtMs = end?.atMs || this.#options.clock.wallMs()
@@ -85,7 +87,7 @@ export class LastOutput {
       instanceId,
       startedAtMs,
       endedAtMs,
-      tail: this.#kept.get(instanceId)?.tail,
+      tail: tailOfStatus(end),
     }
     this.#kept.set(instanceId, kept)
     const siblings = [...this.#kept].filter(([, { serviceId }]) => serviceId === pod.serviceId)
@@ -112,7 +114,7 @@ export class LastOutput {
         tail = appendToTail(tail, chunk)
         kept.tail = tail
       }
-      kept.tail = tail
+      kept.tail ??= tail
     } catch (error) {
       if (!signal.aborted)
         log.debug({ err: error, instanceId: run.instanceId }, 'could not keep the last output of a pod')
@@ -121,6 +123,11 @@ export class LastOutput {
       signal.removeEventListener('abort', abort)
     }
   }
+}
+
+/** Returns the last lines of a failed run from its pod's status. They serve if the log is gone before it is copied. */
+function tailOfStatus(end: RunEnd | null): Tail | undefined {
+  return end?.output ? { bytes: Buffer.from(end.output), dropped: 0 } : undefined
 }
 
 /** Appends bytes, and drops whole lines from the start to stay within the limit. Only a longer line is cut. */
