@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, LookupFunction } from 'node:net'
 import { join } from 'node:path'
 import { schedulerClock } from '@waiter/schedulers'
 import t from 'tap'
@@ -28,6 +28,7 @@ t.test('the proxy is the one that kubectl would use, except in a pod', async t =
     ['https://[2001:db8::1]:6443', { HTTPS_PROXY, NO_PROXY: '2001:db8::/32' }, undefined],
     ['https://cluster.example', { HTTPS_PROXY, no_proxy: '.example' }, undefined],
     ['https://cluster.example', { HTTP_PROXY: HTTPS_PROXY, ALL_PROXY: HTTPS_PROXY }, undefined],
+    ['http://cluster.example', { HTTPS_PROXY, HTTP_PROXY: HTTPS_PROXY }, undefined],
     ['https://127.0.0.1:6443', { HTTPS_PROXY }, undefined],
     ['https://cluster.example', { HTTPS_PROXY, KUBERNETES_SERVICE_HOST: '192.0.2.1' }, undefined],
   ]
@@ -35,7 +36,7 @@ t.test('the proxy is the one that kubectl would use, except in a pod', async t =
     t.equal(chooseApiProxy(new URL(server), environment)?.host, proxy, `${server} ${JSON.stringify(environment)}`)
 })
 
-t.test('a call asks the proxy for a tunnel', async t => {
+t.test('a call goes directly at first, and then in turn through the proxy until one route has worked', async t => {
   const asked: (string | undefined)[] = []
   await using proxy = createServer().on('connect', ({ url }, socket) => {
     asked.push(url)
@@ -45,7 +46,13 @@ t.test('a call asks the proxy for a tunnel', async t => {
   const HTTPS_PROXY = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
   const connection = await openConnection({ kubeconfig: join(t.testdir({ file: TEXT }), 'file') }, { HTTPS_PROXY })
   const { signal } = new AbortController()
-  await t.rejects(new ApiClient({ connection, clock: schedulerClock, signal }).open('/api', {}, signal), /403/)
+  const lookup: LookupFunction = (host, _, done) => done(new Error(`no route to ${host}`), '')
+  const options: typeof connection.options = async kind => ({ ...(await connection.options(kind)), lookup })
+  const api = new ApiClient({ connection: { ...connection, options }, clock: schedulerClock, signal })
+  const direct = await connection.options('call')
+  for (const failure of [/no route/, /403/, /no route/]) await t.rejects(api.open('/api', {}, signal), failure)
+  connection.noteResult(direct, true)
+  for (const attempt of ['first', 'second']) await t.rejects(api.open('/api', {}, signal), /no route/, attempt)
   connection.close()
   t.strictSame(asked, ['cluster.example:443'])
 })

@@ -111,13 +111,13 @@ export class ApiClient {
   }
 
   async #send(call: Call, kind: 'call' | 'stream', signal: AbortSignal): Promise<IncomingMessage> {
-    const { url, options } = this.#options.connection
+    const { url, options, noteResult } = this.#options.connection
     const base = await options(kind).catch(cause => {
       // This message is shown to users. The output of a credential plugin goes only to the log.
       throw new ApiError('Waiter cannot get the credentials that its kubeconfig names', { httpStatus: 0, cause })
     })
     const text = call.body === undefined ? undefined : JSON.stringify(call.body)
-    return await sendRequest({
+    const response = await sendRequest({
       ...base,
       isSecure: url.protocol === 'https:',
       hostname: url.hostname.replace(/^\[|\]$/g, ''),
@@ -128,8 +128,11 @@ export class ApiClient {
       body: text,
       signal,
     }).catch(cause => {
+      noteResult(base, false)
       throw noAnswer(call, cause)
     })
+    noteResult(base, true)
+    return response
   }
 }
 

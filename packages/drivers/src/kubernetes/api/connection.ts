@@ -30,6 +30,8 @@ export interface Connection {
   readonly namespace: string
   /** Returns the credentials and HTTP agent for a request. A stream gets a dedicated connection. */
   options(kind: 'call' | 'stream'): Promise<RequestOptions>
+  /** Reports whether a request with these options got a response, so that the connection finds the route that works. */
+  noteResult(options: RequestOptions, isAnswered: boolean): void
   close(): void
 }
 
@@ -67,14 +69,13 @@ export async function openConnection(
 }
 
 /**
- * Chooses the proxy for the API server from the variables that `kubectl` reads. In a pod there is none: variables there
- * are meant for the internet, and their `NO_PROXY` often lacks the API server.
+ * Chooses the proxy for an API server that cannot be reached directly, from the variables that `kubectl` reads. In a pod
+ * there is none. Nor is there one for plain HTTP, because the proxy would see the credentials.
  */
 export function chooseApiProxy(server: URL, environment: NodeJS.ProcessEnv): URL | undefined {
-  if (environment['KUBERNETES_SERVICE_HOST'] || isLoopbackUrl(server)) return undefined
+  if (environment['KUBERNETES_SERVICE_HOST'] || isLoopbackUrl(server) || server.protocol !== 'https:') return undefined
   const read = (name: string): string => environment[name] || environment[name.toLowerCase()] || ''
-  const proxy = read(server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY')
-  return findProxy(server, { proxy, noProxy: read('NO_PROXY') })
+  return findProxy(server, { proxy: read('HTTPS_PROXY'), noProxy: read('NO_PROXY') })
 }
 
 /** Loads a kubeconfig with encoding detection. The client library would decode every file as UTF-8. */
@@ -102,13 +103,19 @@ function createTransport(
 ): Omit<Connection, 'url' | 'namespace'> {
   const { Agent } =
     server.protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
-  const via =
-    proxy instanceof URL
-      ? { proxyEnv: { HTTP_PROXY: proxy.href, HTTPS_PROXY: proxy.href }, timeout: TUNNEL_MS_MAX }
-      : {}
-  const agents = {
+  const createRoute = (via: object) => ({
     call: new Agent({ ...via, keepAlive: true, maxSockets: CALLS_AT_ONCE_MAX }),
     stream: new Agent({ ...via, keepAlive: false }),
+  })
+  // The direct route comes first, because the variables are often meant for the internet, and `NO_PROXY` lacks the API
+  // server. The routes take turns until one of them gets a response.
+  let agents = createRoute({})
+  let spare =
+    proxy instanceof URL ? createRoute({ proxyEnv: { HTTPS_PROXY: proxy.href }, timeout: TUNNEL_MS_MAX }) : agents
+  const noteResult = ({ agent }: RequestOptions, isAnswered: boolean): void => {
+    const isCurrent = agent === agents.call || agent === agents.stream
+    if (isAnswered) agents = spare = isCurrent ? agents : spare
+    else if (isCurrent) [agents, spare] = [spare, agents]
   }
   let known: Promise<RequestOptions> | undefined
   let knownAtMs = 0
@@ -133,7 +140,10 @@ function createTransport(
       throw cause
     }
   }
-  return { options, close: () => agents.call.destroy() }
+  const close = (): void => {
+    for (const { call } of [agents, spare]) call.destroy()
+  }
+  return { options, noteResult, close }
 }
 
 function configError(message: string, cause?: unknown): WaiterError {
