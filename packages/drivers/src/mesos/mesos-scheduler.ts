@@ -26,7 +26,7 @@ import { type Sandbox, SandboxFiles } from './sandbox-files.ts'
 import { FrameworkStore, type FrameworkStoreOptions } from './state/framework-store.ts'
 import { countActive, isActive, type Service, ServiceTable } from './state/service-table.ts'
 import { assertLaunchable, type TaskSettings } from './tasks/task-info.ts'
-import { sandboxOf } from './tasks/task-records.ts'
+import { type AgentAddressing, sandboxOf } from './tasks/task-records.ts'
 import { TaskTracker } from './tasks/task-tracker.ts'
 
 export interface MesosSchedulerOptions extends Omit<FrameworkStoreOptions, 'clock'> {
@@ -55,6 +55,7 @@ export class MesosScheduler implements Scheduler {
   readonly #services: ServiceTable
   readonly #tracker: TaskTracker
   readonly #agents: AgentHistory
+  readonly #addressing: AgentAddressing
   readonly #files: SandboxFiles
   readonly #reachability: Reachability
   readonly #taskSettings: TaskSettings
@@ -71,6 +72,7 @@ export class MesosScheduler implements Scheduler {
     this.#store = new FrameworkStore(options)
     this.#inventory = new Inventory(options)
     this.#reachability = new Reachability(options)
+    this.#addressing = options
     this.#files = new SandboxFiles(agentClient)
     this.#services = new ServiceTable(this.#inventory, clock, () => this.#handler?.noteDemand())
     this.#agents = new AgentHistory(clock)
@@ -225,6 +227,6 @@ export class MesosScheduler implements Scheduler {
     const record = this.#inventory.findRecord(instance)
     if (record === undefined)
       throw schedulerError('WTR_NO_SUCH_INSTANCE', `No instance ${instance.instanceId} is known.`)
-    return sandboxOf(record)
+    return sandboxOf(record, this.#addressing)
   }
 }

@@ -23,6 +23,8 @@ const SERVING_TAIL_MS_MAX = 250
 /** The working directory of a task on its agent. */
 export interface Sandbox {
   readonly agentUrl: string
+  /** The agent's URL for plain HTTP. It is set if `agentUrl` only assumes that the agent uses TLS as its masters do. */
+  readonly plainUrl?: string | undefined
   readonly frameworkId: string
   readonly taskId: string
 }
@@ -89,9 +91,16 @@ export class SandboxFiles {
     }
   }
 
-  async #ask({ agentUrl, taskId }: Sandbox, path: string, call: object, signal?: AbortSignal): Promise<FilesAnswer> {
+  async #ask(sandbox: Sandbox, path: string, call: object, signal?: AbortSignal): Promise<FilesAnswer> {
+    const { agentUrl, plainUrl, taskId } = sandbox
+    const post = (url: string) => this.#http.post(new URL('/api/v1', url), call, { signal })
     try {
-      const answer = await this.#http.post(new URL('/api/v1', agentUrl), call, { signal })
+      const answer = await post(agentUrl).catch(error => {
+        if (plainUrl === undefined) throw error
+        const advice = new Error(`${error.message.trim()}. If the agents speak plain HTTP, set mesos.agent-url`)
+        // Only the operator may decide to send a password in clear text.
+        return this.#http.hasCredentials ? Promise.reject(advice) : post(plainUrl).catch(() => Promise.reject(error))
+      })
       if (answer.status === 200) return JSON.parse(answer.text)
       if (answer.status !== 400 && answer.status !== 404) throw new Error(describeAnswer(answer))
     } catch (cause) {

@@ -136,7 +136,7 @@ t.test('failures come with their reason', async t => {
   await scheduler.create(define({ cmd: 'echo out of range >&2; ulimit -c 0; kill -SEGV $$' }, 'crashes'), 1, FENCE)
   t.has(await failureOf('crashes'), { message: 'Killed by signal SIGSEGV', stderrTail: 'out of range' })
   const env = Object.fromEntries(Array.from({ length: 98 }, (_, index) => [`V${index}`, '"'.repeat(510)]))
-  await t.rejects(scheduler.create(define({ env }, 'large'), 1, FENCE), /the limit is 126 KiB. Shorten env/)
+  await t.rejects(scheduler.create(define({ env }, 'large'), 1, FENCE), /the limit is 128 KiB. Shorten env/)
   await scheduler.create(define({ image: 'absent' }, 'image'), 1, FENCE)
   await failureOf('image')
   t.match(view.services.get('image')?.startError?.message, "Failed to pull image 'absent'")

@@ -1,7 +1,9 @@
+import type { InstanceFacts } from '@waiter/schedulers/driver'
 import { FakeAgent } from '@waiter/testkit/mesos'
 import t from 'tap'
 import { HttpClient } from '../../src/mesos/api/http-client.ts'
 import { SandboxFiles } from '../../src/mesos/sandbox-files.ts'
+import { sandboxOf } from '../../src/mesos/tasks/task-records.ts'
 
 const credentials = { principal: 'reader', secret: 'open sesame' }
 const agent = await FakeAgent.start({ credentials })
@@ -40,6 +42,20 @@ t.test("no piece of stderr shows the signature of a release's download", async t
     t.strictSame(piece.content, content.subarray(offset, offset + 20))
   }
 })
+
+t.test(
+  'an agent without TLS behind masters with TLS is read by plain HTTP, unless that would send a password',
+  async t => {
+    const { agentUrl, frameworkId, taskId } = await run('plain', 'true')
+    const extra = { 'mesos/agent-url': agentUrl.replace('http:', 'https:'), 'mesos/framework-id': frameworkId }
+    const facts = { instanceId: taskId, host: new URL(agentUrl).hostname, extra } as unknown as InstanceFacts
+    const masters = ['https://m']
+    await t.rejects(files.list(sandboxOf(facts, { masters }), ''), /set mesos.agent-url/)
+    const anonymous = new SandboxFiles(new HttpClient())
+    await t.rejects(anonymous.list(sandboxOf(facts, { masters }), ''), /status 401/, 'the agent has answered')
+    t.equal(sandboxOf(facts, { masters, agentUrl: 'https://{host}:5051' }).plainUrl, undefined)
+  },
+)
 
 t.test('errors say what is wrong', async t => {
   const sandbox = await run('errors', 'true')

@@ -56,6 +56,10 @@ export class HttpClient {
     this.#secure = new https.Agent({ ...pool, ca })
   }
 
+  get hasCredentials(): boolean {
+    return 'authorization' in this.#headers
+  }
+
   /** Resolves with the response headers. The caller reads the body. */
   async open(
     url: URL,

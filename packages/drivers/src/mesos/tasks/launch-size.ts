@@ -2,9 +2,9 @@ import { schedulerError } from '@waiter/schedulers'
 
 /**
  * Mesos passes a task's command and variables to its launcher as JSON in one argument, and Linux limits an argument to
- * 128 KiB. The rest is left for the variables that the agent adds.
+ * 128 KiB. The agent adds variables of its own, so a task just below the limit can still fail.
  */
-export const LAUNCH_BYTES_MAX: number = 126 * 1024
+export const LAUNCH_BYTES_MAX: number = 128 * 1024
 
 /**
  * Refuses a task that the launcher of Mesos could not start. Mesos would report only that the command has exited with

@@ -65,9 +65,12 @@ export function factsOf(task: StoredTask, addressing: AgentAddressing): Instance
   return { instanceId, serviceId, host, port, extraPorts, startedAtMs, healthyAtMs, extra }
 }
 
-export function sandboxOf({ instanceId, extra }: InstanceFacts): Sandbox {
+export function sandboxOf({ instanceId, host, extra }: InstanceFacts, addressing: AgentAddressing): Sandbox {
+  const agentUrl = String(extra['mesos/agent-url'])
+  const isAssumed = addressing.agentUrl === undefined && agentUrl.startsWith('https:')
   return {
-    agentUrl: String(extra['mesos/agent-url']),
+    agentUrl,
+    plainUrl: isAssumed ? fillAgentUrl(`http://{host}:${portOf(agentUrl)}`, host) : undefined,
     frameworkId: String(extra['mesos/framework-id']),
     taskId: instanceId,
   }

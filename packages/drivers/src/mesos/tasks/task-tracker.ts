@@ -236,7 +236,8 @@ export class TaskTracker {
     }
     this.#forget(task)
     const facts = this.#factsOf(task)
-    const stderrTail = await readTailOfEnd(ending, wasHealthy, clock, () => files.readStderrTail(sandboxOf(facts)))
+    const sandbox = sandboxOf(facts, this.#options)
+    const stderrTail = await readTailOfEnd(ending, wasHealthy, clock, () => files.readStderrTail(sandbox))
     if (services.get(stored.serviceId) === service) inventory.addEnded(facts, { ...ending, stderrTail })
   }
 
