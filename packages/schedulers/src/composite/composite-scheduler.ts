@@ -83,6 +83,8 @@ export class CompositeScheduler implements Scheduler {
       await (await link.reach()).create(definition, count, fence)
     } catch (error) {
       if (error instanceof WaiterError && !error.retryable) this.#view.stopExpecting(definition.id)
+      else if (error instanceof WaiterError && link.platform.isRemote)
+        this.#view.explainDelay(definition.id, error.message)
       throw error
     }
   }

@@ -58,6 +58,12 @@ export class CompositeView {
     if (link.outage !== null) this.#publishService(link, state)
   }
 
+  /** Tells watchers why the platform has not created a service yet. The leader will try again. */
+  explainDelay(id: ServiceId, startTrouble: string): void {
+    const expected = this.#expected.get(id)
+    if (expected !== undefined) this.#publishService(expected.link, { ...expected.state, startTrouble })
+  }
+
   stopExpecting(id: ServiceId): void {
     this.#expected.delete(id)
   }

@@ -2,10 +2,11 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { WarpClock } from '@waiter/testkit/clock'
-import t, { type Test } from 'tap'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
+import t, { type Test } from 'tap'
 import { choosePlatform } from '../../src/composite/choose-platform.ts'
+import { schedulerError } from '../../src/errors.ts'
 import type { PlatformOutage, PlatformStatus } from '../../src/scheduler.ts'
 import { MapStore } from '../support/map-store.ts'
 import { openComposite } from './open-composite.ts'
@@ -108,6 +109,22 @@ t.test('an outage holds back the services of one platform, and says why', async 
   t.notOk(view.instances('w')[0]?.isPlatformDown)
   t.equal(platforms[1]?.outage, null)
   t.equal(view.listings, 1, 'the other platform was not listed again')
+})
+
+t.test('a service that a busy platform has not created yet shows the reason until it exists', async t => {
+  const { west, elect } = createWorld(t)
+  const { scheduler, view } = await elect()
+  const create = west.create
+  west.create = () => Promise.reject(schedulerError('WTR_MARATHON_BUSY', 'Too many deployments.'))
+  await t.rejects(scheduler.create(define('w', 'west'), 1, FENCE), { retryable: true })
+  t.equal(
+    await view.until('the reason', () => view.services.get('w')?.startTrouble ?? undefined),
+    'Too many deployments.',
+  )
+  west.create = create
+  await scheduler.create(define('w', 'west'), 1, FENCE)
+  await view.untilHealthy('w', 1)
+  t.notOk(view.services.get('w')?.startTrouble)
 })
 
 t.test('a leader that is elected during an outage keeps the instances of its predecessor', async t => {
