@@ -27,6 +27,7 @@ scheduler-config:
     release-url: http://waiter.waiter.svc
     router-service: waiter.waiter.svc.cluster.local
     dns-names: true
+    dns-namespace: "waiter-tokens"
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

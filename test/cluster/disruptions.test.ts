@@ -117,7 +117,7 @@ t.test('after the restore of docs/operations/kubernetes-install.md, a cold start
 /** Nobody would release the pods of a Waiter that has ended, so a drain would wait for their whole grace period. */
 async function removePodsOfOtherTests(): Promise<void> {
   for (const { metadata } of (await get('namespaces')).items) {
-    if (/^(?:default|kube-.*|team|waiter|waiter-services)$/.test(metadata.name)) continue
+    if (/^(?:default|kube-.*|team|waiter|waiter-services|waiter-tokens)$/.test(metadata.name)) continue
     await kubectl(['delete', 'namespace', metadata.name, '--wait=false', '--ignore-not-found'])
     await kubectl(['delete', 'pods', `--namespace=${metadata.name}`, '--all', '--grace-period=1', '--wait=false'])
   }

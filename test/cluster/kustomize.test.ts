@@ -28,7 +28,9 @@ async function render(images: readonly object[]): Promise<{ input: string }> {
   return { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) }
 }
 
-t.teardown(() => kubectl(['delete', 'namespace', namespace, `${namespace}-services`, '--wait=false']))
+t.teardown(() =>
+  kubectl(['delete', 'namespace', namespace, `${namespace}-services`, `${namespace}-tokens`, '--wait=false']),
+)
 
 t.test('the cluster matches what was applied, and takes another image', { timeout: TEST_MS_MAX }, async t => {
   const first = await render([])

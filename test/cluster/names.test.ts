@@ -19,11 +19,17 @@ require('http').createServer(async ({ url, headers }, response) => {
 
 // Waiter runs beside the API server, and a Service without a selector leads to it.
 const namespace = new TestNamespace()
+const names = `${namespace.name}-tokens`
+await kubectl(['create', 'namespace', names])
+const inNames = (command: string) => kubectl([`--namespace=${names}`, ...command.split(' ')])
+await inNames('create role waiter --resource=services --verb=list,watch,create,patch,delete')
+await inNames(`create rolebinding waiter --role=waiter --serviceaccount=${namespace.name}:waiter`)
 const kubernetes = {
   kubeconfig: namespace.kubeconfig,
   namespace: namespace.name,
   'router-service': `waiter.${namespace.name}.svc.cluster.local`,
   'dns-names': true,
+  'dns-namespace': names,
 }
 const waiter = await startWaiter({
   config: {
@@ -41,6 +47,7 @@ await apply(
 const commandLine = createCommandLine(`http://${kubernetes['router-service']}`)
 t.teardown(async () => {
   commandLine.remove()
+  await kubectl(['delete', 'namespace', names, '--wait=false'])
   await waiter.stop().finally(() => namespace[Symbol.dispose]())
 })
 
@@ -69,9 +76,10 @@ const untilGone = (text: string) =>
   )
 
 t.test('a pod calls a service at zero by its DNS name', async t => {
-  const host = `shop.${namespace.name}.svc.cluster.local`
+  const host = `shop.${names}.svc.cluster.local`
   t.equal(await ask('caller', `/http://${host}/`), `200 ${host}`)
-  t.equal(await ask('caller', `/http://shop.${namespace.name}/`), `200 shop.${namespace.name}`)
+  t.equal(await ask('caller', `/http://shop.${names}/`), `200 shop.${names}`)
+  t.match(await ask('caller', '/http://shop/'), /^200 (ENOTFOUND|EAI_AGAIN)$/, "no token shadows a pod's short names")
   t.equal((await commandLine.runHere(['open', 'shop', '--print'])).stdout, `http://${host}/\n`)
   t.match((await commandLine.runHere(['status', 'shop'])).stdout, `http://${host}/`)
   t.match((await commandLine.runHere(['ssh', 'shop'])).stderr, `kubectl exec -it -n ${namespace.name} shop-`)
@@ -105,5 +113,5 @@ t.test('the last output stays readable after an eviction, a crash and scale to z
 
 t.test('a deleted token loses its name', async t => {
   await waiter.request({ method: 'DELETE', path: '/token?token=shop' })
-  await t.resolves(kubectl(['wait', `--namespace=${namespace.name}`, '--for=delete', 'service/shop']))
+  await t.resolves(inNames('wait --for=delete service/shop'))
 })

@@ -40,8 +40,11 @@ aggregateRoles: true
 services:
   # Empty means the release's namespace with `-services` appended.
   namespace: ""
+  # The namespace of their DNS names, in which no pods may run. Empty means the release's namespace with `-tokens` appended.
+  dnsNamespace: ""
+  # Whether the chart creates these two namespaces.
   createNamespace: true
-  # The Pod Security Standard that the created namespace enforces.
+  # The Pod Security Standard that the namespace of the pods enforces.
   podSecurity: baseline
 
 control:

@@ -15,3 +15,10 @@ metadata:
   labels:
     app.kubernetes.io/name: waiter
     pod-security.kubernetes.io/enforce: baseline
+---
+# The DNS names of tokens from the API. Run no pods here, because they would look up other hosts among these names.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: "waiter-tokens"
+  labels: { app.kubernetes.io/name: waiter }

@@ -7,7 +7,8 @@ metadata:
   namespace: "waiter"
   labels: { app.kubernetes.io/name: waiter }
 ---
-# Whoever may create pods in a namespace may also write its WaiterToken objects.
+# Whoever may create pods in a namespace may also write its WaiterToken objects. Kubernetes adds this role to `edit` and
+# `admin`, and the next one to `view` too. Neither grants Waiter anything.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -54,12 +55,20 @@ rules:
   - apiGroups: [ "" ]
     resources: [ events ]
     verbs: [ list ]
-  - apiGroups: [ "" ]
-    resources: [ services ] # for the DNS names of tokens
-    verbs: [ list, watch, create, patch, delete ]
   - apiGroups: [ coordination.k8s.io ]
     resources: [ leases ]
     verbs: [ get, create, update ]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: waiter-dns-names
+  namespace: "waiter-tokens"
+  labels: { app.kubernetes.io/name: waiter }
+rules:
+  - apiGroups: [ "" ]
+    resources: [ services ]
+    verbs: [ list, watch, create, patch, delete ]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -68,5 +77,15 @@ metadata:
   namespace: "waiter-services"
   labels: { app.kubernetes.io/name: waiter }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-control }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: "waiter" }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: waiter-dns-names
+  namespace: "waiter-tokens"
+  labels: { app.kubernetes.io/name: waiter }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-dns-names }
 subjects:
   - { kind: ServiceAccount, name: waiter-control, namespace: "waiter" }

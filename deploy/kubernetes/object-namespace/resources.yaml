@@ -38,7 +38,7 @@ rules:
     resources: [ events ]
     verbs: [ list ]
   - apiGroups: [ "" ]
-    resources: [ services ] # for the DNS names of tokens
+    resources: [ services ] # for the DNS names of objects
     verbs: [ list, watch, create, patch, delete ]
   - apiGroups: [ waiter.internal ]
     resources: [ waitertokens ]

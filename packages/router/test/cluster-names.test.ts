@@ -1,7 +1,8 @@
 import { silentLogger } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
-import { createServicesConfig, createSimpleEntitlements, tokenUrls } from '@waiter/services'
+import { createServicesConfig, createSimpleEntitlements, namespaceUser, tokenUrls } from '@waiter/services'
 import { clusterUrlOf, parseRouterService } from '@waiter/services/cluster-names'
+import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import { createMemoryStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'
@@ -18,6 +19,7 @@ function createRouter(config = ON) {
   const store = createMemoryStore()
   const tokens = new TokenReplica(store, silentLogger, config)
   const service = new TokenService({ store, replica: tokens, services: config, entitlements })
+  const reconciler = new TokenService({ store, replica: tokens, services: config, entitlements: OBJECT_ENTITLEMENTS })
   const cache = new DescriptorCache({
     config,
     tokens,
@@ -34,6 +36,14 @@ function createRouter(config = ON) {
     put: (token: string, record: object) => tokens.learn(token, JSON.stringify(record), version++),
     write: (requester: string, token: string, hosts: string[] = []) =>
       service.post({ token, requester, nowMs: 1, body: { cmd: 'serve', hosts } }),
+    writeObject: (name: string, namespace: string, hosts: string[] = []) =>
+      reconciler.post({
+        token: `${name}.${namespace}`,
+        objectUid: 'uid',
+        requester: namespaceUser(namespace),
+        nowMs: 1,
+        body: { cmd: 'serve', hosts },
+      }),
     route: (authority: string, path = '/') => {
       const { discovery } = cache.select({ authority, path, query: null } as RequestHead, undefined)
       return discovery.ok ? discovery.value.records[0]?.token : undefined
@@ -82,6 +92,24 @@ t.test("no user takes another's DNS name", async t => {
   await t.rejects(write('eve', 'waiter'), /reserved/)
   await t.resolves(write('ada', 'later'))
   await t.resolves(write('ada', 'paths', ['shop.apps/api']))
+})
+
+t.test("the short name of an object leads to no other owner's token", async t => {
+  const { write, writeObject, route } = createRouter()
+  await write('eve', 'Cart', ['blog/x'])
+  await t.rejects(writeObject('cart', 'team'), /its DNS name cart belongs to the token Cart/)
+  await t.rejects(writeObject('blog', 'team'), /its DNS name blog belongs to the token Cart/)
+  for (const namespace of ['team', 'other']) await writeObject('shop', namespace)
+  await t.rejects(write('eve', 'Shop'), /pods may leave out their own namespace, so it is the same as shop.team/)
+  await t.rejects(write('eve', 'mine', ['shop/x']), /hosts cannot have shop/)
+  await t.rejects(writeObject('shop', 'other', ['shop']), /hosts cannot have shop/)
+  t.equal(route('shop'), undefined)
+  await writeObject('db', 'team', ['db'])
+  t.equal(route('db'), 'db.team', 'the only object with a short name may take it')
+  const off = createRouter(OFF)
+  await off.write('eve', 'cart')
+  for (const name of ['cart', 'shop']) await off.writeObject(name, 'team')
+  await t.resolves(off.write('eve', 'shop'), 'without dns-names')
 })
 
 t.test('the URL of a token', async t => {

@@ -33,7 +33,11 @@ t.test("DNS names need the routers' Service and a namespace", async t => {
   const loadKubernetes = (keys: string) => () => load({ KIND: 'kubernetes', KUBERNETES: `{ ${keys} }` })
   t.throws(loadKubernetes('dns-names: true'), /dns-names: needs router-service and namespace/)
   t.throws(loadKubernetes('router-service: waiter.waiter'), /router-service: a full name such as/)
-  t.doesNotThrow(loadKubernetes('dns-names: true, namespace: apps, router-service: "w.w.svc.cluster.local:8080"'))
+  const keys = 'dns-names: true, namespace: apps, router-service: "w.w.svc.cluster.local:8080"'
+  t.throws(loadKubernetes(keys), /dns-names: needs dns-namespace/)
+  for (const namespace of ['apps', 'w'])
+    t.throws(loadKubernetes(`${keys}, dns-namespace: ${namespace}`), /needs a dns-namespace without pods/, namespace)
+  t.doesNotThrow(loadKubernetes(`${keys}, dns-namespace: names`))
   const one = (context: string) =>
     `{ kind: kubernetes, kubernetes: { context: ${context}, router-service: w.w.svc.local } }`
   t.throws(

@@ -54,7 +54,7 @@ t.test(
 
     const common = ['replicasets', 'secrets', 'pods', 'pods/log', 'events']
     for (const [namespace, more] of Object.entries({
-      'edge-services': ['services', 'leases'],
+      'edge-services': ['leases'],
       team: ['services', 'waitertokens', 'waitertokens/status'],
       ml: [],
     })) {
@@ -64,10 +64,12 @@ t.test(
       t.strictSame(resources, [...common, ...more])
       t.equal(find(there, 'RoleBinding', 'waiter-control').subjects[0].namespace, 'edge')
     }
+    t.has(find(objects, 'Role', 'waiter-dns-names').metadata, { namespace: 'edge-tokens' })
+    t.ok(find(objects, 'Namespace', 'edge-tokens'))
     t.equal(find(objects, 'ClusterRoleBinding', ''), undefined)
     t.notMatch(
       JSON.stringify(objects),
-      /waiter\.waiter\b|waiter-services|"namespace":"waiter"/,
+      /waiter\.waiter\b|waiter-services|waiter-tokens|"namespace":"waiter"/,
       'no namespace is fixed',
     )
   },
@@ -137,6 +139,7 @@ t.test('the chart refuses values that cannot work', { skip }, async t => {
     [{ access: [{ users: ['alice'], namespaces: ['edge'] }] }, /cannot run in Waiter's own namespace edge/],
     [{ objectNamespaces: ['edge-services'] }, /All users share the namespace edge-services/],
     [{ config: { 'scheduler-config': { kubernetes: { 'object-namespaces': [] } } } }, /Set the value objectNamespaces/],
+    [{ objectNamespaces: ['edge-tokens'] }, /No pods may run in the namespace edge-tokens/],
     [{ ingress: { enabled: true } }, /Set hosts\.api or hosts\.services/],
     [{ httpRoute: { enabled: true }, hosts: { api: ['waiter.example.com'] } }, /Set httpRoute\.parentRefs/],
   ] as const) {

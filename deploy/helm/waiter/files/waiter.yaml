@@ -28,6 +28,7 @@ scheduler-config:
     release-url: http://{{ $service }}.svc
     router-service: {{ $service }}.svc.{{ .Values.clusterDomain }}
     dns-names: {{ .Values.dnsNames }}
+    dns-namespace: {{ include "waiter.dnsNamespace" . | quote }}
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

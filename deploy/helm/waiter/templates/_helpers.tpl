@@ -18,10 +18,14 @@ metadata:
 {{ .Values.services.namespace | default (printf "%s-services" .Release.Namespace) }}
 {{- end }}
 
+{{- define "waiter.dnsNamespace" -}}
+{{ .Values.services.dnsNamespace | default (printf "%s-tokens" .Release.Namespace) }}
+{{- end }}
+
 {{/* The text of the configuration file. */}}
 {{- define "waiter.config" -}}
 {{- $text := tpl (.Files.Get "files/waiter.yaml") . }}
-{{- range $key, $value := dict "namespace" "services.namespace" "access" "access" "object-namespaces" "objectNamespaces" "access-file" "access" "dns-names" "dnsNames" }}
+{{- range $key, $value := dict "namespace" "services.namespace" "access" "access" "object-namespaces" "objectNamespaces" "access-file" "access" "dns-names" "dnsNames" "dns-namespace" "services.dnsNamespace" }}
 {{- if hasKey (dig "scheduler-config" "kubernetes" dict $.Values.config) $key }}
 {{- fail (printf "Set the value %s instead of config.scheduler-config.kubernetes.%s, so that the chart creates the Roles for it." $value $key) }}
 {{- end }}
@@ -43,6 +47,9 @@ metadata:
 {{- end }}
 {{- if has (first $names) .Values.objectNamespaces }}
 {{- fail (printf "All users share the namespace %s, so it cannot have objects. Remove it from objectNamespaces." (first $names)) }}
+{{- end }}
+{{- if and .Values.dnsNames (has (include "waiter.dnsNamespace" .) (append $names .Release.Namespace)) }}
+{{- fail (printf "No pods may run in the namespace %s, because every user can create DNS names there. Choose another services.dnsNamespace." (include "waiter.dnsNamespace" .)) }}
 {{- end }}
 {{- dict "names" (uniq $names) "patterns" $patterns | toJson }}
 {{- end }}

@@ -22,3 +22,14 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
 {{- end }}
+{{- if and .Values.services.createNamespace .Values.dnsNames }}
+---
+# The DNS names of tokens from the API. Run no pods here, because they would look up other hosts among these names.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: {{ include "waiter.dnsNamespace" . | quote }}
+  {{ include "waiter.labels" . }}
+  annotations:
+    helm.sh/resource-policy: keep
+{{- end }}

@@ -29,9 +29,9 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
-  {{- if and $.Values.dnsNames (or $isDefault $hasObjects) }}
+  {{- if and $.Values.dnsNames $hasObjects }}
   - apiGroups: [""]
-    resources: [services] # for the DNS names of tokens
+    resources: [services] # for the DNS names of objects
     verbs: [list, watch, create, patch, delete]
   {{- end }}
   {{- if $isDefault }}
@@ -57,6 +57,29 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-control }
 subjects:
   - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote $.Release.Namespace }} }
+{{- end }}
+{{- if .Values.dnsNames }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: waiter-dns-names
+  namespace: {{ include "waiter.dnsNamespace" . | quote }}
+  {{ include "waiter.labels" . }}
+rules:
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list, watch, create, patch, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: waiter-dns-names
+  namespace: {{ include "waiter.dnsNamespace" . | quote }}
+  {{ include "waiter.labels" . }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: waiter-dns-names }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote .Release.Namespace }} }
 {{- end }}
 {{- if $namespaces.patterns }}
 ---
@@ -85,7 +108,8 @@ subjects:
 {{- end }}
 {{- if .Values.aggregateRoles }}
 ---
-# Whoever may create pods in a namespace may also write its WaiterToken objects.
+# Whoever may create pods in a namespace may also write its WaiterToken objects. Kubernetes adds this role to `edit` and
+# `admin`, and the next one to `view` too. Neither grants Waiter anything.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -6,7 +6,7 @@ import t from 'tap'
 import type { Service } from '../../src/kubernetes/dns/decide-name.ts'
 import { createWorld, type World, web } from './world.ts'
 
-const SERVICES = '/api/v1/namespaces/default/services'
+const SERVICES = '/api/v1/namespaces/names/services'
 const TARGET = 'waiter.waiter.svc.cluster.local'
 
 /** Opens a leader whose store has these tokens, each with its owner. */
@@ -18,7 +18,7 @@ async function lead(world: World, owners: Record<string, string>, target = TARGE
     times: { nameRetryMs: 10 },
     log: { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) },
     servicesConfig: createServicesConfig({
-      routerService: { ...parseRouterService(target)!, tokenNamespace: 'default' },
+      routerService: { ...parseRouterService(target)!, tokenNamespace: 'names' },
     }),
     watchTokenOwners: async onChange => {
       report = onChange
@@ -42,31 +42,26 @@ async function untilServices({ admin }: World, expected: readonly string[]): Pro
 t.test("Services follow the tokens, and never replace somebody else's", async t => {
   const world = await createWorld(t)
   const { cluster, admin } = world
-  cluster.createNamespace('team')
+  for (const namespace of ['names', 'team']) cluster.createNamespace(namespace)
   for (const name of ['db', 'other'])
     await admin.call('POST', SERVICES, { metadata: { name }, spec: { type: 'ExternalName', externalName: 'theirs' } })
   const first = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace:team', 'fake.team': 'eve' })
-  await untilServices(world, [
-    `cart.team ${TARGET}`,
-    'db.default theirs',
-    'other.default theirs',
-    `shop.default ${TARGET}`,
-  ])
+  await untilServices(world, [`cart.team ${TARGET}`, 'db.names theirs', 'other.names theirs', `shop.names ${TARGET}`])
   t.match(first.warnings, [/a Service that Waiter has not created/])
   first.setOwner('shop', undefined)
   await admin.call('DELETE', `${SERVICES}/db`)
   await admin.call('DELETE', '/api/v1/namespaces/team/services/cart')
-  await untilServices(world, [`cart.team ${TARGET}`, `db.default ${TARGET}`, 'other.default theirs'])
+  await untilServices(world, [`cart.team ${TARGET}`, `db.names ${TARGET}`, 'other.names theirs'])
   first.stop()
   const moved = 'routers.waiter.svc.cluster.local'
   await lead(world, { db: 'ada' }, moved)
-  await untilServices(world, [`db.default ${moved}`, 'other.default theirs'])
+  await untilServices(world, [`db.names ${moved}`, 'other.names theirs'])
 })
 
 t.test('missing rights are reported once, and disturb no pod', async t => {
   const world = await createWorld(t)
   const { cluster } = world
-  cluster.createNamespace('team')
+  for (const namespace of ['names', 'team']) cluster.createNamespace(namespace)
   const isRefused = ({ method, url }: { method: string; url: string }) =>
     url.includes('/team/services') || (method === 'POST' && url.endsWith('/services'))
   cluster.refuse(403, { where: isRefused })
@@ -75,5 +70,5 @@ t.test('missing rights are reported once, and disturb no pod', async t => {
   await eventually(() => cluster.api.requests.filter(isRefused).length > 10 || undefined, 'retries')
   t.strictSame([leader.warnings.length, leader.scheduler.outage()], [2, null], 'one warning for each namespace')
   cluster.accept()
-  await untilServices(world, [`cart.team ${TARGET}`, `db.default ${TARGET}`, `shop.default ${TARGET}`])
+  await untilServices(world, [`cart.team ${TARGET}`, `db.names ${TARGET}`, `shop.names ${TARGET}`])
 })

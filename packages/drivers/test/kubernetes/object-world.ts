@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream'
-import { createServicesConfig, objectOfToken, type TokenRecord } from '@waiter/services'
+import { createServicesConfig, objectOfToken, type ServicesConfig, type TokenRecord } from '@waiter/services'
 import { computeStanding, listVersions, type ServiceStatus } from '@waiter/services/status'
 import { createTestLogger } from '@waiter/testkit'
 import { VirtualClock } from '@waiter/testkit/clock'
@@ -11,7 +11,12 @@ import type { ObjectTokens } from '../../src/kubernetes/objects/object-tokens.ts
 import { CurrentPolicy } from '../../src/kubernetes/spec/current-policy.ts'
 import { TIMES } from '../../src/kubernetes/times.ts'
 
-const config = createServicesConfig({ platforms: ['pods'], remotePlatforms: ['pods'], hasSharedNamespaces: true })
+export const config: ServicesConfig = createServicesConfig({
+  platforms: ['pods'],
+  remotePlatforms: ['pods'],
+  hasSharedNamespaces: true,
+  routerService: { name: 'waiter', namespace: 'waiter', domain: 'cluster.local', port: 80, tokenNamespace: 'names' },
+})
 
 /** The objects of the namespace `team` and a store of tokens, in memory and in virtual time. */
 export class ObjectWorld implements Disposable {

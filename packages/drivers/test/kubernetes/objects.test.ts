@@ -3,7 +3,7 @@ import t from 'tap'
 import { OBJECTS_PER_NAMESPACE_MAX } from '../../src/kubernetes/objects/object-cache.ts'
 import { type AccessPolicy, findDenial } from '../../src/kubernetes/spec/access.ts'
 import { CurrentPolicy } from '../../src/kubernetes/spec/current-policy.ts'
-import { ObjectWorld } from './object-world.ts'
+import { config, ObjectWorld } from './object-world.ts'
 
 const SPEC = { image: 'shop:1' }
 const LONG_MS = 25_000
@@ -69,6 +69,14 @@ t.test('an idle object causes one write, and one that scales all the time few', 
   t.strictSame([world.statusWrites, world.objects.get('shop')?.status?.instances], [5, 31])
 })
 
+t.test("an object's URL is its first host name, or else its DNS name", async t => {
+  using world = await openWorld()
+  world.put('public', { ...SPEC, hosts: ['shop.example/api'], 'https-redirect': true })
+  await world.clock.advance(1_000)
+  const urls = [...world.objects.values()].map(({ status }) => status?.url)
+  t.strictSame(urls, ['http://shop.team.svc.cluster.local/', 'https://shop.example/api'])
+})
+
 t.test('an object waits for the last upgrade', async t => {
   using world = await openWorld()
   world.earlierMember = { nodeId: 'node-2', release: '0.1.0' }
@@ -95,11 +103,11 @@ t.test('objects above the limit wait for room, and push out none that has a toke
   t.equal(world.reasonOf('late'), 'Idle')
 })
 
-t.test("objects are not read from Waiter's own namespace or the default one", async t => {
-  const objectNamespaces = ['team', 'waiter', 'services']
-  const configured = { namespace: 'services', access: [], objectNamespaces, servicesConfig: createServicesConfig() }
+t.test("objects are not read from Waiter's own namespace, the default one, or that of DNS names", async t => {
+  const objectNamespaces = ['team', 'waiter', 'services', 'names']
+  const configured = { namespace: 'services', access: [], objectNamespaces, servicesConfig: config }
   const policy = new CurrentPolicy(configured, undefined, new AbortController().signal, 'waiter')
-  t.strictSame([policy.get().objectNamespaces, policy.refusedNamespaces], [['team'], ['waiter', 'services']])
+  t.strictSame([policy.get().objectNamespaces, policy.refusedNamespaces], [['team'], objectNamespaces.slice(1)])
 })
 
 t.test("only an object's service may use what its namespace has", async t => {

@@ -6,8 +6,7 @@ import { foldHost, hostKey } from '@waiter/services'
 export class HostNames {
   readonly #namesByKey = new Map<string, Set<string>>()
 
-  note(name: string, isLive: boolean): void {
-    const key = hostKey(name)
+  note(name: string, isLive: boolean, key: string = hostKey(name)): void {
     if (key === name) return
     const names = this.#namesByKey.get(key) ?? new Set()
     if (isLive) names.add(name)

@@ -8,6 +8,7 @@ import {
   hostKey,
   hostReadings,
   type OwnedName,
+  objectOfToken,
   type ServicesConfig,
   STORE_PREFIXES,
   type TokenRecord,
@@ -49,6 +50,8 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   readonly #listeners: Set<TokenListener>
   readonly #hostNames: HostNames
   readonly #deletedNames: HostNames
+  /** The tokens of Kubernetes objects by their short DNS names: `shop.team` for `shop`. */
+  readonly #objectNames = new HostNames()
   readonly #claims = new HostClaims()
   readonly #config: Pick<ServicesConfig, 'routerService'>
 
@@ -79,6 +82,8 @@ export class TokenReplica extends StoreMirror<KnownToken> {
         if (after !== undefined) this.#count(after, 1)
         hostNames.note(name, after !== undefined && after.record.deleted !== true)
         deletedNames.note(name, after?.record.deleted === true)
+        if (config.routerService?.tokenNamespace !== undefined)
+          this.#objectNames.note(name, objectOfToken(name, after?.record) !== undefined, name.split('.', 1)[0])
         this.#claims.update(name, after?.record)
         for (const listener of listeners) listener(name, before, after)
       },
@@ -146,9 +151,11 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#hostNames.findOnly(folded)
   }
 
-  /** Returns the live tokens whose own names could share a host with a name. */
+  /** Returns the live tokens whose own names, or short DNS names, could share a host with a name. */
   findNamed(name: string): readonly OwnedName[] {
-    return this.#ownersOf(hostKey(name))
+    const key = hostKey(name)
+    const [, ...objects] = this.#objectNames.namesOf(key)
+    return [...this.#ownersOf(key), ...objects.flatMap(token => this.#findLive(token) ?? [])]
   }
 
   /**

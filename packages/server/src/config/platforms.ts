@@ -23,7 +23,7 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
 export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
   const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []
   const service = parseRouterService(kubernetes?.['router-service'] ?? '')
-  return service && { ...service, tokenNamespace: kubernetes?.['dns-names'] ? kubernetes.namespace : undefined }
+  return service && { ...service, tokenNamespace: kubernetes?.['dns-names'] ? kubernetes['dns-namespace'] : undefined }
 }
 
 function hasRouterService({ kind, kubernetes }: PlatformSettings): boolean {
@@ -55,9 +55,8 @@ export function findPlatformProblems(settings: Settings): readonly Problem[] {
     nameByTarget.set(target, name)
     if (kind !== 'kubernetes') continue
     const section = platform === config ? ['kubernetes'] : ['platforms', name, 'kubernetes']
-    const missing = (['router-service', 'namespace'] as const).filter(key => platform.kubernetes[key] === undefined)
-    if (platform.kubernetes['dns-names'] && missing.length > 0)
-      report([...section, 'dns-names'], `needs ${missing.join(' and ')} in the same section`)
+    const dnsProblem = findDnsProblem(platform.kubernetes)
+    if (dnsProblem !== undefined) report([...section, 'dns-names'], dnsProblem)
     const [first] = platforms.find(([, one]) => hasRouterService(one)) ?? []
     if (hasRouterService(platform) && first !== name)
       report(
@@ -66,4 +65,19 @@ export function findPlatformProblems(settings: Settings): readonly Problem[] {
       )
   }
   return problems
+}
+
+/**
+ * A pod looks up each host among the Services of its own namespace first. So the names that users choose must be in a
+ * namespace without pods, or the token `db` would get the traffic that other users send to `db`. With CoreDNS before
+ * 1.11.1, the token `com` would even get that for `example.com`.
+ */
+function findDnsProblem(kubernetes: PlatformSettings['kubernetes']): string | undefined {
+  if (!kubernetes['dns-names']) return undefined
+  const keys = ['router-service', 'namespace', 'dns-namespace'] as const
+  const missing = keys.filter(key => kubernetes[key] === undefined)
+  if (missing.length > 0) return `needs ${missing.join(' and ')} in the same section`
+  const withPods = [kubernetes.namespace, parseRouterService(kubernetes['router-service'] ?? '')?.namespace]
+  if (!withPods.includes(kubernetes['dns-namespace'])) return undefined
+  return 'needs a dns-namespace without pods; choose one that is neither namespace nor that of router-service'
 }

@@ -54,8 +54,11 @@ const kubernetes = section('Instances as pods.', {
     .boolean()
     .default(false)
     .describe(
-      'Give tokens [DNS names](../guides/kubernetes-dns.md) in the cluster. It needs `router-service` and `namespace`.',
+      'Give tokens [DNS names](../guides/kubernetes-dns.md) in the cluster. It needs `router-service`, `namespace` and `dns-namespace`.',
     ),
+  'dns-namespace': kubernetesName
+    .optional()
+    .describe('The namespace of the DNS names of tokens that are not objects. No pods may run in it.'),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'access-file': z

@@ -53,7 +53,7 @@ const cluster = section('The cluster, and how its nodes reach each other.', {
   host: nodeAddress
     .optional()
     .describe(
-      'Address to listen on for other nodes. Default: `advertise`. Use `0.0.0.0` if that is a name or an address behind NAT.',
+      'Address to listen on for other nodes. Default: `advertise`. Use `0.0.0.0` or `::` if that is a name or an address behind NAT.',
     ),
   port: z
     .int()
@@ -292,7 +292,7 @@ export const settingsSchema = z.strictObject({
     .min(1)
     .default('127.0.0.1')
     .describe(
-      'Address to listen on. `0.0.0.0` makes the router reachable from other machines: [choose first](../operations/security.md#who-is-asking) who may use it.',
+      'Address to listen on. `0.0.0.0`, or `::` for IPv4 and IPv6, makes the router reachable from other machines: [choose first](../operations/security.md#who-is-asking) who may use it.',
     ),
   hostname: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])

@@ -35,7 +35,7 @@ export interface ObjectTokensOptions {
 export async function openObjectTokens(options: ObjectTokensOptions): Promise<ObjectTokens> {
   const { leader, store, config, findEarlierMember, signal, log } = options
   const changed = new Set<string>()
-  const replica = new TokenReplica(store, log)
+  const replica = new TokenReplica(store, log, config)
   const listManaged = (): string[] =>
     [...replica.entries()].flatMap(([token, { record }]) => (objectOfToken(token, record) ? [token] : []))
   const suspensions = new StoreMirror({

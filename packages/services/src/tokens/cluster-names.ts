@@ -8,7 +8,7 @@ type Config = Pick<ServicesConfig, 'routerService'>
 
 /**
  * Returns the Kubernetes Service that gives a token its DNS name. The token of an object has it in the object's
- * namespace, and any other token in the default namespace. Undefined if DNS names are off, or no Service can have the name.
+ * namespace, and any other token in `dns-namespace`. Undefined if DNS names are off, or no Service can have the name.
  */
 export function serviceNameOf(token: string, owner: string, { routerService }: Config): ObjectName | undefined {
   if (routerService?.tokenNamespace === undefined) return undefined
@@ -31,7 +31,7 @@ export function clusterHostsOf(token: string, owner: string, config: Config): re
 /**
  * Returns the URL at which pods reach a token, or undefined if the token has no DNS name.
  *
- * @example clusterUrlOf('shop', 'alice', config) // 'http://shop.waiter-services.svc.cluster.local/'
+ * @example clusterUrlOf('shop', 'alice', config) // 'http://shop.waiter-tokens.svc.cluster.local/'
  */
 export function clusterUrlOf(token: string, owner: string, config: Config): string | undefined {
   const host = clusterHostsOf(token, owner, config).at(-1)

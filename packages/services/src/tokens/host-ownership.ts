@@ -1,6 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
+import { objectNameOf } from '../objects/object-names.ts'
 import { clusterHostsOf, findClusterToken } from './cluster-names.ts'
 import type { HostClaim } from './host-claims.ts'
 import { formatHostEntry, type HostEntry, hostEntriesOf, isWildcard } from './host-entry.ts'
@@ -21,7 +22,7 @@ export interface HostOwnershipInput {
   readonly requester: string
   /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
   readonly findOverlaps: (name: string) => readonly HostClaim[]
-  /** Finds the live tokens whose own names could share a host with a name. */
+  /** Finds the live tokens whose own names, or short DNS names, could share a host with a name. */
   readonly findNamed: (name: string) => readonly OwnedName[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
@@ -86,11 +87,18 @@ function refuseReserved({ name }: HostEntry, { token, config }: HostOwnershipInp
   return tokenError(403, `hosts cannot have ${name}: it is one of Waiter's own host names.`, { token, host: name })
 }
 
-/** Refuses a token whose DNS name in the Kubernetes cluster is a host name of another owner. */
+/**
+ * Refuses a token whose DNS name in the Kubernetes cluster is a host name of another owner. That includes an object's
+ * short name: the pods beside the object `shop` resolve `http://shop/` to the routers, which cannot tell their namespace.
+ * Objects may share a short name, because it leads to none of them.
+ */
 function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
   const { token, owner, config, findNamed, findOverlaps } = input
-  for (const host of clusterHostsOf(token, owner, config)) {
-    const holders = [...findNamed(host), ...findOverlaps(host).filter(({ name }) => !isWildcard(name))]
+  const hosts = clusterHostsOf(token, owner, config)
+  const shortName = hosts.length > 0 ? objectNameOf(token, owner)?.name : undefined
+  for (const host of shortName === undefined ? hosts : [...hosts, shortName]) {
+    const named = findNamed(host).filter(one => objectNameOf(one.token, one.owner)?.name !== host)
+    const holders = [...named, ...findOverlaps(host).filter(({ name }) => !isWildcard(name))]
     const other = holders.find(one => !mayShare(one, input))
     if (other === undefined) continue
     const reason = `its DNS name ${host} belongs to the token ${other.token} of another owner`

@@ -1,5 +1,5 @@
 import type { ServicesConfig } from '../config.ts'
-import { foldHost, isOwnHostName } from './host-token.ts'
+import { foldHost, hostKey, isOwnHostName } from './host-token.ts'
 import type { TokenError } from './token.ts'
 import { tokenError } from './token-name.ts'
 
@@ -13,7 +13,7 @@ export interface OwnedName {
  * Returns why a new token cannot have its name: its host would collide with Waiter's own, or with another user's token.
  * Returns undefined if there is no conflict.
  *
- * @param sameHost the live tokens with the same `hostKey`
+ * @param sameHost the live tokens with the same `hostKey`, and the objects that have it as their short DNS name
  */
 export function findNameConflict(
   { token, owner }: OwnedName,
@@ -34,5 +34,6 @@ export function findNameConflict(
 function ruleOf(token: string, other: string): string {
   if (token.toLowerCase() === other.toLowerCase()) return 'host names ignore capitals'
   if (foldHost(token) === foldHost(other)) return 'host names ignore a dot at their end'
-  return 'NAME.localhost also reaches the token NAME'
+  if (hostKey(token) === hostKey(other)) return 'NAME.localhost also reaches the token NAME'
+  return 'pods may leave out their own namespace'
 }

@@ -24,7 +24,8 @@ export async function keepDnsNames(options: DnsNamesOptions): Promise<void> {
   const { policy, signal } = options
   const config = policy.get().servicesConfig
   const { routerService } = config
-  if (routerService === undefined) return
+  if (routerService?.tokenNamespace === undefined) return
+  const { tokenNamespace } = routerService
   const spec = {
     cluster: labelValue(options.clusterName),
     target: hostsOfService(routerService, routerService.domain)[2],
@@ -53,8 +54,7 @@ export async function keepDnsNames(options: DnsNamesOptions): Promise<void> {
   })
 
   const followPolicy = (): void => {
-    const { namespace: usual, objectNamespaces } = policy.get()
-    const namespaces = new Set(signal.aborted ? [] : [usual, ...objectNamespaces])
+    const namespaces = new Set(signal.aborted ? [] : [tokenNamespace, ...policy.get().objectNamespaces])
     for (const [namespace, { end }] of running) {
       if (namespaces.delete(namespace)) continue
       end.abort()

@@ -28,7 +28,7 @@ export function keepObjects(
     for (const namespace of policy.refusedNamespaces)
       log.error(
         { namespace },
-        "objects are not read from Waiter's own namespace, or from the default namespace of services",
+        "objects are not read from Waiter's own namespace, from the default namespace of services, or from dns-namespace",
       )
     if (isStarted || policy.get().objectNamespaces.length === 0) return
     isStarted = true

@@ -22,7 +22,7 @@ export class CurrentPolicy {
   #policy: Required<AdoptionPolicy>
   /**
    * The listed namespaces from which objects are not read. An object may use every Secret of its namespace, and these
-   * hold Waiter's own or those of all users.
+   * hold Waiter's own or those of all users. The namespace of DNS names is among them, because it must have no pods.
    */
   refusedNamespaces: readonly string[] = []
 
@@ -33,7 +33,8 @@ export class CurrentPolicy {
     signal: AbortSignal,
     ownNamespace?: string,
   ) {
-    const isRefused = (name: string): boolean => name === ownNamespace || name === configured.namespace
+    const reserved = [ownNamespace, configured.namespace, configured.servicesConfig.routerService?.tokenNamespace]
+    const isRefused = (name: string): boolean => reserved.includes(name)
     const read = (): Required<AdoptionPolicy> => {
       const policy = source === undefined ? configured : addLists(configured, source.current)
       this.refusedNamespaces = policy.objectNamespaces.filter(isRefused)
