@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
-import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { mkdtempSync, promises, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { basename, dirname, join } from 'node:path'
 import { createAuthentication } from '@waiter/auth'
 import { type Logger, silentLogger } from '@waiter/base'
 import { renderHeader } from '@waiter/proxy'
@@ -9,9 +10,11 @@ import t from 'tap'
 import { FakeExchange, headOf } from '../../router/test/support/fake-exchange.ts'
 import { openAccessFiles } from '../src/config/access-files.ts'
 import { toEntitlements } from '../src/config/administrators.ts'
+import { apiKeyList } from '../src/config/api-keys-schema.ts'
 import { openKeyFiles } from '../src/config/key-files.ts'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { toAuthentication } from '../src/config/services-config.ts'
+import { WatchedFile } from '../src/config/watched-file.ts'
 
 const CHECK_MS = 5
 const KEYS = 'WAITER_AUTHENTICATOR_CONFIG__API_KEYS__'
@@ -103,6 +106,28 @@ t.test('the keys of a file that only the launcher could read stay in force', asy
   const settings = loadSettings(undefined, environment)
   rmSync(path)
   t.equal(await openKeyFiles(settings, environment, silentLogger), undefined)
+})
+
+t.test('a read that fails for a passing reason is repeated without a further change', async t => {
+  const path = mount(t.testdir(), 'users', keysOf('alice'))
+  let failures = 0
+  const { readFile } = promises
+  const failing = async (file: string) => {
+    if (failures-- > 0) throw Object.assign(new Error('EMFILE: too many open files'), { syscall: 'open' })
+    return await readFile(file)
+  }
+  const use = (replacement: unknown): void => {
+    Object.assign(promises, { readFile: replacement })
+    syncBuiltinESMExports()
+  }
+  use(failing)
+  t.teardown(() => use(readFile))
+  const { log, problems } = recordProblems()
+  const file = await WatchedFile.open({ path, key: 'key-files', schema: apiKeyList, checkIntervalMs: CHECK_MS, log })
+  failures = 3
+  mount(dirname(path), 'users', keysOf())
+  await until(() => file.current.length === 0, 'the removal of the key')
+  t.equal(problems.length, 1)
 })
 
 const settingsWithAccessFile = (directory: string, path: string) => {

@@ -26,7 +26,9 @@ export class WatchedFile<T> {
   readonly #changes: FileChanges
   readonly #listeners = new Set<() => void>()
   #current!: T
-  #isOutdated = false
+  #shouldRetry = false
+  /** Why the file is unusable, if it is. */
+  #problem: string | undefined
 
   private constructor(options: WatchedFileOptions<T>, changes: FileChanges) {
     this.#options = options
@@ -52,7 +54,7 @@ export class WatchedFile<T> {
 
   /** Whether the file is unusable, so that `current` is its earlier content. */
   get isOutdated(): boolean {
-    return this.#isOutdated
+    return this.#problem !== undefined
   }
 
   /** Calls the listener after each change of `current`, until the signal aborts. */
@@ -67,7 +69,9 @@ export class WatchedFile<T> {
   }
 
   async #check(): Promise<void> {
-    if ((await this.#changes.check()) && (await this.#reload())) {
+    const hasChanged = await this.#changes.check()
+    // A read can fail for a passing reason, such as too many open files. That must not keep a removed key valid.
+    if ((hasChanged || this.#shouldRetry) && (await this.#reload())) {
       this.#options.log.info({ file: this.#options.path }, 'read a changed file')
       for (const listener of this.#listeners) listener()
     }
@@ -78,20 +82,25 @@ export class WatchedFile<T> {
   async #reload(): Promise<boolean> {
     try {
       this.#current = await read(this.#options)
-      this.#isOutdated = false
+      this.#problem = undefined
+      this.#shouldRetry = false
     } catch (error) {
-      this.#isOutdated = true
-      this.#options.log.warn({ problem: (error as Error).message }, 'cannot use a file; keeping its previous content')
+      const { message: problem, cause } = error as Error
+      if (problem !== this.#problem)
+        this.#options.log.warn({ problem }, 'cannot use a file; keeping its previous content')
+      this.#problem = problem
+      this.#shouldRetry = cause !== undefined
     }
-    return !this.#isOutdated
+    return !this.isOutdated
   }
 }
 
 async function read<T>({ path, key, schema, bytesMax = WATCHED_FILE_BYTES_MAX }: WatchedFileOptions<T>): Promise<T> {
-  const refuse = (problem: string) => new WaiterError(`${key}: ${path}: ${problem}`, { code: 'WTR_CONFIG' })
+  const refuse = (problem: string, cause?: Error) =>
+    new WaiterError(`${key}: ${path}: ${problem}`, { code: 'WTR_CONFIG', cause })
   const document = await readYaml(path, bytesMax).catch((error: Error) => {
     // The further lines of a syntax error quote the file, which may hold digests of keys.
-    throw refuse(error.message.replace(/:?\n.*/s, ''))
+    throw refuse(error.message.replace(/:?\n.*/s, ''), 'syscall' in error ? error : undefined)
   })
   const result = schema.safeParse(document)
   if (result.success) return result.data
