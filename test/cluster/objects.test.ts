@@ -70,7 +70,7 @@ await t.test('the API changes nothing, and lends the rights of the namespace to 
     const { status, text } = await call('admin', method, path, {}, json)
     t.strictSame([status, text.includes(`WaiterToken ${team}/shop`)], [409, true], `${method} ${path}`)
   }
-  const user = `namespace:${team}`
+  const user = `namespace ${team}`
   t.equal((await call('admin', 'POST', '/token?token=mine', {}, { ...body, 'run-as-user': user })).status, 403)
   t.equal((await call('admin', 'GET', '/', { 'x-waiter-token': shop, 'x-waiter-cmd': 'true' })).status, 400)
   t.match((await call('admin', 'GET', `/token?token=${shop}`)).text, `"owner":"${user}"`)

@@ -54,7 +54,7 @@ t.test('chooses the sync action for each cluster', async t => {
       ],
       [
         'managed by an object',
-        { a: copy(2, { owner: 'namespace:team' }), b: ABSENT },
+        { a: copy(2, { owner: 'namespace team' }), b: ABSENT },
         { b: 'none success/skip-opt-out' },
       ],
       ['kept out by an older copy', { a: copy(2), b: copy(1, OPTED_OUT) }, { b: 'none success/skip-opt-out' }],

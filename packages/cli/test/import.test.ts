@@ -446,7 +446,7 @@ t.test('import --objects prints WaiterToken objects', async t => {
     Object.keys(object.spec).filter(key => !OBJECT_SPEC_KEYS.includes(key)),
     [],
   )
-  t.match(stderr, /must grant priority-classes high in \S+ to the user namespace:default$/m)
+  t.match(stderr, /must grant priority-classes high in \S+ to the user 'namespace default'$/m)
   t.notMatch(stderr, /always-on|default namespace/)
   const refused: [args: string[], stdin: string, code: number, RegExp][] = [
     [['--run-as-user', 'a'], stdin, 2, /--run-as-user does not go with --objects/],

@@ -25,7 +25,7 @@ import { config as base, complete, post, posted, record, refused, resolved, root
 const config = { ...base, platforms: ['pods'], remotePlatforms: ['pods'], hasSharedNamespaces: true }
 const entitlements = createSimpleEntitlements([root], undefined, { administratorsActForOthers: true })
 const token = 'shop.team'
-const USER = 'namespace:team'
+const USER = 'namespace team'
 const IMAGE = { image: 'registry.example:5000/shop:1.2' }
 const NOW_MS = 1_800_000_000_000
 
@@ -159,6 +159,7 @@ t.test("every user may call an object's service, and nobody can derive another o
   t.equal(overrides.ok, false)
   t.equal(entitlements.mayChooseUser(root, USER), false)
   for (const login of [USER, `${USER}@example.com`]) t.equal(entitlements.mayRunAs(login, USER), false, login)
+  t.equal(entitlements.nameOf('namespace:team'), 'namespace:team', 'the names of identity providers stay as they are')
 })
 
 const one = write({ ...IMAGE, version: 'one' })

@@ -99,7 +99,7 @@ function noteGrants(pod: Fields, body: JsonObject, namespace: string, isObject: 
   const grants = [...new Set(needed.map(({ kind, name }) => `${kind} ${name}`))].join(', ')
   if (grants === '') return
   const how = isObject
-    ? ` to the user ${namespaceUser(namespace)}`
+    ? ` to the user '${namespaceUser(namespace)}'`
     : `; to use objects of the Service's namespace, add \`namespace: ${namespace}\``
   pod.note([], `an administrator must grant ${grants} in scheduler-config.kubernetes.access${how}`)
 }

@@ -45,7 +45,7 @@ t.test("Services follow the tokens, and never replace somebody else's", async t 
   for (const namespace of ['names', 'team']) cluster.createNamespace(namespace)
   for (const name of ['db', 'other'])
     await admin.call('POST', SERVICES, { metadata: { name }, spec: { type: 'ExternalName', externalName: 'theirs' } })
-  const first = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace:team', 'fake.team': 'eve' })
+  const first = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace team', 'fake.team': 'eve' })
   await untilServices(world, [`cart.team ${TARGET}`, 'db.names theirs', 'other.names theirs', `shop.names ${TARGET}`])
   t.match(first.warnings, [/a Service that Waiter has not created/])
   first.setOwner('shop', undefined)
@@ -65,7 +65,7 @@ t.test('missing rights are reported once, and disturb no pod', async t => {
   const isRefused = ({ method, url }: { method: string; url: string }) =>
     url.includes('/team/services') || (method === 'POST' && url.endsWith('/services'))
   cluster.refuse(403, { where: isRefused })
-  const leader = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace:team' })
+  const leader = await lead(world, { shop: 'ada', db: 'ada', 'cart.team': 'namespace team' })
   await leader.start(web('web'), 1)
   await eventually(() => cluster.api.requests.filter(isRefused).length > 10 || undefined, 'retries')
   t.strictSame([leader.warnings.length, leader.scheduler.outage()], [2, null], 'one warning for each namespace')

@@ -111,7 +111,7 @@ t.test("objects are not read from Waiter's own namespace, the default one, or th
 })
 
 t.test("only an object's service may use what its namespace has", async t => {
-  const user = 'namespace:team'
+  const user = 'namespace team'
   const env = { WAITER_CONFIG_TOKEN: 'shop.team', WAITER_PRIVATE_OWNER: user }
   const own: ServiceDescription = {
     ...SPEC,

@@ -43,7 +43,7 @@ export function createUserNames(domain: string | undefined): (principal: string)
     if (trusted === undefined) return name === SUPERUSER ? principal : name
     return principal.slice(at + 1).toLowerCase() === trusted ? name : principal
   }
-  // A login never gets the name of a namespace's user, whatever an identity provider calls it.
+  // A login never gets the name of a namespace's user, even if the configuration gives it to an API key.
   return principal => (namespaceOfUser(principal) === undefined ? withoutDomain(principal) : `login:${principal}`)
 }
 

@@ -11,7 +11,8 @@ export const OBJECT_PLURAL = 'waitertokens'
  */
 export const OBJECT_NAME: RegExp = /^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$/
 
-const USER_PREFIX = 'namespace:'
+/** No release has accepted a name with a space from an identity provider or a trusted header. */
+const USER_PREFIX = 'namespace '
 
 export interface ObjectName {
   readonly namespace: string
