@@ -116,7 +116,7 @@ t.test('a service that a busy platform has not created yet shows the reason unti
   const { scheduler, view } = await elect()
   const create = west.create
   west.create = () => Promise.reject(schedulerError('WTR_MARATHON_BUSY', 'Too many deployments.'))
-  await t.rejects(scheduler.create(define('w', 'west'), 1, FENCE), { retryable: true })
+  await t.rejects(scheduler.create(define('w', 'west'), 1, FENCE), { code: 'WTR_MARATHON_BUSY' })
   t.equal(
     await view.until('the reason', () => view.services.get('w')?.startTrouble ?? undefined),
     'Too many deployments.',
