@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
@@ -39,4 +41,21 @@ t.test('no child of the command outlives it', async t => {
   const file = join(t.testdir(), 'pid')
   await runDnsCommand(script('sleep 60 & echo $! > "$0"', file), ARGS, NEVER, silentLogger)
   t.ok(await eventually(() => !isRunning(Number(readFileSync(file, 'utf8'))) || undefined, 'its end'))
+})
+
+t.test('the command does not outlive a leader that is killed', async t => {
+  const file = join(t.testdir(), 'pid')
+  const command = script('echo $$ > "$0"; exec sleep 300', file)
+  const program = `import { runDnsCommand } from '${import.meta.resolve('../src/dns/dns-command.ts')}'
+    void runDnsCommand(${JSON.stringify(command)}, ${JSON.stringify(ARGS)}, new AbortController().signal, console)
+    console.log('started')`
+  const leader = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  t.teardown(() => void leader.kill('SIGKILL'))
+  await once(leader.stdout, 'data')
+  const pid = await eventually(() => Number(readFileSync(file, 'utf8')) || undefined, 'its start')
+  t.ok(isRunning(pid))
+  leader.kill('SIGKILL')
+  t.ok(await eventually(() => !isRunning(pid) || undefined, 'its end'))
 })

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import type { Logger } from '@waiter/base'
 import { OrderError } from '../client/authority.ts'
 
@@ -6,6 +6,8 @@ import { OrderError } from '../client/authority.ts'
 const STDERR_CHARS_MAX = 2_000
 /** The arguments that Waiter adds. They are checked here too, because a restored record may hold anything. */
 const ARGUMENTS = /^(?:present|cleanup) _acme-challenge(?:\.[a-z0-9-]+)+\. [\w-]{43}$/
+/** Kills the process group `$1` when its standard input closes, which happens when the leader dies. */
+const WATCHDOG = 'read -r _; kill -s KILL -- "-$1"'
 
 export interface DnsCommand {
   /** The program and its first arguments. */
@@ -14,7 +16,7 @@ export interface DnsCommand {
 }
 
 /**
- * Runs the operator's command, without a shell. When it ends, for whatever reason, its whole process group is killed.
+ * Runs the operator's command, without a shell. When it ends, or the leader does, its whole process group is killed.
  *
  * @throws OrderError unless it exits with 0. Its output goes only to the log, because every user may read the error.
  */
@@ -28,6 +30,7 @@ export async function runDnsCommand(
     throw new OrderError('dns-command', 'reject', 'The name or the value of the TXT record is not valid.')
   signal.throwIfAborted()
   const child = spawn(program, [...first, ...args], { stdio: ['ignore', 'ignore', 'pipe'], detached: true })
+  const watchdog = child.pid === undefined ? undefined : startWatchdog(child.pid, log)
   let stderr = ''
   child.stderr.setEncoding('utf8').on('data', (piece: string) => {
     stderr = (stderr + piece).slice(-STDERR_CHARS_MAX)
@@ -48,10 +51,18 @@ export async function runDnsCommand(
   clearTimeout(timer)
   signal.removeEventListener('abort', stop)
   if (child.exitCode === null && child.signalCode === null) kill()
+  watchdog?.kill('SIGKILL')
   child.stderr.destroy()
   if (failure === undefined) return
   log.warn({ action: args[0], record: args[1], failure, stderr }, 'acme.dns-command failed')
   throw new OrderError('dns-command', 'retry', `acme.dns-command ${failure}. The leader's log has its output.`)
+}
+
+function startWatchdog(pid: number, log: Logger): ChildProcess {
+  return spawn('/bin/sh', ['-c', WATCHDOG, 'waiter-dns-watchdog', String(pid)], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  }).on('error', error => log.warn({ err: error }, 'could not start the watchdog of acme.dns-command'))
 }
 
 function killGroup(pid: number | undefined): void {
