@@ -42,6 +42,9 @@ t.test('what an answer of the authority means for the order', async t => {
       { status: 403, text: problem('caa', 'no\u001b[2J\n') },
       { consequence: 'reject', type: 'caa', message: /: no \[2J $/ },
     ],
+    [{ status: 403, text: problem('unauthorized') }, { consequence: 'check-account' }],
+    [{ status: 400, text: problem('accountDoesNotExist') }, { consequence: 'check-account' }],
+    [{ status: 404, text: problem('malformed', 'Expired order') }, { consequence: 'reject' }],
     [{ status: 400, text: problem('malformed', 'x'.repeat(9_000)) }, { message: /^.{500}$/ }],
     [
       { status: 302, text: '<html>' },

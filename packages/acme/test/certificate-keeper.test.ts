@@ -16,6 +16,23 @@ async function open(t: Test, seed = 1): Promise<World> {
   return world
 }
 
+async function openRouter<Context>(t: Test, world: World, load: (cert: string) => Context, secret = SECRET) {
+  const router = new ServedCertificates({
+    rules: RULES,
+    store: world.store,
+    sealer: createStoreSealer([secret], 'test'),
+    load: ({ cert }) => load(cert),
+    httpsPort: () => 443,
+    clock: world.clock,
+    log: silentLogger,
+  })
+  void router.run()
+  t.teardown(() => router.stop())
+  await router.ready
+  router.setToken(NAME, { owner: 'alice' } as TokenRecord)
+  return router
+}
+
 for (const [what, name, isRenewal] of [
   ['a first order', NAME, false],
   ['a wildcard', '*.example.test', false],
@@ -100,6 +117,63 @@ t.test('Retry-After outlasts a new leader and a write of the token', async t => 
   t.equal(world.orders.length, 1)
 })
 
+t.test('Retry-After does not hold for another authority', async t => {
+  const world = await open(t)
+  world.refuse = call => (call === 'createOrder' ? new OrderError('rateLimited', 'retry', 'wait', DAY_MS) : undefined)
+  await world.clock.advance(5_000)
+  world.refuse = () => undefined
+  await world.lead({ directory: 'https://other.test/', settingsRevision: '2' })
+  await world.clock.advance(5_000)
+  t.ok((await world.read(NAME))?.certificate)
+})
+
+t.test('a deactivated account is replaced by one new account', async t => {
+  const world = await open(t)
+  await world.clock.advance(5_000)
+  world.deactivatedAccounts.add('account-0')
+  for (const name of 'abc') await world.writeToken(`${name}.example.test`)
+  await world.clock.advance(3 * MINUTE_MS)
+  for (const name of 'abc') t.ok((await world.read(`${name}.example.test`))?.certificate)
+  t.equal(world.accountKeys.size, 2)
+})
+
+t.test('an account stays in use if the authority refuses one request and all registrations', async t => {
+  const world = await open(t)
+  await world.clock.advance(5_000)
+  const refusal = new OrderError('unauthorized', 'check-account', 'refused')
+  world.refuse = () => refusal
+  await world.writeToken('a.example.test')
+  await world.clock.advance(5_000)
+  world.refuse = call => (call === 'register' ? refusal : undefined)
+  await world.clock.advance(10 * MINUTE_MS)
+  t.ok((await world.read('a.example.test'))?.certificate)
+})
+
+t.test('an expired order is replaced, and a valid authorization needs no validation', async t => {
+  const world = await open(t)
+  world.missingRouters = ['old']
+  await world.clock.advance(2_000)
+  world.refuse = call => (call === 'readOrder' ? new OrderError('malformed', 'reject', 'expired') : undefined)
+  await world.clock.advance(10_000)
+  world.refuse = () => undefined
+  world.authorizedNames.add(NAME)
+  await world.clock.advance(3 * MINUTE_MS)
+  t.strictSame([(await world.read(NAME))?.certificate?.chain, world.validationsMs], ['chain-1', []])
+})
+
+t.test('a DNS command that set no record runs again after a write of the token', async t => {
+  const world = await open(t)
+  world.isDnsCommandBroken = true
+  await world.writeToken('previews', { hosts: ['*.pr.example.test'] })
+  await world.clock.advance(MINUTE_MS)
+  world.isDnsCommandBroken = false
+  await world.clock.advance(MINUTE_MS)
+  t.match((await world.read('*.pr.example.test'))?.problem, { type: 'no-txt-record' })
+  await world.writeToken('previews', { hosts: ['*.pr.example.test'] })
+  await world.clock.advance(5_000)
+  t.ok((await world.read('*.pr.example.test'))?.certificate)
+})
+
 t.test('a missing DNS record and an outage of the authority cost no attempt', async t => {
   const world = await open(t)
   world.unknownNames.add(NAME)
@@ -177,31 +251,34 @@ t.test('a router creates a context at its first use, and reports a renewal that 
   await world.clock.advance(5_000)
   await world.stop()
   const loaded: string[] = []
-  const openRouter = async (secret: string) => {
-    const router = new ServedCertificates({
-      rules: RULES,
-      store: world.store,
-      sealer: createStoreSealer([secret], 'test'),
-      load: ({ cert }) => loaded.push(cert),
-      httpsPort: () => 443,
-      clock: world.clock,
-      log: silentLogger,
-    })
-    void router.run()
-    t.teardown(() => router.stop())
-    await router.ready
-    router.setToken(NAME, { owner: 'alice' } as TokenRecord)
-    return router
-  }
-  const router = await openRouter(SECRET)
+  const router = await openRouter(t, world, cert => loaded.push(cert))
   t.strictSame(loaded, [])
   t.strictSame([router.find(NAME), router.find(NAME), router.find('other.example.test')], [1, 1, undefined])
   t.match(router.describeToken(NAME), [{ state: 'valid', url: `https://${NAME}/` }])
   t.strictSame(router.warnings(), [])
-  t.match((await openRouter('another secret')).describeToken(NAME), [{ state: /^failing/, error: 'unreadable-key' }])
+  t.match((await openRouter(t, world, String, 'another secret')).describeToken(NAME), [
+    { state: /^failing/, error: 'unreadable-key' },
+  ])
   await world.clock.advance(5.1 * DAY_MS)
   t.match(router.describeToken(NAME), [{ state: 'renewal-failing', error: 'overdue' }])
   t.strictSame(router.warnings(), ['1 certificate cannot be ordered or renewed; `waiter status --all` says why'])
   await world.clock.advance(DAY_MS)
   t.equal(router.describeToken(NAME)[0]?.state, 'failing')
+})
+
+t.test('of a name and its wildcard, a router serves the certificate that the leader keeps up to date', async t => {
+  const world = await open(t)
+  await world.clock.advance(MINUTE_MS)
+  const wildcard = { owner: 'alice', hosts: ['*.example.test'] }
+  await world.writeToken('all', wildcard)
+  await world.clock.advance(MINUTE_MS)
+  await world.stop()
+  const router = await openRouter(t, world, String)
+  t.equal(router.find(NAME), 'chain-0', 'although the unused wildcard expires later')
+  t.equal(router.find('other.example.test'), 'chain-1')
+  router.setToken('all', wildcard as unknown as TokenRecord)
+  t.equal(router.find(NAME), 'chain-1')
+  router.setToken('all', undefined)
+  await world.clock.advance(6 * DAY_MS - 1.5 * MINUTE_MS)
+  t.equal(router.find(NAME), 'chain-1', 'unless it has expired')
 })

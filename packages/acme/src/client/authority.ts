@@ -52,8 +52,9 @@ export interface Authority {
  * - `wait`: something is not ready. The order goes on later.
  * - `retry`: the attempt has failed, but its order is still usable.
  * - `reject`: the attempt has failed, and the next one needs a new order.
+ * - `check-account`: like `reject`, and the authority may have deactivated or forgotten the account.
  */
-export type Consequence = 'wait' | 'retry' | 'reject'
+export type Consequence = 'wait' | 'retry' | 'reject' | 'check-account'
 
 /** Why an order cannot go on. Every user may read the message. */
 export class OrderError extends Error implements Setback {
@@ -81,5 +82,9 @@ export class OrderError extends Error implements Setback {
 
   get isWait(): boolean {
     return this.consequence === 'wait'
+  }
+
+  get endsOrder(): boolean {
+    return this.consequence === 'reject' || this.consequence === 'check-account'
   }
 }

@@ -7,6 +7,8 @@ export type Json = Readonly<Record<string, unknown>>
 
 const ORDER_STATUSES: readonly Order['status'][] = ['pending', 'ready', 'processing', 'valid', 'invalid']
 const TOO_MANY_REQUESTS = 429
+/** The error types of a request from an account that is deactivated (RFC 8555, section 7.3.6) or unknown. */
+const ACCOUNT_ERRORS = ['unauthorized', 'accountDoesNotExist']
 
 export function asObject(value: unknown): Json {
   return typeof value === 'object' && value !== null ? (value as Json) : {}
@@ -39,7 +41,8 @@ export function errorOf(reply: Reply, nowMs: Millis): OrderError {
   const { status } = reply
   const { type, message } = readProblem(jsonOf(reply), `HTTP status ${status}`)
   const mayPass = status >= 500 || status === TOO_MANY_REQUESTS || type === 'badNonce'
-  return new OrderError(type, mayPass ? 'retry' : 'reject', message, retryAfterOf(reply, nowMs))
+  const refusal = ACCOUNT_ERRORS.includes(type) ? 'check-account' : 'reject'
+  return new OrderError(type, mayPass ? 'retry' : refusal, message, retryAfterOf(reply, nowMs))
 }
 
 /** Converts the `error` of an order or a challenge. */

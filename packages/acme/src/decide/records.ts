@@ -62,8 +62,8 @@ export interface StoredChallenge {
   readonly token: string
   /** The body of the HTTP response, or the value of the TXT record. Both are public. */
   readonly answer: string
-  /** True once the DNS command has set the TXT record. */
-  readonly isPresented?: boolean
+  /** The `revision` of the wish for which the DNS command has set the TXT record. */
+  readonly presentedFor?: string
 }
 
 export interface Problem {
@@ -77,6 +77,8 @@ export interface Problem {
   readonly retryAtMs: Millis
   /** The end of the authority's `Retry-After`, or 0. */
   readonly blockedUntilMs: Millis
+  /** The directory URL of that authority. */
+  readonly directory: string
   /** The `revision` of the wish that failed. */
   readonly revision: string
 }

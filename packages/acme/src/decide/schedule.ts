@@ -24,6 +24,8 @@ export interface Wish {
   readonly owner: string | undefined
   /** Changes when the token or the configuration does. Either may have fixed a problem, so the back-off then ends. */
   readonly revision: string
+  /** The directory URL of the configured authority. */
+  readonly directory: string
 }
 
 export type Step =
@@ -52,7 +54,8 @@ export function decideStep(
     return current.askAtMs <= nowMs
       ? { kind: 'ask-advice', certificate: current }
       : { kind: 'wait', untilMs: Math.min(current.askAtMs, current.renewAtMs) }
-  const { problem } = record
+  // The `Retry-After` of one authority does not hold for another.
+  const problem = record.problem?.directory === wish.directory ? record.problem : undefined
   const backOffMs = problem?.revision === wish.revision ? problem.retryAtMs : (problem?.blockedUntilMs ?? 0)
   const untilMs = Math.max(backOffMs, computeFreeAttemptMs(record))
   return untilMs <= nowMs ? { kind: 'order', wish } : { kind: 'wait', untilMs }
@@ -87,7 +90,9 @@ export interface Setback {
 export function nextProblem(
   { problem: before, certificate }: CertificateRecord,
   { type, detail, isWait, retryAfterMs }: Setback,
-  { revision, nowMs, random }: { readonly revision: string; readonly nowMs: Millis; readonly random: () => number },
+  { revision, directory }: Wish,
+  nowMs: Millis,
+  random: () => number,
 ): Problem {
   const sinceMs = before?.type === type && before.revision === revision ? before.sinceMs : nowMs
   const failures = before?.failures ?? 0
@@ -98,7 +103,16 @@ export function nextProblem(
     : clamp(computeRetryMs(FAILURE_RETRY, failures, random), MINUTE_MS, leftMs > 0 ? leftMs / 4 : DAY_MS)
   const blockedUntilMs = retryAfterMs === undefined ? 0 : nowMs + Math.min(retryAfterMs, WEEK_MS)
   const retryAtMs = Math.max(nowMs + Math.ceil(delayMs), blockedUntilMs)
-  return { type, detail, sinceMs, failures: failures + (isWait ? 0 : 1), retryAtMs, blockedUntilMs, revision }
+  return {
+    type,
+    detail,
+    sinceMs,
+    failures: failures + (isWait ? 0 : 1),
+    retryAtMs,
+    blockedUntilMs,
+    directory,
+    revision,
+  }
 }
 
 /** Returns the time of a renewal without advice: at two thirds of the lifetime, or up to a thirtieth of it earlier. */

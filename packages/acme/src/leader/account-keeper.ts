@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { Account } from '../client/authority.ts'
+import { type Account, OrderError } from '../client/authority.ts'
 import { createKey } from '../client/x509.ts'
 import type { AccountRecord } from '../decide/records.ts'
 import type { KeeperOptions } from './keeper-options.ts'
@@ -10,7 +10,7 @@ import { StoredRecord } from './stored-record.ts'
 export class AccountKeeper {
   readonly #options: KeeperOptions
   #opening: Promise<Account> | undefined
-  /** The URL of an account that the authority no longer accepts. */
+  /** The URL of an account that the authority has refused. It is set until the next registration ends. */
   #lostUrl: string | undefined
 
   constructor(options: KeeperOptions) {
@@ -26,8 +26,9 @@ export class AccountKeeper {
     return this.#opening
   }
 
-  /** Makes the next order register the key again. */
+  /** Makes the next order register the key again, or a new key if the authority has deactivated the account. */
   forget({ url }: Account): void {
+    if (this.#lostUrl === url) return
     this.#lostUrl = url
     this.#opening = undefined
   }
@@ -40,7 +41,7 @@ export class AccountKeeper {
   }
 
   async #open(): Promise<Account> {
-    const { sealer, authority, log } = this.#options
+    const { sealer, log } = this.#options
     const record = await this.#read()
     let key = sealer.open(record.value.sealedKey, record.key)
     if (key === undefined) {
@@ -50,11 +51,22 @@ export class AccountKeeper {
     }
     const known = record.value.url
     if (known !== undefined && known !== this.#lostUrl) return { url: known, key }
-    const url = await authority.register(key)
-    await record.change({ url })
-    this.#lostUrl = undefined
-    log.info({ account: url }, 'registered an ACME account')
-    return { url, key }
+    try {
+      const account = await this.#register(key).catch(error => {
+        if (known === undefined || !(error instanceof OrderError && error.consequence === 'check-account')) throw error
+        // The old key stays stored until the new one has an account, because the refusal may have another cause.
+        return this.#register(createKey())
+      })
+      await record.change({ url: account.url, sealedKey: sealer.seal(account.key, record.key) })
+      if (account.url !== known) log.info({ account: account.url }, 'registered an ACME account')
+      return account
+    } finally {
+      this.#lostUrl = undefined
+    }
+  }
+
+  async #register(key: string): Promise<Account> {
+    return { url: await this.#options.authority.register(key), key }
   }
 
   #read(): Promise<StoredRecord<AccountRecord>> {

@@ -166,10 +166,10 @@ export class CertificateKeeper {
 
   #wishOf(name: string): Wish | undefined {
     if (!this.#wanted.isWanted(name)) return undefined
-    const { settingsRevision, isAdministrator } = this.#options
+    const { settingsRevision, directory, isAdministrator } = this.#options
     const { owner, updatedMs = 0 } = this.#wanted.latestUserOf(name) ?? {}
     const isLimited = owner !== undefined && !isAdministrator(owner) && !this.#wanted.configured.has(name)
-    return { owner: isLimited ? owner : undefined, revision: `${settingsRevision} ${updatedMs}` }
+    return { owner: isLimited ? owner : undefined, revision: `${settingsRevision} ${updatedMs}`, directory }
   }
 
   /** Counts the name at once, so that orders which run at the same time cannot pass the limit together. */

@@ -44,14 +44,14 @@ export class OrderRun {
       const { order: stored } = this.#record.value
       const admission = stored === undefined ? await this.#checkName(wish) : undefined
       account = await this.#parts.accounts.open()
-      if (stored === undefined) await this.#follow(account, await this.#create(account, admission))
+      if (stored === undefined) await this.#follow(account, await this.#create(account, admission), wish)
       else if (stored.account !== account.url || this.#openKey() === undefined) await this.drop()
-      else await this.#follow(account, await this.#options.authority.readOrder(account, stored.url))
+      else await this.#follow(account, await this.#options.authority.readOrder(account, stored.url), wish)
     } catch (error) {
       if (!(error instanceof OrderError) || signal.aborted) throw error
-      if (account !== undefined && error.type === 'accountDoesNotExist') this.#parts.accounts.forget(account)
-      const problem = nextProblem(this.#record.value, error, { revision: wish.revision, nowMs: clock.wallMs(), random })
-      if (error.consequence === 'reject') await this.drop({ problem })
+      if (account !== undefined && error.consequence === 'check-account') this.#parts.accounts.forget(account)
+      const problem = nextProblem(this.#record.value, error, wish, clock.wallMs(), random)
+      if (error.endsOrder) await this.drop({ problem })
       else await this.#record.change({ problem })
       const fields = {
         host: this.#name,
@@ -91,7 +91,7 @@ export class OrderRun {
     const replaces = certificate?.directory === directory ? certificate.id : undefined
     const order = await authority.createOrder(account, this.#name, replaces).catch(error => {
       // The authority accepts `replaces` only once, and only from the account that ordered the certificate.
-      if (replaces === undefined || !(error instanceof OrderError && error.consequence === 'reject')) throw error
+      if (replaces === undefined || !(error instanceof OrderError && error.endsOrder)) throw error
       return authority.createOrder(account, this.#name, undefined)
     })
     const sealedKey = sealer.seal(createKey(), this.#record.key)
@@ -99,7 +99,7 @@ export class OrderRun {
     return order
   }
 
-  async #follow(account: Account, first: Order): Promise<void> {
+  async #follow(account: Account, first: Order, wish: Wish): Promise<void> {
     const { authority, clock, signal } = this.#options
     let order = first
     let isProved = false
@@ -109,7 +109,7 @@ export class OrderRun {
       if (order.status === 'invalid') throw await this.#explain(account, order)
       if (order.status === 'pending' && !isProved) {
         const challenge = await authority.readChallenge(account, order, this.#challengeType)
-        if (challenge.isOpen) await this.#prove(account, challenge)
+        if (challenge.isOpen) await this.#prove(account, challenge, wish)
         isProved = true
       }
       if ((order.retryAfterMs ?? 0) > POLL.maxMs) break
@@ -121,7 +121,7 @@ export class OrderRun {
   }
 
   /** Publishes the answer to the challenge, and asks for the validation once the authority can find the answer. */
-  async #prove(account: Account, challenge: Challenge): Promise<void> {
+  async #prove(account: Account, challenge: Challenge, { revision }: Wish): Promise<void> {
     const { authority, dns, clock } = this.#options
     const { type, token, answer } = challenge
     const order = this.#record.value.order!
@@ -129,9 +129,10 @@ export class OrderRun {
       await this.#record.change({ order: { ...order, challenge: { type, token, answer } } })
     if (type === 'http-01') await this.#requireRouters(token)
     else {
-      if (this.#record.value.order?.challenge?.isPresented !== true) {
+      // A command may succeed without setting the record, so it runs again when the operator may have fixed it.
+      if (this.#record.value.order?.challenge?.presentedFor !== revision) {
         await dns.changeText('present', this.#name, answer)
-        await this.#record.change({ order: { ...order, challenge: { type, token, answer, isPresented: true } } })
+        await this.#record.change({ order: { ...order, challenge: { type, token, answer, presentedFor: revision } } })
       }
       await dns.requireText(this.#name, answer)
     }

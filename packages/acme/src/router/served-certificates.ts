@@ -75,9 +75,7 @@ export class ServedCertificates<Context> {
   /** Returns the TLS context for a handshake, which is created at its first use. A handshake never causes an order. */
   find(serverName: string): Context | undefined {
     const host = foldHost(serverName)
-    const wildcard = wildcardOf(host)
-    // If both exist, the leader renews only one of them.
-    const name = this.#expiryOf(wildcard) > this.#expiryOf(host) ? wildcard : host
+    const name = this.#choose(host)
     if (!this.#readable.has(name)) return undefined
     let loaded = this.#contexts.get(name)
     if (loaded === undefined) {
@@ -142,6 +140,17 @@ export class ServedCertificates<Context> {
     this.#contexts.delete(name)
     if (this.#openKey(name) === undefined) this.#readable.delete(name)
     else this.#readable.add(name)
+  }
+
+  /**
+   * Chooses between the certificate of a host name and that of its wildcard. The leader keeps only one of them up to
+   * date. The other may expire later and yet come from an earlier authority, such as a staging service.
+   */
+  #choose(host: string): string {
+    const wildcard = wildcardOf(host)
+    if (!this.#readable.has(wildcard)) return host
+    const [kept, other] = this.#wanted.isWanted(wildcard) ? [wildcard, host] : [host, wildcard]
+    return this.#expiryOf(kept) > this.#options.clock.wallMs() || !this.#readable.has(other) ? kept : other
   }
 
   #expiryOf(name: string): number {

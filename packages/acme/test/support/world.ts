@@ -29,6 +29,9 @@ export class World {
   readonly store = createMemoryStore()
   readonly orders: FakeOrder[] = []
   readonly accountKeys = new Set<string>()
+  readonly deactivatedAccounts = new Set<string>()
+  /** The names with a valid authorization, which the authority uses again. */
+  readonly authorizedNames = new Set<string>()
   readonly validationsMs: number[] = []
   readonly txtRecords = new Set<string>()
   readonly wrongNames = new Set<string>()
@@ -38,6 +41,8 @@ export class World {
   /** The advice on the first certificate. */
   advice: Advice | undefined
   missingRouters: readonly string[] = []
+  /** If true, the DNS command succeeds without setting the record. */
+  isDnsCommandBroken = false
   /** The leader dies when this many more points are passed. There is one before and one after each of its effects. */
   pointsToLive = Number.POSITIVE_INFINITY
   keeper: CertificateKeeper | undefined
@@ -123,13 +128,19 @@ export class World {
       authorizationUrl: url,
       finalizeUrl: url,
     })
+    const requireActive = (url: string): string => {
+      if (this.deactivatedAccounts.has(url)) throw new OrderError('unauthorized', 'check-account', 'deactivated')
+      return url
+    }
     return {
       connect: async () => undefined,
-      register: async key => `account-${[...this.accountKeys.add(key)].indexOf(key)}`,
-      createOrder: async (_account, name, replaces) => {
+      register: async key => requireActive(`account-${[...this.accountKeys.add(key)].indexOf(key)}`),
+      createOrder: async (account, name, replaces) => {
+        requireActive(account.url)
         if (replaces !== undefined && this.orders.some(order => order.replaces === replaces))
           throw new OrderError('alreadyReplaced', 'reject', 'already replaced')
-        return show(String(this.orders.push({ name, replaces, status: 'pending', isValidated: false }) - 1))
+        const status = this.authorizedNames.has(name) ? 'ready' : 'pending'
+        return show(String(this.orders.push({ name, replaces, status, isValidated: false }) - 1))
       },
       readOrder: async (_account, url) => show(url),
       readChallenge: async (_account, { url }, type) => {
@@ -168,8 +179,12 @@ export class World {
       requireAddress: async name => {
         if (this.unknownNames.has(name)) throw new OrderError('no-address', 'wait', 'no address')
       },
-      requireText: async () => undefined,
-      changeText: async (action, _name, value) => void this.txtRecords[action === 'present' ? 'add' : 'delete'](value),
+      requireText: async (_name, value) => {
+        if (!this.txtRecords.has(value)) throw new OrderError('no-txt-record', 'wait', 'no record')
+      },
+      changeText: async (action, _name, value) => {
+        if (!this.isDnsCommandBroken) this.txtRecords[action === 'present' ? 'add' : 'delete'](value)
+      },
     }
   }
 }
