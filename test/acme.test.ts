@@ -25,6 +25,9 @@ const DNS_SCRIPT = `echo "$3 $4" >> "$2"
 [ "$3" = present ] && action=set-txt || action=clear-txt
 exec curl --noproxy '*' -fsS -d "{\\"host\\": \\"$4\\", \\"value\\": \\"$5\\"}" "$1/$action"`
 
+// tap's limit is for the whole file. Beside other tests on two cores, this one takes several minutes.
+t.setTimeout(900_000)
+
 t.test('three hosts get their certificates from Pebble', { skip }, async t => {
   const pebble = await startPebble()
   t.teardown(pebble.stop)
@@ -204,7 +207,11 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     intercept(({ path }) => (path.startsWith('/ari/') ? advice.promise : undefined))
     const known = new Set(questions)
     const name = 'busy.example.test'
-    await postToken(a, name, helloService('busy', { 'concurrency-level': 10, 'min-instances': 1 }))
+    // The service starts first, because the leader waits only 30 s for the advice that this test holds back.
+    const settings = { 'concurrency-level': 10, 'min-instances': 1 }
+    await postToken(a, 'busy', helloService('busy', settings))
+    await a.request({ path: '/', headers: { 'x-waiter-token': 'busy' } })
+    await postToken(a, 'busy', helloService('busy', { ...settings, hosts: [name] }))
     const [oldSerial] = await untilServed(name)
     const question = await eventually(() => [...questions].find(path => !known.has(path)), 'the question')
     t.match(Buffer.from(question.split('.')[1]!, 'base64url').toString('hex'), new RegExp(`^(00)?${oldSerial}$`, 'i'))
@@ -274,8 +281,11 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
   await t.test('no response, snapshot or log has a private key', async t => {
     const paths = ['/overview', '/state/tls', '/state/kv-store?include=tokens', '/settings', '/cluster/snapshot']
     for (const path of paths) {
-      const { status, text } = await a.request({ path })
-      t.equal(status, 200, path)
+      // The router may still be looking for the new leader.
+      const text = await eventually(async () => {
+        const answer = await a.request({ path })
+        return answer.status === 200 ? answer.text : undefined
+      }, path)
       t.notMatch(text, /PRIVATE KEY|MIGHAgEAMBMG/)
       t.notMatch(text, acme['external-account']['hmac-key'])
       if (path === '/cluster/snapshot') t.match(text, 'certificates/shop.example.test')

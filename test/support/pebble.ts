@@ -30,6 +30,7 @@ export type Interceptor = (call: AcmeCall) => Promise<Answer | 'break' | undefin
 
 /**
  * Starts Pebble and its DNS server on loopback. Every name resolves to loopback, and 15 % of the nonces are rejected.
+ * Valid authorizations are used again, as with Let's Encrypt.
  * Two proxies stand around it: one records Waiter's calls and adds renewal information, which Pebble 2.4 lacks. The other
  * passes Pebble's HTTP-01 requests to the routers in turn, except for names that begin with `elsewhere`.
  */
@@ -166,6 +167,6 @@ export async function startPebble() {
 function run(program: string, args: readonly string[]): ChildProcess {
   return spawn('sh', ['-c', '"$@" & read -r _; kill -9 $!', 'sh', program, ...args], {
     stdio: ['pipe', 'ignore', 'ignore'],
-    env: { PATH: process.env.PATH, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '15', PEBBLE_AUTHZREUSE: '0' },
+    env: { PATH: process.env.PATH, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '15', PEBBLE_AUTHZREUSE: '100' },
   })
 }
