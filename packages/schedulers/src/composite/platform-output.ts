@@ -29,7 +29,7 @@ export async function readPlatformOutput(
     wanted.slice(-PLATFORM_INSTANCES_MAX).map(record =>
       readOrWarn(`instance ${record.instanceId}`, () =>
         Promise.all(STREAMS.map(stream => readStream(driver, record, stream, query))).catch(error => {
-          // It is normal that a platform deletes the log of an ended instance. Only a user who names it is told.
+          // Platforms delete the logs of ended instances. That is an error only if the user named the instance.
           const isGone = error instanceof WaiterError && error.code === 'WTR_NO_SUCH_INSTANCE'
           if (isGone && record.endedAtMs !== null && query.instance === '') return []
           throw error

@@ -9,7 +9,7 @@ export interface Service extends KubeObject {
   readonly spec?: { readonly type?: string; readonly externalName?: string }
 }
 
-/** What Waiter's Services look like. */
+/** The fields that all of Waiter's Services share. */
 export interface NameSpec {
   /** The value of the label `waiter/cluster`. */
   readonly cluster: string

@@ -35,7 +35,7 @@ export interface ObjectReconcilerOptions {
   readonly log: Logger
 }
 
-/** What the reconciler remembers about one token. A new leader does without it. */
+/** The reconciler's cached state of one token. A new leader starts without it. */
 interface Memo {
   goneAtMs?: Millis | undefined
   statusAtMs?: Millis

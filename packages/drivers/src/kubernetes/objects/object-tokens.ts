@@ -8,7 +8,7 @@ import type { TokenStanding } from '@waiter/services/status'
  */
 export type Confirm = () => Promise<void>
 
-/** What the reconciler of objects needs from the leader and the store. */
+/** The port through which the reconciler of objects reaches the leader and the store. */
 export interface ObjectTokens {
   /** Returns a token from the leader's copy, even if it is marked as deleted. */
   find(token: string): TokenRecord | undefined

@@ -50,7 +50,7 @@ export interface TaskName {
 
 export interface TaskStatus extends TaskName {
   readonly state: string
-  /** Who created the update: `SOURCE_MASTER`, `SOURCE_AGENT` or `SOURCE_EXECUTOR`. */
+  /** The origin of the update: `SOURCE_MASTER`, `SOURCE_AGENT` or `SOURCE_EXECUTOR`. */
   readonly source?: string
   readonly reason?: string
   readonly message?: string
