@@ -1,5 +1,7 @@
+import { X509Certificate } from 'node:crypto'
 import t from 'tap'
 import { planAcmeSection } from '../src/setup/acme-section.ts'
+import { planFirstFiles } from '../src/setup/first-files.ts'
 import { Machine } from '../src/setup/machine.ts'
 import { copyRelease } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
@@ -49,4 +51,11 @@ t.test('setup offers automatic certificates, and --acme adds its section once', 
   t.equal(machine.read(file), 'port: 80\nacme:\n  agree-to-terms: true\n  domains: [example.com, example.org]\n')
   t.notMatch((await plan()).stdout, /--acme|add acme/)
   t.match(await plan('--acme', 'example.net'), { code: 1, stderr: /already has a section acme/ })
+})
+
+t.test('the self-signed placeholder outlasts the server, because nothing renews it', async t => {
+  const machine = new Machine(`${cli.directory}/placeholder`)
+  await planFirstFiles(machine)[0]!.run()
+  const { validToDate } = new X509Certificate(machine.read('/etc/waiter/tls/site.pem')!)
+  t.ok(validToDate.getFullYear() > new Date().getFullYear() + 90)
 })

@@ -10,8 +10,9 @@ export const ADMIN_CONFIG = '/etc/waiter/admin.json'
 export const SERVER_CONFIG = '/etc/waiter/waiter.yaml'
 const CERTIFICATE = '/etc/waiter/tls/site.pem'
 const KEY_BYTES = 32
+/** Nothing renews this placeholder, so it lasts for a hundred years and causes no warning about its expiry. */
 const SELF_SIGNED =
-  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365 -subj /CN=localhost ' +
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 36500 -subj /CN=localhost ' +
   '-addext subjectAltName=DNS:localhost -keyout -'
 
 export function planFirstFiles(machine: Machine): readonly Step[] {
