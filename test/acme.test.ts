@@ -62,13 +62,21 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     await readText(response)
     return { status: response.statusCode, socket }
   }
-  const untilState = (token: string, state: string) =>
+  /** The leader asks only the connected routers about a challenge, but the authority may reach any router. */
+  const untilRouters = (count: number) =>
+    eventually(
+      async () => Object.keys((await a.api('/state')).routers).length === count || undefined,
+      `${count} routers`,
+      SLOW,
+    )
+  /** On a busy machine, a passing error such as `routers` may come before the expected one. */
+  const untilState = (token: string, state: string, error: string | null = null) =>
     eventually(
       async () => {
         const [certificate] = (await a.api(`/overview?name=${token}`)).services[0].certificates
-        return certificate.state === state ? certificate : undefined
+        return certificate.state === state && certificate.error === error ? certificate : undefined
       },
-      `the certificate of ${token} to be ${state}`,
+      `the certificate of ${token} to be ${state}, with the error ${error}`,
       SLOW,
     )
   const adviseRenewal = (): Answer => {
@@ -77,7 +85,7 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
   }
   /** Waits until the leader has asked for advice on every certificate, so that the next question is about a new one. */
   const untilAllAdvised = () =>
-    eventually(() => questions.size === pebble.count('/certZ/') || undefined, 'all questions')
+    eventually(() => questions.size === pebble.count('/certZ/') || undefined, 'all questions', SLOW)
   const questions = new Set<string>()
   const intercept = (interceptor: typeof pebble.intercept = () => undefined): void => {
     pebble.intercept = call => {
@@ -97,6 +105,7 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
   let all = [a, await start('b', [a]), await start('c', [a])]
   pebble.routerPorts = all.map(({ port }) => port)
   await untilVoters(a, ['a-1', 'b-1', 'c-1'])
+  await untilRouters(3)
   const { runHere: run, directory, remove } = createCommandLine(a.url)
   t.teardown(remove)
 
@@ -120,10 +129,10 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     const released = unpackPrograms('0.2.0')
     t.teardown(released.remove)
     const old = await hosts.start('e', [a], ['--roles', 'router'], released.options)
-    await eventually(async () => Object.keys((await a.api('/state')).routers).length === 4 || undefined, 'its router')
+    await untilRouters(4)
     const validations = pebble.count('/chalZ/')
     await postToken(a, 'mixed.example.test', helloService('mixed'))
-    t.match(await untilState('mixed.example.test', 'failing'), { error: 'routers', reason: /e-1/ })
+    t.match(await untilState('mixed.example.test', 'failing', 'routers'), { reason: /e-1/ })
     t.equal(pebble.count('/chalZ/'), validations)
     await old.stop()
     await untilServed('mixed.example.test')
@@ -181,9 +190,9 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     )
     await pebble.changeDns('set-servfail', 'late.example.test')
     for (const name of ['limited', 'late']) await postToken(a, `${name}.example.test`, helloService(name))
-    const status = await untilState('limited.example.test', 'failing')
+    const status = await untilState('limited.example.test', 'failing', 'rateLimited')
     t.ok(Date.parse(status['next-attempt']) > Date.now() + 23 * 3_600_000, 'Retry-After is obeyed')
-    t.match(await untilState('late.example.test', 'failing'), { error: 'no-address' })
+    await untilState('late.example.test', 'failing', 'no-address')
     t.equal(pebble.orders('late.example.test').length, 0)
     await pebble.changeDns('clear-servfail', 'late.example.test')
     for (const command of ['status', 'explain']) {
@@ -219,6 +228,9 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     t.teardown(() => agent.destroy())
     const [statuses, keptSockets] = [[] as (number | undefined)[], new Set<TLSSocket>()]
     let isLoading = true
+    t.teardown(() => {
+      isLoading = false
+    })
     const load = securePorts.map(async port => {
       for (; isLoading; await delay(10)) {
         const [kept, fresh] = await Promise.all([fetchSecurely(name, port, agent), fetchSecurely(name, port)])
@@ -229,7 +241,11 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     await eventually(() => statuses.length >= 30 || undefined, 'requests before the renewal')
     intercept()
     advice.resolve(adviseRenewal())
-    await eventually(async () => !(await untilServed(name)).includes(oldSerial!) || undefined, 'the new certificate')
+    await eventually(
+      async () => !(await untilServed(name)).includes(oldSerial!) || undefined,
+      'the new certificate',
+      SLOW,
+    )
     const count = statuses.length
     await eventually(() => statuses.length >= count + 30 || undefined, 'requests after the renewal')
     isLoading = false
@@ -250,8 +266,8 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
       return isDown ? adviseRenewal() : undefined
     })
     await postToken(a, 'old.example.test', helloService('old'))
-    t.match(await untilState('old.example.test', 'renewal-failing'), { error: 'unreachable' })
-    await untilServed('old.example.test')
+    await untilState('old.example.test', 'renewal-failing', 'unreachable')
+    t.equal((await untilServed('old.example.test')).length, 3)
     await eventually(
       async () => /^3 certificates/.test((await a.api('/status')).warnings[0]) || undefined,
       `more than ${before}`,
@@ -306,6 +322,7 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     a = all[0]!
     const router = await start('d', [a], ['--roles', 'router'])
     t.strictSame(await untilServed('shop.example.test', [securePortOf('d')]), [serial], 'a router-only host serves')
+    await untilRouters(4)
     pebble.routerPorts = [router.port]
     intercept()
     await postToken(a, 'last.example.test', helloService('last'))
@@ -331,7 +348,7 @@ t.test('one host with Redis, a certificate file and a webroot', { skip: skip || 
   const file = await makeCertificate({ names: ['file.example.test'], days: 60 })
   writeFiles(hosts.root, { 'site.pem': file.cert + file.key, 'webroot/.well-known/acme-challenge/other': 'proof' })
   const [pem, port] = [join(hosts.root, 'site.pem'), pebble.sparePort(0)]
-  const start = async (host: string, prefix: string, passwords: readonly string[]) => {
+  const start = async (host: string, prefix: string, passwords: readonly string[], email?: string) => {
     const config = {
       'kv-config': { kind: 'redis', redis: { ...redis.address, 'key-prefix': prefix } },
       'password-store-config': { configured: { passwords } },
@@ -340,14 +357,14 @@ t.test('one host with Redis, a certificate file and a webroot', { skip: skip || 
         certificates: [{ cert: pem, key: pem }],
         'acme-webroot': join(hosts.root, 'webroot'),
       },
-      acme: { ...pebble.settings, domains: ['example.test'] },
+      acme: { ...pebble.settings, domains: ['example.test'], email },
     }
     const waiter = await hosts.start(host, [], [], { config })
     pebble.routerPorts = [waiter.port]
     return waiter
   }
   const untilServed = (servername: string, ca = pebble.root) =>
-    eventually(() => readSerial({ port, servername, ca }), `a certificate for ${servername}`)
+    eventually(() => readSerial({ port, servername, ca }), `a certificate for ${servername}`, SLOW)
   const [oldSecret, newSecret] = ['the old cluster secret', 'the new cluster secret']
 
   const first = await start('a', 'first', [oldSecret])
@@ -358,7 +375,13 @@ t.test('one host with Redis, a certificate file and a webroot', { skip: skip || 
   t.notMatch(await redis.call('keys', '*'), /certificates|acme/)
   await first.stop()
 
-  const rotated = await start('a', 'first', [newSecret, oldSecret])
+  const rotated = await start('a', 'first', [newSecret, oldSecret], 'new@example.test')
+  const change = await eventually(
+    () => pebble.accepted.find(({ path }) => path.startsWith('/my-account/')),
+    'the new email',
+    SLOW,
+  )
+  t.strictSame(change.payload, { contact: ['mailto:new@example.test'] })
   await postToken(rotated, 'second.example.test', helloService('second'))
   await untilServed('second.example.test')
   const { text: snapshot } = await rotated.request({ path: '/cluster/snapshot' })

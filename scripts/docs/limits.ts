@@ -4,7 +4,7 @@ import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
-import { ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
+import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
 import { ORDERS_AT_ONCE_MAX } from '../../packages/acme/src/leader/certificate-keeper.ts'
 import { CONTEXTS_MAX } from '../../packages/acme/src/router/served-certificates.ts'
 import { ANSWER_BYTES_MAX } from '../../packages/api/src/apps/app-logs.ts'
@@ -144,6 +144,12 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       ['orders of certificates at once', count(ORDERS_AT_ONCE_MAX), 'the others wait', FIXED],
       ['orders for one host name in an hour', count(ATTEMPTS_PER_HOUR_MAX), 'the next one waits', FIXED],
+      [
+        'orders of certificates in three hours',
+        count(ACCOUNT_ORDERS_MAX),
+        'the next one waits; renewals go first',
+        FIXED,
+      ],
     ],
   },
   {

@@ -3,6 +3,8 @@ import { createPrng, silentLogger } from '@waiter/base'
 import type { TokenRecord } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { OrderError } from '../src/client/authority.ts'
+import type { CertificateRecord } from '../src/decide/records.ts'
+import { addAccountOrder } from '../src/decide/schedule.ts'
 import { ServedCertificates } from '../src/index.ts'
 import { DAY_MS, HOUR_MS, MINUTE_MS, RULES, SECRET, World } from './support/world.ts'
 
@@ -87,6 +89,65 @@ t.test('a failing name gets at most four validations an hour, whatever restarts 
       [],
     )
   }
+})
+
+t.test('new and failing names leave a part of the orders of the account to renewals', async t => {
+  const [certificate, problem] = [{ notAfterMs: DAY_MS }, { failures: 1 }]
+  for (const [record, limit] of [
+    [{ certificate }, 300],
+    [{ certificate, problem: { failures: 0 } }, 300],
+    [{ certificate, problem }, 250],
+    [{}, 250],
+    [{ problem }, 200],
+    [{ certificate: { notAfterMs: 0 }, problem }, 200],
+  ] as [CertificateRecord, number][]) {
+    const add = (count: number, nowMs: number) => addAccountOrder(Array(count).fill(0), record, nowMs)?.length
+    t.strictSame([add(limit - 1, 0), add(limit, 3 * HOUR_MS), add(limit, 3.1 * HOUR_MS)], [limit, undefined, 1])
+  }
+})
+
+t.test('failing names stay within the limit of the account across restarts, and block no renewal', async t => {
+  const world = await open(t)
+  world.advice = { startMs: world.clock.wallMs() + 20 * MINUTE_MS, endMs: world.clock.wallMs() + 21 * MINUTE_MS }
+  const names = Array.from({ length: 60 }, (_, index) => `wrong-${index}.example.test`)
+  for (const name of names) world.wrongNames.add(name)
+  for (const name of names) await world.writeToken(name, { owner: 'admin' })
+  for (let round = 0; round < 4; round++) {
+    await world.lead({ settingsRevision: String(round) })
+    await world.clock.advance(5_000)
+  }
+  t.equal(world.orders.length, 200)
+  await world.stop()
+  world.clock.setWallClock(22 * MINUTE_MS)
+  await world.writeToken('new.example.test')
+  await world.lead()
+  await world.clock.advance(5_000)
+  t.strictSame(
+    world.orders
+      .slice(200)
+      .map(({ name }) => name)
+      .sort(),
+    ['new.example.test', NAME],
+  )
+  const problems = await Promise.all(names.map(async name => (await world.read(name))?.problem?.type))
+  t.ok(problems.includes('account-limit'))
+})
+
+t.test('a changed email reaches the account once, and its refusal delays no order', async t => {
+  const world = await open(t)
+  for (const email of ['a@example.test', 'a@example.test', 'b@example.test', 'b@example.test', undefined]) {
+    await world.lead({ email })
+    await world.clock.advance(5_000)
+  }
+  t.strictSame(world.emails, ['a@example.test', 'b@example.test', undefined])
+  world.refuse = call => (call === 'setEmail' ? new OrderError('invalidContact', 'reject', 'no') : undefined)
+  await world.writeToken('a.example.test')
+  await world.lead({ email: 'c@example.test' })
+  await world.clock.advance(5_000)
+  t.ok((await world.read('a.example.test'))?.certificate)
+  world.refuse = () => undefined
+  await world.clock.advance(HOUR_MS)
+  t.strictSame([world.emails.slice(3), world.accountKeys.size], [['c@example.test'], 1])
 })
 
 t.test('failures back off from a minute to a day, and a write of the token ends the wait', async t => {

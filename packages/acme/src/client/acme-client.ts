@@ -20,7 +20,6 @@ const CHALLENGE_TOKEN = /^[\w-]{1,200}$/
 
 export interface AcmeClientOptions {
   readonly directory: string
-  readonly email?: string | undefined
   readonly profile?: string | undefined
   /** Binds the new account to an account that the operator has with the authority. `hmacKey` is in base64url. */
   readonly externalAccount?: { readonly keyId: string; readonly hmacKey: string } | undefined
@@ -42,8 +41,8 @@ export class AcmeClient implements Authority {
     await this.#urlOf('newOrder')
   }
 
-  async register(key: string): Promise<string> {
-    const { email, externalAccount } = this.#options
+  async register(key: string, email: string | undefined): Promise<string> {
+    const { externalAccount } = this.#options
     const url = await this.#urlOf('newAccount')
     const binding =
       externalAccount &&
@@ -57,6 +56,10 @@ export class AcmeClient implements Authority {
       externalAccountBinding: binding,
     })
     return requireText(reply.headers.location, 'the URL of the account')
+  }
+
+  async setEmail(account: Account, email: string | undefined): Promise<void> {
+    await this.#post(account, account.url, { contact: email === undefined ? [] : [`mailto:${email}`] })
   }
 
   async createOrder(account: Account, name: string, replaces: string | undefined): Promise<Order> {

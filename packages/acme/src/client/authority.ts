@@ -35,7 +35,9 @@ export interface Authority {
   /** Checks that the authority answers, unless its last answer showed that. */
   connect(): Promise<void>
   /** Creates the account of a key, or finds it. Returns its URL. */
-  register(key: string): Promise<string>
+  register(key: string, email: string | undefined): Promise<string>
+  /** Replaces or removes the contact address of the account. */
+  setEmail(account: Account, email: string | undefined): Promise<void>
   /** @param replaces the id of the certificate that the order renews */
   createOrder(account: Account, name: string, replaces: string | undefined): Promise<Order>
   readOrder(account: Account, url: string): Promise<Order>

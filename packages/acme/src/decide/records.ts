@@ -87,6 +87,10 @@ export interface AccountRecord {
   readonly sealedKey: string
   /** It is absent until the authority has confirmed the account. */
   readonly url?: string | undefined
+  /** The contact address that the authority has. */
+  readonly email?: string | undefined
+  /** The times of the orders that count against the account's limit. */
+  readonly ordersMs?: readonly Millis[]
 }
 
 export const EMPTY_RECORD: CertificateRecord = { attempts: [] }

@@ -11,6 +11,12 @@ const WEEK_MS = 7 * DAY_MS
 export const ATTEMPTS_PER_HOUR_MAX = 4
 /** An attempt is stored shortly before the authority sees it, so it counts for a little more than an hour. */
 const ATTEMPT_COUNTS_MS = HOUR_MS + 2 * MINUTE_MS
+/** The most orders of the account in three hours, which is the limit of Let's Encrypt. */
+export const ACCOUNT_ORDERS_MAX = 300
+/** Like an attempt, an order counts for a little longer than it does at the authority. */
+const ORDER_COUNTS_MS = 3 * HOUR_MS + 2 * MINUTE_MS
+/** How many of these orders a name must leave to others if it is new, and how many more if it has failed. */
+const RESERVED_ORDERS = 50
 /** The delays after a failed attempt. With jitter they run from a minute to a day. */
 const FAILURE_RETRY: BackoffLimits = { firstMs: 2 * MINUTE_MS, maxMs: DAY_MS }
 /** A problem that costs no attempt is checked again after a quarter of its age, within these limits. */
@@ -65,6 +71,22 @@ export function decideStep(
 export function computeFreeAttemptMs({ attempts, order }: CertificateRecord): Millis {
   const oldest = attempts.at(-ATTEMPTS_PER_HOUR_MAX)
   return oldest === undefined || order !== undefined ? 0 : oldest + ATTEMPT_COUNTS_MS
+}
+
+/**
+ * Returns the times of the account's recent orders with one more for this name, or undefined if the name must wait.
+ * New and failing names stop before the limit, so that they cannot block renewals.
+ */
+export function addAccountOrder(
+  ordersMs: readonly Millis[],
+  { certificate, problem }: CertificateRecord,
+  nowMs: Millis,
+): readonly Millis[] | undefined {
+  const isRenewal = certificate !== undefined && nowMs < certificate.notAfterMs
+  const hasFailed = problem !== undefined && problem.failures > 0
+  const limit = ACCOUNT_ORDERS_MAX - (isRenewal ? 0 : RESERVED_ORDERS) - (hasFailed ? RESERVED_ORDERS : 0)
+  const recent = ordersMs.filter(atMs => nowMs - atMs < ORDER_COUNTS_MS)
+  return recent.length < limit ? [...recent, nowMs] : undefined
 }
 
 /** The record of an unused name stays while it has a certificate or counts for a limit, as its token may come back. */

@@ -70,7 +70,7 @@ export class CertificateKeeper {
       }
     }
     this.#touch(this.#wanted.list())
-    await ended
+    await Promise.all([ended, this.#parts.accounts.keepEmail()])
     for (const mirror of mirrors) mirror.stop()
     await Promise.all([...following, ...this.#running.values()])
     for (const cancel of this.#timers.values()) cancel()

@@ -9,6 +9,8 @@ export interface KeeperOptions {
   readonly rules: NameRules
   /** The directory URL of `authority`. */
   readonly directory: string
+  /** The contact address of the account. */
+  readonly email?: string | undefined
   /** Changes when the section `acme` does. */
   readonly settingsRevision: string
   /** How many new names one owner may get in a week. */

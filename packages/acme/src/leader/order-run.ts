@@ -86,6 +86,7 @@ export class OrderRun {
     const { authority, clock, sealer, directory } = this.#options
     const { attempts, certificate } = this.#record.value
     await authority.connect()
+    await this.#parts.accounts.countOrder(this.#record.value)
     // This write also shows that the store works, and that this node still leads.
     await this.#record.change({ admission, attempts: [...attempts, clock.wallMs()].slice(-ATTEMPTS_PER_HOUR_MAX) })
     const replaces = certificate?.directory === directory ? certificate.id : undefined

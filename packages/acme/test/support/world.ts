@@ -33,6 +33,8 @@ export class World {
   /** The names with a valid authorization, which the authority uses again. */
   readonly authorizedNames = new Set<string>()
   readonly validationsMs: number[] = []
+  /** The contact addresses of all registrations and changes. */
+  readonly emails: (string | undefined)[] = []
   readonly txtRecords = new Set<string>()
   readonly wrongNames = new Set<string>()
   readonly unknownNames = new Set<string>()
@@ -134,7 +136,11 @@ export class World {
     }
     return {
       connect: async () => undefined,
-      register: async key => requireActive(`account-${[...this.accountKeys.add(key)].indexOf(key)}`),
+      register: async (key, email) => {
+        this.emails.push(email)
+        return requireActive(`account-${[...this.accountKeys.add(key)].indexOf(key)}`)
+      },
+      setEmail: async (_account, email) => void this.emails.push(email),
       createOrder: async (account, name, replaces) => {
         requireActive(account.url)
         if (replaces !== undefined && this.orders.some(order => order.replaces === replaces))

@@ -72,6 +72,7 @@ function createKeeper(
   return new CertificateKeeper({
     ...toAcmeParts(message, acme),
     directory,
+    email,
     settingsRevision: hash('sha256', JSON.stringify([acme, ca]), 'base64url').slice(0, 8),
     namesPerOwner: acme['names-per-owner'],
     isAdministrator: toEntitlements(message.settings).mayAdminister,
@@ -79,7 +80,6 @@ function createKeeper(
     write,
     authority: new AcmeClient({
       directory,
-      email,
       profile,
       externalAccount: external && { keyId: external['key-id'], hmacKey: external['hmac-key'] },
       transport: createTransport({ ca, userAgent: `waiter/${VERSION}`, signal }),
