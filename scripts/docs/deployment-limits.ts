@@ -1,12 +1,13 @@
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
+import { OBJECTS_MAX, OBJECTS_PER_NAMESPACE_MAX } from '../../packages/drivers/src/kubernetes/objects/object-cache.ts'
 import {
   LAST_OUTPUT_BYTES_MAX,
   LAST_OUTPUT_TOTAL_MAX,
 } from '../../packages/drivers/src/kubernetes/output/last-output.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/read-container-log.ts'
-import { OBJECTS_MAX, OBJECTS_PER_NAMESPACE_MAX } from '../../packages/drivers/src/kubernetes/objects/object-cache.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
+import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/kubernetes/write/pin-records.ts'
 import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
 import { ANSWER_MS_MAX } from '../../packages/drivers/src/mesos/api/http-client.ts'
@@ -27,7 +28,7 @@ import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf, REF
 
 const CAPACITY_WAIT = 'scheduler-config.kubernetes.capacity-wait-secs'
 const FAILOVER_TIMEOUT = 'scheduler-config.mesos.failover-timeout-secs'
-const IGNORED_OBJECTS = 'further ones get no token and no status'
+const IGNORED_OBJECTS = 'further ones get no token, and stay `NotSeen`'
 const UNSUPPORTED = 'it does not start (`WTR_UNSUPPORTED_SERVICE`)'
 
 /** The limits of the parts that only some installations use. */
@@ -79,6 +80,18 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ],
       ['Kubernetes: WaiterToken objects in one namespace', count(OBJECTS_PER_NAMESPACE_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: WaiterToken objects in all namespaces', count(OBJECTS_MAX), IGNORED_OBJECTS, FIXED],
+      [
+        'Kubernetes: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
+        count(PIN_RECORDS_MAX),
+        'those of the longest unused are forgotten',
+        FIXED,
+      ],
+      [
+        'Kubernetes: time that digests outlast their service',
+        `${count(PIN_UNUSED_MS_MAX / 86_400_000)} days`,
+        'its next pod uses the tag again',
+        FIXED,
+      ],
       ['Kubernetes: one call to the API', duration(CALL_MS_MAX), 'the call fails', FIXED],
       ['Kubernetes: log file of a container', bytes(LOG_BYTES_MAX), 'only the first part is read', FIXED],
       ['Kubernetes: last output of an ended pod', bytes(LAST_OUTPUT_BYTES_MAX), 'older lines are dropped', FIXED],

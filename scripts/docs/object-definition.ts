@@ -18,7 +18,17 @@ const fields = (properties: object, required?: readonly string[]): object => ({ 
 const texts = { type: 'object', additionalProperties: text }
 /** Waiter checks the content, because an administrator can allow more fields. */
 const anyFields = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
-const dataSources = listOf(fields({ name: text, key: text, env: text, path: text }, ['name']))
+const dataSources = listOf(
+  fields(
+    {
+      name: { ...text, description: 'Its name in this namespace. Without key and path, each key becomes a variable.' },
+      key: { ...text, description: 'The only key to use. It becomes the variable in env, or the file at path.' },
+      env: { ...text, description: 'The name of the variable that gets the value of key.' },
+      path: { ...text, description: 'The directory in which each key becomes a file. With key, the path of its file.' },
+    },
+    ['name'],
+  ),
+)
 
 /** The schemas of the keys whose check has none of its own. */
 const SCHEMAS: Readonly<Record<string, object>> = {
@@ -47,6 +57,7 @@ const DESCRIPTIONS: Readonly<Record<string, string>> = {
   'always-on': 'The service starts without a request, and never stops. Default: true if min-instances is at least 1.',
   'cors-rules': 'Which origins may call which paths with which methods.',
   cpus: `Processors that each pod requests. Default: ${OBJECT_SIZE_DEFAULTS.cpus}.`,
+  env: 'Environment variables, as a map of names to strings. PORT also tells Waiter where the image listens.',
   'fallback-period-secs': 'For so long after a change, the previous version answers while the new one starts.',
   'forward-authorization': "If false, the service does not get the client's authorization header.",
   hosts: 'Further host names of the service. Each may have a path prefix.',
@@ -79,10 +90,20 @@ const CONDITION = fields(
   ['type', 'status'],
 )
 
+/** Waiter writes no status in a namespace that it does not read, so the API server has to give this hint. */
+const UNSEEN = {
+  type: 'Ready',
+  status: 'Unknown',
+  reason: 'NotSeen',
+  message:
+    'Waiter has not seen this object. If that lasts, check that Waiter runs, and that this namespace is in ' +
+    'objectNamespaces of its Helm chart, or in object-namespaces of its configuration.',
+}
+
 const STATUS = {
   description: 'What Waiter has made of the spec.',
   // Without this default, Flux and Helm would take an object that Waiter has not seen yet for healthy.
-  default: { observedGeneration: -1 },
+  default: { observedGeneration: -1, conditions: [UNSEEN] },
   ...fields({
     observedGeneration: { type: 'integer', description: 'The generation of the spec that this status describes.' },
     token: { ...text, description: 'The name of the token, for the waiter command and the header x-waiter-token.' },

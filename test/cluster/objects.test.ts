@@ -50,6 +50,8 @@ await t.test(
     t.equal((await call('alice', 'GET', '/', { 'x-waiter-token': shop })).text, 'secret one')
     t.equal((await get(`--namespace=${team}`, 'pods', '--selector=waiter/object=shop')).items.length, 1)
     for (const namespace of [unlisted, services]) t.equal(await hasToken(`shop.${namespace}`), false, namespace)
+    const { status } = await get(`--namespace=${unlisted}`, 'wt', 'shop')
+    t.match(status.conditions, [{ type: 'Ready', status: 'Unknown', reason: 'NotSeen', message: /objectNamespaces/ }])
     t.match(await kubectl(['explain', 'waitertoken.spec.concurrency-level']), /How many requests/)
   },
 )

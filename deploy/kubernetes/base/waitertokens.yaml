@@ -98,12 +98,16 @@ spec:
                     properties:
                       name:
                         type: string
+                        description: Its name in this namespace. Without key and path, each key becomes a variable.
                       key:
                         type: string
+                        description: The only key to use. It becomes the variable in env, or the file at path.
                       env:
                         type: string
+                        description: The name of the variable that gets the value of key.
                       path:
                         type: string
+                        description: The directory in which each key becomes a file. With key, the path of its file.
                 cors-rules:
                   description: Which origins may call which paths with which methods.
                   type: array
@@ -124,7 +128,7 @@ spec:
                   description: "Processors that each pod requests. Default: 0.1."
                   type: number
                 env:
-                  description: Environment variables of the instances.
+                  description: Environment variables, as a map of names to strings. PORT also tells Waiter where the image listens.
                   type: object
                   additionalProperties:
                     type: string
@@ -384,12 +388,16 @@ spec:
                     properties:
                       name:
                         type: string
+                        description: Its name in this namespace. Without key and path, each key becomes a variable.
                       key:
                         type: string
+                        description: The only key to use. It becomes the variable in env, or the file at path.
                       env:
                         type: string
+                        description: The name of the variable that gets the value of key.
                       path:
                         type: string
+                        description: The directory in which each key becomes a file. With key, the path of its file.
                 service-account:
                   description: The Kubernetes service account of the pods. Without it they get no API token.
                   type: string
@@ -450,6 +458,11 @@ spec:
               description: What Waiter has made of the spec.
               default:
                 observedGeneration: -1
+                conditions:
+                  - type: Ready
+                    status: Unknown
+                    reason: NotSeen
+                    message: Waiter has not seen this object. If that lasts, check that Waiter runs, and that this namespace is in objectNamespaces of its Helm chart, or in object-namespaces of its configuration.
               type: object
               properties:
                 observedGeneration:
