@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
-import { listDefaultTests, listEndToEndTests, planProcesses } from '../scripts/lib/test-plan.mjs'
+import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from '../scripts/lib/test-plan.mjs'
 import { runTestProcess } from '../scripts/lib/test-process.mjs'
 
 const FILES = {
@@ -37,8 +37,9 @@ t.test('test directories work in a process with many files', async t => {
   t.strictSame(counts, { passed: 1, failed: 0 })
 })
 
-t.test('npm test and npm run test:e2e together run each test file once', async t => {
-  const planned = planProcesses([...listDefaultTests(), ...listEndToEndTests()]).flatMap(({ files }) => files)
+t.test('npm test, test:e2e and test:cluster together run each test file once', async t => {
+  const listed = [...listDefaultTests(), ...listEndToEndTests(), ...findTests('test/cluster')]
+  const planned = planProcesses(listed).flatMap(({ files }) => files)
   const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')
   t.equal(new Set(planned).size, planned.length)
   t.strictSame(
