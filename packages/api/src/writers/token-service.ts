@@ -33,6 +33,8 @@ const CONFLICTS_MAX = 10
 const FAILURES_MAX = 3
 /** The pauses after a conflict at a gate. All tokens that list names of one domain share a gate, so bursts conflict. */
 const GATE_RETRY: BackoffLimits = { firstMs: 10, maxMs: 1_000 }
+/** In each conflict at a gate another write succeeds, so a burst of this many tokens passes on a slow store too. */
+const GATE_CONFLICTS_MAX = 32
 /** The most tokens with overlapping `hosts` that a write reads again before it is refused because of them. */
 const OVERLAPS_READ_MAX = 16
 
@@ -151,7 +153,7 @@ export class TokenService {
     decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
   ): Promise<T> {
     const { store, replica } = this.#options
-    for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
+    for (let attempt = 1; ; attempt++) {
       const stored = await this.read(name)
       const plan = planGates(stored.record)
       const gates = await readNameGates(store, name, plan)
@@ -174,10 +176,10 @@ export class TokenService {
         for (const { key, expected } of later) await store.compareAndSet(key, expected, undefined)
         return result
       }
-      if (gates.writes.length > 1 && attempt < CONFLICTS_MAX)
-        await pause(computeRetryMs(GATE_RETRY, attempt - 1, Math.random))
+      const sharesGate = gates.writes.length > 1
+      if (attempt >= (sharesGate ? GATE_CONFLICTS_MAX : CONFLICTS_MAX)) throw tokenBusy(name)
+      if (sharesGate) await pause(computeRetryMs(GATE_RETRY, attempt - 1, Math.random))
     }
-    throw tokenBusy(name)
   }
 
   /** Returns the write that removes a token's secrets, if the token is about to be deleted or to change its owner. */
