@@ -15,6 +15,7 @@ import {
   OBJECT_ENTITLEMENTS,
   type ObjectPlanInput,
   type ObjectRefusal,
+  type ObjectStanding,
   type ObjectStatus,
   planObject,
 } from '@waiter/services/objects'
@@ -116,6 +117,7 @@ t.test('only the object changes its token', async t => {
     ['admin mode', post({ ...common, updateMode: 'admin', ifMatch: '*' }), named],
     ['build', planBuild(build, { ...common, countLiveTokens: () => 0 }), named],
     ['delete', remove({}), named],
+    ['the command', remove({}), /kubectl -n team delete waitertoken shop\n.*waiter delete --orphan shop\.team$/],
     ['hard delete', remove({ isHardDelete: true, ifMatch: '*' }), named],
     ['another object', post({ ...common, ...asObject, objectUid: 'u2' }), named],
     [
@@ -178,7 +180,7 @@ function standingOf(latest: TokenRecord, ...changes: (Partial<ServiceStatus> | u
   return computeStanding({ token, record: latest, versions, services, ...rest })
 }
 
-function statusOf(standing?: TokenStanding, more: { present?: ObjectStatus; refusal?: ObjectRefusal } = {}) {
+function statusOf(standing?: ObjectStanding, more: { present?: ObjectStatus; refusal?: ObjectRefusal } = {}) {
   const served = standing && { standing, url: 'http://shop.team/' }
   return computeObjectStatus({ generation: 2, present: {}, refusal: undefined, served, nowMs: NOW_MS, ...more })
 }
@@ -188,6 +190,7 @@ t.test('the status', async t => {
   const succession = (kind: 'pending' | 'withdrawn') => ({ successions: [{ kind, reason: 'It exits.', version: '' }] })
   const invalid = { refusal: { reason: 'InvalidSpec', message: 'Bad' } } as const
   const starting = { state: 'starting' } as const
+  const advice = 'Set env.PORT.'
   const rows = [
     [idle, 'one 0 Ready Idle: The next request starts it.'],
     [statusOf(standingOf(one, RUNNING)), 'one 2 Ready Serving: Version one serves.'],
@@ -217,6 +220,19 @@ t.test('the status', async t => {
       statusOf(standingOf(two, { state: 'failing', ...succession('withdrawn') }, RUNNING)),
       'one 2 Stalled Withdrawn: Version two was withdrawn. It exits. Version one still serves.',
     ],
+    [
+      statusOf({ ...standingOf(one, { state: 'failing' }), advice }),
+      `one 0 Stalled Failing: Version one fails. Why. ${advice}`,
+    ],
+    [
+      statusOf({ ...standingOf(one, { state: 'failing', reason: `Why. ${advice}` }), advice }),
+      `one 0 Stalled Failing: Version one fails. Why. ${advice}`,
+    ],
+    [
+      statusOf({ ...standingOf(two, { state: 'failing', ...succession('withdrawn') }, RUNNING), advice }),
+      `one 2 Stalled Withdrawn: Version two was withdrawn. It exits. ${advice} Version one still serves.`,
+    ],
+    [statusOf({ ...standingOf(one, RUNNING), advice }), 'one 2 Ready Serving: Version one serves.'],
     [statusOf(standingOf(one, RUNNING), invalid), 'one 2 Stalled InvalidSpec: Bad. Version one still serves.'],
     [
       statusOf(undefined, { refusal: { reason: 'WaitingForUpgrade', message: 'Wait.' } }),

@@ -78,9 +78,12 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       if (record === undefined || tokenVersion(record) !== replica.find(token)?.etag) return undefined
       const rollout = leader.tokens.findRollout(token)
       const versions = listVersions(record, rollout, { token, config, requester: undefined })
-      const services = status.explain(versions.flatMap(({ serviceId }) => serviceId ?? [])).map(one => one.status)
+      const details = status.explain(versions.flatMap(({ serviceId }) => serviceId ?? []))
+      const services = details.map(one => one.status)
       const findSuspension = (id: string): SuspensionRecord | undefined => suspensions.find(id)
-      return computeStanding({ token, record, versions, services, rollout, findSuspension, config, nowMs: Date.now() })
+      const nowMs = Date.now()
+      const standing = computeStanding({ token, record, versions, services, rollout, findSuspension, config, nowMs })
+      return { ...standing, advice: details.find(one => one.status.id === standing.latest.serviceId)?.failure?.advice }
     },
     write: async ({ token, uid, body }, confirm) => {
       await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)

@@ -29,13 +29,18 @@ export interface ObjectStatus {
   readonly conditions?: readonly ObjectCondition[]
 }
 
+export interface ObjectStanding extends TokenStanding {
+  /** Advice on how to fix the failure of the latest version. */
+  readonly advice?: string | null | undefined
+}
+
 export interface ObjectStatusInput {
   readonly generation: number
   /** The status that the object has now. */
   readonly present: ObjectStatus
   readonly refusal: ObjectRefusal | undefined
   /** Absent if the object has no token. Then there is a refusal. */
-  readonly served: { readonly standing: TokenStanding; readonly url: string } | undefined
+  readonly served: { readonly standing: ObjectStanding; readonly url: string } | undefined
   readonly nowMs: Millis
 }
 
@@ -108,8 +113,8 @@ function judge({ refusal, served, present, generation }: ObjectStatusInput): Ver
   return { type: isTemporary ? 'Reconciling' : 'Stalled', reason, message: withServing(message, served?.standing) }
 }
 
-function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
-  const { record, latest, chosen, obstacle } = standing
+function judgeStanding(standing: ObjectStanding, wasReady: boolean): Verdict {
+  const { record, latest, chosen, obstacle, advice } = standing
   const { service, withdrawal } = latest
   const name = `Version ${record.version}`
   const isReplaced = chosen.serviceId === latest.serviceId
@@ -118,14 +123,17 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
     reason,
     message: isReplaced ? message : withServing(message, standing),
   })
+  const withAdvice = (cause: string): string =>
+    advice && !cause.includes(advice) ? `${asSentence(cause)} ${advice}` : cause
   // Maintenance is what the spec asks for.
   if (obstacle !== undefined)
     return record.maintenance ? verdict('Ready', 'Maintenance', obstacle) : verdict('Stalled', 'Blocked', obstacle)
-  if (withdrawal !== undefined) return verdict('Stalled', 'Withdrawn', `${name} was withdrawn. ${withdrawal}`)
+  if (withdrawal !== undefined)
+    return verdict('Stalled', 'Withdrawn', `${name} was withdrawn. ${withAdvice(withdrawal)}`)
   if (awaitsStart(standing)) return verdict('Reconciling', 'Progressing', `${name} is starting.`)
   if (service?.state === 'failing' || (service?.state === 'idle' && service.needsAttention)) {
     const mayRecover = deploymentOf(standing).state === 'starting'
-    return verdict(mayRecover ? 'Reconciling' : 'Stalled', 'Failing', `${name} fails. ${service.reason}`)
+    return verdict(mayRecover ? 'Reconciling' : 'Stalled', 'Failing', `${name} fails. ${withAdvice(service.reason)}`)
   }
   if (latest.isHealthy && isReplaced) return verdict('Ready', 'Serving', `${name} serves.`)
   const isIdle = service === undefined || service.state === 'idle'
@@ -133,13 +141,17 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
   // A cold start leaves `Ready` as it is, so that a service that scales to zero does not look unhealthy each time.
   if (wasReady && isReplaced && record['always-on'] !== true)
     return verdict('Ready', 'Starting', `${name} is starting.`)
-  const trouble = service?.needsAttention ? ` ${service.reason}` : ''
+  const trouble = service?.needsAttention ? ` ${withAdvice(service.reason)}` : ''
   return verdict('Reconciling', 'Progressing', `${name} is starting.${trouble}`)
 }
 
 function withServing(message: string, standing: TokenStanding | undefined): string {
   const version = standing && servingVersionOf(standing)
-  return version === undefined ? message : `${message.replace(/\.?$/, '.')} Version ${version} still serves.`
+  return version === undefined ? message : `${asSentence(message)} Version ${version} still serves.`
+}
+
+function asSentence(text: string): string {
+  return text.replace(/\.?$/, '.')
 }
 
 function servingVersionOf({ chosen, obstacle }: TokenStanding): string | undefined {
