@@ -162,7 +162,7 @@ export {
   objectNameOf,
   objectTokenName,
 } from './objects/object-names.ts'
-export { objectOfToken, refuseOtherWriter } from './objects/object-token.ts'
+export { objectOfToken, referToObject, refuseOtherWriter } from './objects/object-token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
 export {

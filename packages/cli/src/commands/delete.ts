@@ -20,7 +20,8 @@ export async function deleteToken(context: CommandContext, token: string, option
   const { io, isOriginal } = context
   const { found, reachable } = await findCopies(context, token)
   const copies = await chooseCopies(context, found, options)
-  if (!(options.inUse || (options.force && !isOriginal))) await refuseIfInUse(isOriginal ? found : copies, token)
+  if (!(options.inUse || (options.force && !isOriginal)))
+    await refuseIfInUse(isOriginal ? found : copies, token, options)
   const clusters = await tryEach(io, copies, async ({ api, stored }) => {
     const notices = await api.deleteToken(token, stored.etag, { isOrphan: options.orphan === true })
     if (format === 'text') io.out(`Successfully deleted ${token} in ${labelOf(api.cluster)}.`)
@@ -49,12 +50,16 @@ async function chooseCopies(
   throw cliError('notDone', `Nothing was deleted. Answer y or n, say where with --cluster NAME${OR_ALL_CLUSTERS}.`)
 }
 
-async function refuseIfInUse(copies: readonly Copy[], token: string): Promise<void> {
+async function refuseIfInUse(copies: readonly Copy[], token: string, { orphan }: DeleteOptions): Promise<void> {
   const lines: string[] = []
   for (const { api } of copies)
     for (const service of (await api.listServicesOf(token)).filter(isInUse))
       lines.push(`  ${textOf(service, 'service-id')} (${textOf(service, 'status')}) in ${api.cluster.name}`)
   if (lines.length === 0) return
+  // Waiter refuses to delete the token of an object, so stopping its services would not help.
+  const { objectNameOf, referToObject } = await import('@waiter/services')
+  const [object] = copies.flatMap(({ stored }) => objectNameOf(token, textOf(stored.body, 'owner')) ?? [])
+  if (object !== undefined && !orphan) throw cliError('notDone', referToObject(object, 'delete'))
   const [many, them] = lines.length === 1 ? ['is one service', 'it'] : [`are ${lines.length} services`, 'them']
   throw cliError(
     'notDone',

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { askAll, type ClusterAnswer, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
+import { textOf } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { renderStatus } from './render-status.ts'
@@ -24,6 +25,7 @@ type Query = Parameters<typeof ask>[2]
  */
 const REDRAW = '\u001b[H\u001b[J'
 const MS_PER_SECOND = 1_000
+const SUGGESTIONS_MAX = 3
 
 /** `waiter status`: lists the state of tokens and services. */
 export async function status(
@@ -42,8 +44,18 @@ export async function status(
   if (format !== 'text') await print(io, data, format)
   else if (data.services.length > 0 || names.length === 0)
     io.out(linesOf(context, answers, Number.POSITIVE_INFINITY).join('\n'))
-  if (missing.length > 0) throw cliError('notFound', `no token or running service is named ${missing.join(', ')}`)
-  return EXIT.ok
+  if (missing.length === 0) return EXIT.ok
+  const meant = await findLongerNames(answers, missing)
+  if (meant.length > 0) io.err(`waiter: did you mean ${meant.join(' or ')}?`)
+  throw cliError('notFound', `no token or running service is named ${missing.join(', ')}`)
+}
+
+/** Finds the tokens that add a domain to one of the names, as the token `cart.shop` does for the object `cart`. */
+async function findLongerNames(answers: Overviews, names: readonly string[]): Promise<readonly string[]> {
+  // The result is only a hint, so a failure must not replace the error that it belongs to.
+  const lists = await Promise.all(answers.map(({ api }) => api.listTokens({}).catch(() => [])))
+  const tokens = new Set(lists.flat().map(entry => textOf(entry, 'token')))
+  return [...tokens].filter(token => names.some(name => token.startsWith(`${name}.`))).slice(0, SUGGESTIONS_MAX)
 }
 
 /** Runs until the process is interrupted. After the first response, it tolerates outages of any length. */

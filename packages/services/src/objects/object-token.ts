@@ -1,7 +1,7 @@
 import type { PreviousToken, TokenError } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
-import { describeObject, namespaceOfUser, type ObjectName, objectNameOf } from './object-names.ts'
+import { describeObject, namespaceOfUser, type ObjectName, objectNameOf, objectTokenName } from './object-names.ts'
 
 /** Returns the object that manages a token. Returns undefined if the token is absent, deleted, or written by the API. */
 export function objectOfToken(token: string, record: PreviousToken | undefined): ObjectName | undefined {
@@ -19,17 +19,23 @@ export function refuseOtherWriter(
   token: string,
   record: PreviousToken | undefined,
   objectUid?: string,
+  change: 'edit' | 'delete' = 'edit',
 ): TokenError | undefined {
   if (record === undefined || record.deleted === true || record['kubernetes-object'] === objectUid) return undefined
   const object = objectOfToken(token, record)
   if (object === undefined) return tokenError(409, `The token ${token} exists, and no object manages it.`, { token })
-  const { namespace, name } = object
-  return tokenError(
-    409,
-    `The token ${token} is managed by the ${describeObject(object)}. Change or delete that object instead: ` +
-      `kubectl -n ${namespace} edit waitertoken ${name}`,
-    { token, object: `${namespace}/${name}` },
-  )
+  return tokenError(409, referToObject(object, change), { token, object: `${object.namespace}/${object.name}` })
+}
+
+/** Tells a user who wants to edit or delete the token of an object how to do that with `kubectl`. */
+export function referToObject(object: ObjectName, change: 'edit' | 'delete'): string {
+  const token = objectTokenName(object)
+  const refusal =
+    `The token ${token} is managed by the ${describeObject(object)}. ${change === 'edit' ? 'Change' : 'Delete'} ` +
+    `that object instead: kubectl -n ${object.namespace} ${change} waitertoken ${object.name}`
+  return change === 'edit'
+    ? refusal
+    : `${refusal}\nIf the object is gone, an administrator can run: waiter delete --orphan ${token}`
 }
 
 /** Refuses an API write that names the user of a namespace, even if an administrator sends it. */

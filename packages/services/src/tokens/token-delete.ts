@@ -67,11 +67,8 @@ function findRefusal(input: TokenDeleteInput, existing: TokenRecord): TokenError
   if (input.isOrphan && objectOfToken(token, existing) === undefined)
     return tokenError(400, `The token ${token} is no orphan, because it was not written from an object.`, details)
   const otherWriter =
-    input.isOrphan && isAdministrator ? undefined : refuseOtherWriter(token, existing, input.objectUid)
-  if (otherWriter !== undefined) {
-    const advice = `\nIf the object is gone, an administrator can run: waiter delete --orphan ${token}`
-    return { ...otherWriter, message: otherWriter.message + advice }
-  }
+    input.isOrphan && isAdministrator ? undefined : refuseOtherWriter(token, existing, input.objectUid, 'delete')
+  if (otherWriter !== undefined) return otherWriter
   if (isHardDelete) {
     if (!isAdministrator) return tokenError(403, 'Cannot hard-delete token', details)
     if (ifMatch === undefined && existing.deleted !== true) {
