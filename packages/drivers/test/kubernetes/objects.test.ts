@@ -130,7 +130,7 @@ t.test("only an object's service may use what its namespace has", async t => {
   const tolerations = [{ key: 'gpu' }]
   const rows: [string, ServiceDescription, Partial<AccessPolicy>, RegExp][] = [
     ['its own', {}, {}, /^allowed$/],
-    ['a toleration', { tolerations }, {}, /may not use tolerations\/gpu/],
+    ['a toleration', { tolerations }, {}, /may not use tolerations\/gpu.*Helm chart's value access/],
     [
       'with a rule',
       { tolerations },

@@ -43,7 +43,8 @@ const OBJECT_RULE: AccessRule = { users: [], ...Object.fromEntries(OBJECT_GRANTS
 
 const USER = '{user}'
 const DENIALS_SHOWN_MAX = 10
-const HOW_TO_GRANT = 'An administrator can grant it in scheduler-config.kubernetes.access.'
+const HOW_TO_GRANT =
+  "An administrator can grant it in scheduler-config.kubernetes.access, or in the Helm chart's value access."
 
 export function namespaceOf(effective: EffectiveDescription, policy: AccessPolicy): string {
   // The namespace `*` means the run-as-user. Routers resolve it in tokens, but not in profiles.
