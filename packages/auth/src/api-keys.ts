@@ -24,6 +24,9 @@ const CHARS_MAX = 1_024
 const CHALLENGE = 'Basic realm="waiter", charset="UTF-8"'
 /** The challenge for a client whose bearer token was refused (RFC 6750 §3). */
 const REFUSED_BEARER = 'Bearer realm="waiter", error="invalid_token"'
+/** The advice is the same for every host name, so that a 401 does not reveal which tokens exist. */
+const HOW_TO_LOG_IN =
+  'Send a valid API key in the header authorization: Bearer KEY. A service needs no login if its token has authentication: disabled.'
 
 /**
  * Authenticates by API key, sent as `authorization: Bearer KEY` or as the `Basic` password with the user's name. Curl
@@ -72,7 +75,7 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
     },
     authenticate: ({ head }) => {
       const authorization = head.get('authorization')
-      if (authorization === undefined) return unauthorized(CHALLENGE)
+      if (authorization === undefined) return refuse('')
       if (authorization.length > CHARS_MAX) return refuse(authorization)
       const earlier = remembered.get(authorization)
       if (earlier !== undefined) return earlier
@@ -93,7 +96,8 @@ export function createApiKeys(keys: readonly ApiKey[], createIdentity: IdentityF
 }
 
 function refuse(authorization: string): Authentication {
-  return /^bearer /i.test(authorization) ? unauthorized(CHALLENGE, REFUSED_BEARER) : unauthorized(CHALLENGE)
+  const { error } = /^bearer /i.test(authorization) ? unauthorized(CHALLENGE, REFUSED_BEARER) : unauthorized(CHALLENGE)
+  return { kind: 'refused', error: { ...error, details: { advice: HOW_TO_LOG_IN } } }
 }
 
 /**

@@ -48,7 +48,7 @@ export interface Authenticator {
 }
 
 /** Builds a 401 refusal with the given authentication challenges. */
-export function unauthorized(...challenges: readonly string[]): Authentication {
+export function unauthorized(...challenges: readonly string[]): Extract<Authentication, { kind: 'refused' }> {
   const headers = challenges.map(challenge => ['www-authenticate', challenge] as const)
   return { kind: 'refused', error: { status: 401, message: 'Unauthorized', headers } }
 }

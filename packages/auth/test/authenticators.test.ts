@@ -2,19 +2,19 @@ import { createHash } from 'node:crypto'
 import { renderHeader } from '@waiter/proxy'
 import { createSimpleEntitlements } from '@waiter/services'
 import t from 'tap'
-import { createAddressTest, findAddressProblem } from '../src/client/address-list.ts'
+import { BoundedMap } from '../../base/src/bounded-map.ts'
+import { FakeExchange, headOf } from '../../router/test/support/fake-exchange.ts'
 import { createApiKeys } from '../src/api-keys.ts'
 import { AuthCookies } from '../src/auth-cookies.ts'
 import type { Authentication, Authenticator } from '../src/authenticator.ts'
-import { BoundedMap } from '../../base/src/bounded-map.ts'
-import type { AuthenticatorSpec } from '../src/create-authentication.ts'
+import { createAddressTest, findAddressProblem } from '../src/client/address-list.ts'
 import { createIdentityFactory } from '../src/client/identity.ts'
+import type { AuthenticatorSpec } from '../src/create-authentication.ts'
 import { createLoginTest, keyProof, type Login } from '../src/login-test.ts'
 import { createOneUser } from '../src/one-user.ts'
 import { RequestAuthentication } from '../src/request-authentication.ts'
 import { createSealedBox } from '../src/sealed-box.ts'
 import { createTrustedHeader } from '../src/trusted-header.ts'
-import { FakeExchange, headOf } from '../../router/test/support/fake-exchange.ts'
 
 const createIdentity = createIdentityFactory(renderHeader)
 const exchangeOf = (headers: Record<string, string>, remoteAddress = '127.0.0.1') =>
@@ -73,6 +73,10 @@ t.test('authenticates by API key', async t => {
     ],
     createIdentity,
   )
+  for (const headers of [{}, { authorization: 'Bearer other' }])
+    t.match(keys.authenticate(exchangeOf(headers), undefined), {
+      error: { status: 401, message: /^Unauthorized$/, details: { advice: /authorization: Bearer KEY/ } },
+    })
   const rows: [authorization: string | undefined, outcome: string | number][] = [
     ['Bearer key-of-alice', 'alice'],
     ['bearer  key-of-bob ', 'bob'],
