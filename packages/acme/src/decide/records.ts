@@ -85,7 +85,7 @@ export interface Problem {
 
 export interface AccountRecord {
   readonly sealedKey: string
-  /** It is absent until the authority has confirmed the account. */
+  /** The account's URL, which is absent until the authority has confirmed the account. */
   readonly url?: string | undefined
   /** The contact address that the authority has. */
   readonly email?: string | undefined

@@ -99,7 +99,7 @@ function computeKeepUntilMs({ certificate, attempts, admission, problem }: Certi
   )
 }
 
-/** What went wrong in a try. */
+/** The reason why a try has failed. */
 export interface Setback {
   readonly type: string
   readonly detail: string

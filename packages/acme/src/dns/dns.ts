@@ -5,7 +5,7 @@ import { type DnsCommand, runDnsCommand } from './dns-command.ts'
 
 const LOOKUP = { timeout: 2_000, tries: 2 }
 
-/** What an order needs of the DNS. The calls fail with {@link OrderError}. */
+/** The DNS operations that an order needs. They fail with {@link OrderError}. */
 export interface Dns {
   /** Checks that the name has an IPv4 or IPv6 address. */
   requireAddress(name: string): Promise<void>
