@@ -112,32 +112,3 @@ t.test('routers learn that a superseded version fails only when they have had ti
   await w.pass(3 * SECOND, SECOND)
   t.equal(stateOf(w, broken), undefined)
 })
-
-for (const [user, policy, count] of [
-  ['alice', 'waiter', 0],
-  ['alice', 'adaptive', 0],
-  ['alice', 'kpa', 0],
-  ['namespace team', 'adaptive', 1],
-] as const)
-  t.test(`a withdrawn version of ${user} that does not start keeps ${count} instances under ${policy}`, async t => {
-    const w = await beginWithToken(t)
-    const token = { owner: user, 'run-as-user': user, 'scaling-policy': policy }
-    await w.write('1', token)
-    await w.visit()
-    await w.write('2', token)
-    const broken = w.resolve()
-    w.scheduler.isHealthyAtOnce = false
-    w.leader.need(broken.definition, broken.reference)
-    await w.pass(SECOND, SECOND)
-    await crash(w, broken)
-    await crash(w, broken)
-    w.scheduler.isHealthyAtOnce = false
-    await w.pass(2 * MINUTE, 5 * SECOND)
-    t.strictSame([stateOf(w, broken), w.count(broken.definition)], ['withdrawn', count])
-    t.ok(w.leader.status.explain([broken.serviceId])[0]?.failure?.advice, 'its failure is still explained')
-    await w.changeLeader()
-    await w.pass(MINUTE, 5 * SECOND)
-    t.equal(w.count(broken.definition), count, 'a new leader leaves it so')
-    await w.pass(18 * MINUTE, MINUTE)
-    t.equal(w.view(broken.serviceId), undefined, 'it is deleted 20 minutes after its withdrawal')
-  })

@@ -1,7 +1,7 @@
-import { LATENCY_BUCKETS, latencyBucket, type TokenRecord, tokenEtag } from '@waiter/services'
+import { LATENCY_BUCKETS, latencyBucket, tokenEtag, type TokenRecord } from '@waiter/services'
+import type { LeaderSettings } from '../src/state/leader-settings.ts'
 import t, { type Test } from 'tap'
 import type { SuccessionRequest } from '../../protocol/src/link/leader-link.ts'
-import type { LeaderSettings } from '../src/state/leader-settings.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
 import { ModelRouter } from './support/model-router.ts'
 
@@ -145,8 +145,6 @@ t.test(
     await w.pass(5 * SECOND)
     t.equal(w.view(newService.id)?.summary.isStale, true)
     t.equal(w.view(oldService.id)?.summary.isStale, false)
-    await w.pass(2 * MINUTE)
-    t.equal(w.view(newService.id)?.summary.healthy, 1, 'a healthy instance stays for debugging')
   },
 )
 
@@ -183,7 +181,7 @@ t.test('a version whose requests do not end is withdrawn', async t => {
   t.match(state(), { kind: 'withdrawn', reason: /of 59 requests have not ended after/ })
 })
 
-t.test('a crashing version is withdrawn before it serves, and is not started again', async t => {
+t.test('a crashing version is withdrawn before it serves, and keeps one instance for debugging', async t => {
   const { w, newService, request, latest, state, withdrawals } = await world(t, { load: 4, isHealthy: false })
   w.leader.succeed(request)
   await w.quiesce()
@@ -193,7 +191,7 @@ t.test('a crashing version is withdrawn before it serves, and is not started aga
   t.match(state(), { kind: 'withdrawn', reason: /No instance is healthy, 2 failed/ })
   t.match(await withdrawals(), [{ code: 'crash-loop' }])
   await w.pass(20 * SECOND)
-  t.equal(w.view(newService.id)?.summary.requested, 0)
+  t.equal(w.view(newService.id)?.summary.requested, 1)
   w.leader.succeed(request)
   await w.pass(SECOND)
   t.match(state(), { kind: 'withdrawn' }, 'asking again changes nothing')

@@ -1,20 +1,16 @@
 import type { Clocks, Millis } from '@waiter/base'
 import { limitFailingStarts, type ScaleSpec, scaleSpecOf } from '@waiter/scaling'
-import { namespaceOfUser } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 
 /**
  * Returns the current scaling limits of a service. A new version grows to the size that it needs (`floor`). The
  * previous version keeps its size for a while in case of a rollback, and then shrinks to its `ceiling`. A withdrawn
- * version keeps at most one instance.
+ * version keeps one instance for debugging.
  */
 export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clocks): ScaleSpec {
   const isStale = service.staleness !== undefined
   const described = scaleSpecOf(service.definition.effective, { isStale })
-  if (isStale && service.isWithdrawn) {
-    const kept = Number(keepsInstanceWhenWithdrawn(service, clocks))
-    return { ...described, minInstances: kept, maxInstances: kept }
-  }
+  if (isStale && service.isWithdrawn) return { ...described, minInstances: 1, maxInstances: 1 }
   const { ceiling } = service.scaler
   if (ceiling !== undefined) {
     const maxInstances = Math.min(described.maxInstances, ceiling)
@@ -38,23 +34,10 @@ export function nextBoundsChangeMs({ scaler, hold }: ManagedService, nowMs: Mill
   return Math.min(ahead(hold.untilMs), ahead(scaler.expectsRequestUntilMs), ahead(rolloutEndMs))
 }
 
-/**
- * A withdrawn version keeps a healthy instance for debugging, but only a request makes Waiter start one. An object keeps
- * a failing pod too, because its team can read logs only with `kubectl logs`, which needs the pod.
- */
-function keepsInstanceWhenWithdrawn(service: ManagedService, clocks: Clocks): boolean {
-  const isObject = namespaceOfUser(service.definition.effective['run-as-user']) !== undefined
-  return service.healthyCount > 0 || isObject || isAskedFor(service, clocks)
-}
-
-function isAskedFor({ loads, scaler }: ManagedService, clocks: Clocks): boolean {
-  return loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs
-}
-
 function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   const { scaler } = service
   if (scaler.hasAlwaysOnToken || (scaler.isChosen && !scaler.choice.scalesToZero)) return false
-  if (isAskedFor(service, clocks)) return false
+  if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
   // A service that has no instances, or is removing all of them, may stay at zero. The checks below only prevent the
   // removal of a last instance; they must not start one.
   if (service.requested <= service.pendingRemovals) return true
@@ -72,7 +55,8 @@ function mayLoseLast({ scaler, staleness }: ManagedService, clocks: Clocks): boo
  * the next request. Returns how many instances remain from before that exit, or undefined if there was none.
  */
 function countLeftAfterExit(service: ManagedService, clocks: Clocks): number | undefined {
-  if (isAskedFor(service, clocks) || !mayLoseLast(service, clocks)) return undefined
+  const isAskedFor = service.loads.outstanding > 0 || clocks.nowMs() < service.scaler.expectsRequestUntilMs
+  if (isAskedFor || !mayLoseLast(service, clocks)) return undefined
   let exitedAtMs = Number.POSITIVE_INFINITY
   for (const { state, message, endedAtMs } of service.instances.values()) {
     const isOwnExit = state === 'killed' && message === 'Exited with code 0' && endedAtMs !== null

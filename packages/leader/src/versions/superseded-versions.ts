@@ -30,9 +30,7 @@ export class SupersededVersions {
     const { staleness, scaler, definition } = service
     scaler.ceiling = undefined
     if (staleness === undefined) return this.#reviewCurrent(service, nowMs)
-    // A withdrawn version may lose its last instance once no request is expected.
-    if (service.isWithdrawn)
-      return nowMs < scaler.expectsRequestUntilMs ? scaler.expectsRequestUntilMs : Number.POSITIVE_INFINITY
+    if (service.isWithdrawn) return Number.POSITIVE_INFINITY
     const { outstanding, total } = service.usage()
     const sinceMs = staleness.sinceMs ?? service.lastModifiedMs
     const quietMs = Math.max(sinceMs, service.lastModifiedMs) + this.#state.settings.succession.holdMs
