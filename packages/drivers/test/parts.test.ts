@@ -158,8 +158,9 @@ t.test('ports: quarantined ports are used only as a last resort, oldest first', 
 for (const host of ['127.0.0.1', '127.0.0.9', '0.0.0.0', '::1', '::']) {
   t.test(`ports: a port that is in use at ${host} is not assigned`, async t => {
     const server = createServer()
-    await new Promise<void>(resolve => server.listen(0, host, resolve))
-    const { port } = server.address() as { port: number }
+    // A port that the kernel chooses may be in use at another address.
+    const port = portRange.last
+    await new Promise<void>(resolve => server.listen(port, host, resolve))
     await t.rejects(createPool(port, port).pool.reserve(1), { code: 'WTR_NO_FREE_PORT' })
     await new Promise(resolve => server.close(resolve))
     t.strictSame(await createPool(port, port).pool.reserve(1), [port])
