@@ -124,7 +124,7 @@ t.test('three hosts get their certificates from Pebble', { skip }, async t => {
     t.match((await a.request(unknown)).text, /Hello/, 'an unknown challenge goes on to the service')
   })
 
-  // That release cannot join later, when tokens have `hosts`.
+  // This test comes early, because a 0.2.0 router cannot join once tokens have `hosts`.
   await t.test('no order is validated while a router of 0.2.0 could get the challenge', async t => {
     const released = unpackPrograms('0.2.0')
     t.teardown(released.remove)

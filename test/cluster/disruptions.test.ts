@@ -1,4 +1,4 @@
-// What operators do to an installation, one thing after the other.
+// Drains, upgrades and restores the installation, one step after the other.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

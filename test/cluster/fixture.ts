@@ -1,4 +1,4 @@
-// What the tests in this folder use. They run on the control plane of a test cluster, as its administrator.
+// Helpers for the tests in this folder. The tests run on the control plane of a test cluster, as its administrator.
 import { randomBytes } from 'node:crypto'
 import { isIPv6 } from 'node:net'
 import { type CommandOptions, run } from './commands.ts'

@@ -13,7 +13,7 @@ const REASON_CHARS_MAX = 600
 /** A host of Waiter, or a machine of a platform. */
 export interface Place {
   readonly id: string
-  /** What users call it, such as `agent mesos-7.example.com`. */
+  /** The name of the place in messages, such as `agent mesos-7.example.com`. */
   readonly name: string
 }
 

@@ -135,7 +135,7 @@ export interface SilentHost {
 
 /** A host or a platform's machine at which a service has failed to start. */
 export interface FailedPlace {
-  /** What users call it, such as `agent mesos-7.example.com`. */
+  /** The name of the place in messages, such as `agent mesos-7.example.com`. */
   readonly place: string
   /** The cause of the last failure. */
   readonly reason: string

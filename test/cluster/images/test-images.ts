@@ -8,9 +8,9 @@ import { createLayer } from './layers.ts'
 import { pushImage } from './registry.ts'
 
 export const IMAGES = {
-  /** It has `node`, `perl` without modules, and BusyBox with `sh`, `sleep` and `wget`. */
+  /** This image has `node`, `perl` without modules, and BusyBox with `sh`, `sleep` and `wget`. */
   shell: `${REGISTRY}/shell:1`,
-  /** It has `node` and nothing else. */
+  /** This image has `node` and nothing else. */
   noShell: `${REGISTRY}/no-shell:1`,
   /** It is built from `deploy/docker/Dockerfile`. */
   waiter: `${REGISTRY}/waiter:dev`,

@@ -17,7 +17,7 @@ const EXCLUDED_KEYS: ReadonlySet<string> = new Set([
   'deploy-keys',
   'release',
   'single-instance',
-  // Its service is private, so it is never shared, and requests cannot derive other services from it.
+  // An object's service is private: it is not shared, and requests cannot derive other services from it.
   'allowed-params',
   'service-mapping',
 ])
@@ -30,7 +30,7 @@ export const OBJECT_SPEC_KEYS: readonly string[] = editableKeys().filter(
 /** The size of an object whose spec has none. */
 export const OBJECT_SIZE_DEFAULTS = { cpus: 0.1, mem: 256 } as const
 
-/** What an object may use in its own namespace. Whatever reaches beyond the namespace needs an administrator's rule. */
+/** The grants that an object has in its own namespace. All other grants need an administrator's rule. */
 export const OBJECT_GRANTS: readonly GrantKind[] = [
   'annotations',
   'config-maps',
