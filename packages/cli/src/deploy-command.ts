@@ -1,18 +1,31 @@
 import { Option } from 'commander'
-import { type AddCommand, seconds, withFormats } from './add-command.ts'
+import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
+const PORT_MAX = 65_535
+
 export function addDeploy(add: AddCommand): void {
-  const command = add(
-    'deploy [dir]',
-    'upload, build and run a folder, and print its URL',
-    async (context, dir, options) => {
-      const { deploy } = await import('./deploy/deploy.ts')
-      return await deploy(context, dir ?? '.', options)
-    },
-  )
-    .option('--name <token>', "the token (default: from waiter-app.yaml, else the folder's name)")
-    .addOption(new Option('--init', 'only write the detected settings to waiter-app.yaml').conflicts('dryRun'))
+  const command = add('deploy [dir]', 'run a folder or an image, and print its URL', async (context, dir, options) => {
+    const { deploy } = await import('./deploy/deploy.ts')
+    return await deploy(context, dir, options)
+  })
+    .addOption(
+      new Option('--image <name>', 'run this container image instead of a folder').conflicts(['init', 'dryRun']),
+    )
+    .option('--name <token>', 'the token (default: from waiter-app.yaml, else the folder or image)')
+    .option('--port <port>', 'the port on which the image listens', wholeNumber(1, PORT_MAX))
+    .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
+    .option('--host <name>', 'a host name of the service; may be repeated', collect)
+    .option('--public', 'let everybody use the service, without a login')
+    .addOption(
+      new Option('--init', 'only write the detected settings to waiter-app.yaml').conflicts([
+        'dryRun',
+        'port',
+        'env',
+        'host',
+        'public',
+      ]),
+    )
     .option('-n, --dry-run', 'only print the settings and the files to upload')
     .option('--wait-timeout <seconds>', 'how long the start may take after the build (default: 300)', seconds())
     .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))
@@ -21,6 +34,7 @@ export function addDeploy(add: AddCommand): void {
     command,
     ['deploy', 'deploy this folder under its own name'],
     ['deploy ./web --name shop', 'deploy the folder web as the token shop'],
+    ['deploy --image nginx --port 80', 'deploy an image as the token nginx'],
     ['deploy --init', 'write the detected settings to a file that you can edit'],
   )
 }

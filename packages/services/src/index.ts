@@ -72,6 +72,7 @@ export {
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
 export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
+export { BUILT_IMAGE } from './builds/built-image.ts'
 export { findDeployProblem } from './builds/deploy-problem.ts'
 export { planBuild } from './builds/plan-build.ts'
 export {

@@ -10,6 +10,8 @@ export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout'> {
   readonly body: Json
   /** True if the token already had this content. */
   readonly isUnchanged: boolean
+  /** False for an image, which has no file of settings. */
+  readonly hasFolder: boolean
   /** How long to watch the version after it has taken over. */
   readonly watchSecs?: number
 }
@@ -49,7 +51,7 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
       `waiter: Version ${outcome.version} of ${token} fails. ${reason}`,
       `To read its output: waiter logs ${token}`,
       ...(isFirst ? [] : [`If an earlier version worked: waiter rollback ${token}`]),
-      `If that answer is intended, set health-check-url in ${APP_FILE} to a path that answers 200.`,
+      `If that answer is intended, set health-check-url ${rollout.hasFolder ? `in ${APP_FILE}` : 'with waiter update'} to a path that answers 200.`,
     ].join('\n'),
   )
   return { ...outcome, state: 'failed', reason }

@@ -9,6 +9,8 @@ export interface BodyInput {
   readonly plan: Plan
   /** The token keys of `waiter-app.yaml`. */
   readonly fileKeys: JsonObject
+  /** The keys that flags set. They win over the file, and are not recorded. */
+  readonly flagKeys?: JsonObject
   /** The token as it is stored. Empty for a new token. */
   readonly stored: JsonObject
   readonly user: string
@@ -41,25 +43,59 @@ const UNRECORDED = [
  * Computes the token to write, without `release` and the default `version`. The folder wins over the stored token, and
  * the stored token over the defaults. A key that the folder set at the last deployment, and does not set now, is removed.
  */
-export function composeBody({ token, plan, fileKeys, stored, user, routerUrl }: BodyInput): JsonObject {
-  const { release: _release, version: _version, ...kept } = withoutFolderKeys(withoutSystemKeys(stored))
-  const wanted = { ...kept, ...fileKeys }
+export function composeBody({ token, plan, fileKeys, flagKeys = {}, stored, user, routerUrl }: BodyInput): JsonObject {
+  const {
+    release: _release,
+    version: _version,
+    ...kept
+  } = withoutKeys(withoutSystemKeys(stored), [RECORD, ...readRecord(stored)])
+  const wanted = { ...kept, ...fileKeys, ...flagKeys }
   const host = hostEntriesOf(wanted).find(({ name }) => !name.startsWith('*'))
   const checkedHost = host?.name ?? URL.parse(tokenUrls(token, undefined, routerUrl)[0])?.hostname ?? token
   const defaults = {
     ...plan.defaults,
-    'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
-    ...(wanted['data-directory'] === true && { 'single-instance': true }),
+    ...chooseCommonDefaults(wanted, user),
     ...(plan.checksHostName && { 'health-check-host': checkedHost }),
   }
   const folderKeys = {
     ...('static' in plan.start && { 'health-check-url': '/' }),
-    ...(plan.checksHostName && fileKeys['hosts'] !== undefined && { 'health-check-host': checkedHost }),
+    ...(plan.checksHostName &&
+      (flagKeys['hosts'] ?? fileKeys['hosts']) !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
   }
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
-  return [kept, folderKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
+  const base = withoutImagePort(kept, stored, wanted['image'] !== undefined)
+  return [base, folderKeys, flagKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
+}
+
+export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user'> {
+  readonly image: string
+  readonly version: string
+  readonly flagKeys: JsonObject
+}
+
+/** The values for an image's keys that neither a flag nor the token sets. */
+const IMAGE_DEFAULTS: JsonObject = { 'concurrency-level': 80, cpus: 0.5, mem: 512, 'termination-grace-period-secs': 30 }
+
+/** Computes the token for `--image`. The image replaces the code and the command of a folder, and all other keys stay. */
+export function composeImageBody({ image, version, flagKeys, stored, user }: ImageBodyInput): JsonObject {
+  const kept = withoutKeys(withoutSystemKeys(stored), stored['release'] === undefined ? [] : ['release', 'cmd'])
+  const defaults = { ...IMAGE_DEFAULTS, ...chooseCommonDefaults(kept, user) }
+  const record = { [RECORD]: [...new Set([...readRecord(stored), 'image'])].toSorted() }
+  return [kept, flagKeys, record, { image, version }].reduce(overlay, defaults)
+}
+
+function chooseCommonDefaults(wanted: JsonObject, user: string): JsonObject {
+  return {
+    'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
+    ...(wanted['data-directory'] === true && { 'single-instance': true }),
+  }
+}
+
+/** Removes the port of an image that a folder replaces. A process would listen on it instead of its own port. */
+function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolean): JsonObject {
+  return stored['image'] === undefined || hasImage ? kept : withoutKeys(kept, ['env.PORT'])
 }
 
 function commandOf({ start }: Pick<Plan, 'start'>): string {
@@ -86,10 +122,15 @@ function listKeys(body: JsonObject): readonly string[] {
   )
 }
 
-/** Removes the keys that the last deployment took from the folder, and the record of them. */
-function withoutFolderKeys({ [RECORD]: recorded, ...stored }: JsonObject): JsonObject {
-  const removed = new Set(Array.isArray(recorded) ? recorded : [])
-  const entries = Object.entries(stored).flatMap(([key, value]): [string, JsonValue][] => {
+/** Lists the keys that the last deployment took from the folder or the image. */
+function readRecord({ [RECORD]: recorded }: JsonObject): readonly string[] {
+  return Array.isArray(recorded) ? recorded.map(String) : []
+}
+
+/** @param keys in the form of `listKeys` */
+function withoutKeys(body: JsonObject, keys: readonly string[]): JsonObject {
+  const removed = new Set(keys)
+  const entries = Object.entries(body).flatMap(([key, value]): [string, JsonValue][] => {
     if (!(MERGED_MAPS.includes(key) && isMap(value))) return removed.has(key) ? [] : [[key, value]]
     const left = Object.entries(value).filter(([name]) => !removed.has(`${key}.${name}`))
     return left.length === 0 ? [] : [[key, Object.fromEntries(left)]]

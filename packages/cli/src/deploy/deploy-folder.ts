@@ -1,0 +1,104 @@
+import { join } from 'node:path'
+import { shortReleaseId } from '@waiter/releases'
+import type { CommandContext } from '../context.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { cliError, EXIT } from '../errors.ts'
+import { printable, printableLine } from '../output/printable.ts'
+import { saveFile } from '../output/save-file.ts'
+import type { Outcome } from '../status/wait.ts'
+import { APP_FILE, renderAppFile } from './app-file.ts'
+import { readFlagKeys } from './flag-keys.ts'
+import { type Plan, planDeployment } from './plan.ts'
+import { composeFor, makeRelease } from './publish.ts'
+import { type ReadProject, readProject } from './read-project.ts'
+import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
+import { quoteWord } from './shell.ts'
+import { deriveTokenName } from './token-name.ts'
+import { openTarget } from './write-version.ts'
+
+const ENV_FILES_SHOWN_MAX = 5
+
+/** Uploads, builds and runs a folder. Returns the exit code. */
+export async function deployFolder(
+  context: CommandContext,
+  folder: string,
+  options: DeployOptions,
+  report: Report,
+): Promise<number> {
+  const { io } = context
+  const flagKeys = readFlagKeys(options)
+  const project = await readProject(io.workingDirectory, folder)
+  const token = options.name ?? project.file.token ?? deriveTokenName(project.folderName)
+  if (options.init === true && project.appFileName !== undefined)
+    throw cliError(
+      'notDone',
+      `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
+    )
+  const plan = planDeployment(project)
+  if (options.port !== undefined)
+    throw cliError(
+      'usage',
+      '--port is for images. This folder runs as a process, which must listen on the port in $PORT.',
+    )
+  Object.assign(report, { token, source: plan.source, build: plan.build ?? null, ...plan.start })
+  io.err(describePlan(token, folder, project, plan))
+  if (options.init === true) {
+    const file = join(folder, APP_FILE)
+    const settings = { token, ...(plan.build !== undefined && { build: plan.build }), ...plan.start, ...plan.defaults }
+    saveFile(join(project.directory, APP_FILE), renderAppFile(settings), file, true)
+    report['file'] = file
+    io.out(printable(`Wrote ${file}.`))
+    return EXIT.ok
+  }
+  if (options.dryRun === true) {
+    const files = [...project.chosen.files].sort()
+    report['files'] = files
+    for (const path of files) io.out(printableLine(path))
+    return EXIT.ok
+  }
+  const { stored, ...opened } = await openTarget(context, token)
+  const target = { ...opened, project, plan, flagKeys }
+  report['cluster'] = target.api.cluster.name
+  const made = await explainingEnd(io, `The token ${token} is unchanged.`, () => makeRelease(target, stored))
+  Object.assign(report, made)
+  const version: NewVersion = {
+    compose: body => ({ version: shortReleaseId(made.release), ...composeFor(target, body), release: made.release }),
+    listHints: (body, outcome) => listHints(plan, body, outcome),
+  }
+  return await serve(target, version, options, report)
+}
+
+function describePlan(
+  token: string,
+  folder: string,
+  { chosen }: ReadProject,
+  { source, start, build, notes }: Plan,
+): string {
+  const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => quoteWord(join(folder, path)))
+  return [
+    `${token}: Found ${source}.`,
+    ...(build === undefined ? [] : [`  build: ${build}`]),
+    'cmd' in start ? `  cmd: ${start.cmd}` : `  static: ${start.static}`,
+    ...notes.map(note => `${token}: ${note}`),
+    ...(envFiles.length === 0
+      ? []
+      : [
+          `${token}: Not uploaded: ${envFiles.join(', ')}. Write public values and those for the build under env in ${APP_FILE}.`,
+          `  For secrets: waiter secrets import ${token} < ${envFiles[0]}`,
+        ]),
+  ].join('\n')
+}
+
+/** Returns advice for failures whose cause lies in the folder. */
+function listHints(plan: Plan, body: JsonObject, { reason, advice }: Outcome): readonly string[] {
+  const text = `${reason} ${advice}`
+  if (plan.checksHostName && /answered 400/.test(text))
+    return [`Django answers 400 to unknown host names. Add "${body['health-check-host']}" to ALLOWED_HOSTS.`]
+  if (/answered 404.* is the default of health-check-url/.test(text))
+    return [`An earlier version answered /status, so this one must, too. Or write in ${APP_FILE}: health-check-url: /`]
+  if (/not on \$PORT/.test(text))
+    return [
+      `In Node: listen(process.env.PORT). For a server with an option, add it to cmd in ${APP_FILE}: --port $PORT`,
+    ]
+  return []
+}

@@ -1,0 +1,24 @@
+import { parseAssignment } from '../documents/flag-values.ts'
+import type { JsonObject } from '../documents/json-document.ts'
+import { cliError } from '../errors.ts'
+
+/** The flags of `waiter deploy` that set keys of the token. */
+export interface KeyFlags {
+  readonly env?: readonly string[]
+  readonly port?: number
+  readonly public?: boolean
+  readonly host?: readonly string[]
+}
+
+/** Converts the flags to keys of a token. Like those of `waiter update`, they stay in later deployments. */
+export function readFlagKeys({ env = [], port, public: isPublic, host }: KeyFlags): JsonObject {
+  const variables = Object.fromEntries(env.map(parseAssignment))
+  if (port !== undefined && variables['PORT'] !== undefined)
+    throw cliError('usage', '--port sets the variable PORT. Use either --port or --env PORT=…, not both.')
+  if (port !== undefined) variables['PORT'] = String(port)
+  return {
+    ...(Object.keys(variables).length > 0 && { env: variables }),
+    ...(isPublic === true && { authentication: 'disabled', 'permitted-user': '*' }),
+    ...(host !== undefined && { hosts: [...host] }),
+  }
+}
