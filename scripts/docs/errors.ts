@@ -101,6 +101,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_SCHEDULER_STOPPED: 'The node is stopping.',
     WTR_KUBERNETES_UNAVAILABLE: 'The API server of Kubernetes does not answer. Waiter tries again; what runs goes on.',
     WTR_KUBERNETES_REFUSED: 'Kubernetes refused a call of Waiter. The message has its reason.',
+    WTR_ENGINE_REFUSED: 'Docker or Podman refused a call of Waiter. The message has its reason.',
   },
   'Starting Waiter': {
     WTR_USAGE: 'The command line is wrong. The message names the option.',

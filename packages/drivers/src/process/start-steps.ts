@@ -15,6 +15,8 @@ export interface StartAdditions {
   readonly environment?: Readonly<Record<string, string>>
   /** The directory in which `cmd` starts. Default: the instance's own directory, which remains its HOME. */
   readonly workingDirectory?: string
+  /** The id of the image in the host's container engine, such as `sha256:…`. A service with `image` needs it. */
+  readonly image?: string
   /** Fields for the `extra` of the instances' records. Unlike the rest, they are stored and reported. */
   readonly extra?: InstanceRecord['extra']
 }

@@ -1,5 +1,6 @@
 import { parseRouterService } from '@waiter/services/cluster-names'
 import { z } from 'zod'
+import { containers } from './containers-schema.ts'
 import { extraPodFields, kubernetesAccess, kubernetesName, objectNamespaces } from './kubernetes-access-schema.ts'
 import { httpUrl, ms, positive, section } from './schema-parts.ts'
 
@@ -209,6 +210,7 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .default(true)
       .describe('Whether instances get [cgroups](../operations/running.md#cgroups) if Waiter may create any.'),
   }),
+  containers,
   hosts: section('For clusters of several hosts ([clusters.md](../operations/clusters.md#where-instances-run)).', {
     'lost-after-ms': positive(
       2_000,

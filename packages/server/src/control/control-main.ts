@@ -111,7 +111,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     sealer: openSecretSealer(message),
     config: toServicesConfig(message.settings),
   })
-  const hostParts: HostParts = { forwarder, startSteps: [runner.startStep, hostData, secrets.startStep] }
+  const engineSettings = message.settings['scheduler-config'].containers
+  const containers =
+    engineSettings && (await import('./open-host-containers.ts')).openHostContainers(message, engineSettings)
+  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, secrets.startStep]
+  const hostParts: HostParts = { forwarder, startSteps }
   const keeper = new HostKeeper({
     hostId,
     capacity,

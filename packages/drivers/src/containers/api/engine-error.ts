@@ -1,0 +1,69 @@
+import { WaiterError } from '@waiter/base'
+
+const MESSAGE_CHARS_MAX = 2_000
+
+/** A call that the container engine refused, or did not answer. */
+export class EngineError extends WaiterError {
+  override readonly name: string = 'EngineError'
+  /** The HTTP status of the response, or 0 if there was none. Without a response, the call may still take effect. */
+  readonly httpStatus: number
+  /** The engine's own words, or the reason why it did not answer. */
+  readonly reason: string
+
+  constructor(message: string, facts: { httpStatus: number; reason: string; cause?: unknown }) {
+    const { httpStatus, cause } = facts
+    super(message, {
+      code: httpStatus === 0 ? 'WTR_PLATFORM_UNREACHABLE' : 'WTR_ENGINE_REFUSED',
+      status: 503,
+      retryable: httpStatus === 0,
+      ...(cause === undefined ? {} : { cause }),
+    })
+    this.httpStatus = httpStatus
+    this.reason = facts.reason
+  }
+}
+
+/** Creates the error for a response with an error status. The body is usually JSON with a `message`. */
+export function readEngineError(call: string, httpStatus: number, body: string): EngineError {
+  const reason = (parseMessage(body) ?? body).trim().slice(0, MESSAGE_CHARS_MAX)
+  return new EngineError(`The container engine answered ${call} with ${httpStatus}: ${reason}`, { httpStatus, reason })
+}
+
+const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
+  ENOENT: 'the socket does not exist. Start Docker or Podman, or correct scheduler-config.containers.socket',
+  ECONNREFUSED: 'nothing listens on the socket. Start Docker or Podman',
+  EACCES: "Waiter's account may not open the socket. Add the account to the socket's group",
+  ECONNRESET: 'it closed the connection',
+  EPIPE: 'it closed the connection',
+}
+
+/** Creates the error for a call without a complete response. */
+export function describeSilence(socket: string, cause: unknown): EngineError {
+  const { code = '', message } = cause as NodeJS.ErrnoException
+  const reason = ADVICE_BY_CODE[code] ?? message
+  return new EngineError(`Cannot reach the container engine at ${socket}: ${reason}.`, { httpStatus: 0, reason, cause })
+}
+
+function parseMessage(body: string): string | undefined {
+  try {
+    const { message } = JSON.parse(body) as { message?: unknown }
+    return typeof message === 'string' ? message : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Whether the engine answered with this status. The status 0 means that it did not answer. */
+export function hasStatus(error: unknown, httpStatus: number): error is EngineError {
+  return error instanceof EngineError && error.httpStatus === httpStatus
+}
+
+/** Returns the result of a call, or undefined if the object does not exist. */
+export async function unlessGone<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (hasStatus(error, 404)) return undefined
+    throw error
+  }
+}

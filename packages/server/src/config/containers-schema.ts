@@ -1,0 +1,35 @@
+import { z } from 'zod'
+
+/** Linux limits the path of a Unix socket. */
+const SOCKET_CHARS_MAX = 107
+
+export const containers = z
+  .strictObject({
+    socket: z
+      .string()
+      .regex(/^\//, 'the absolute path of a Unix socket, such as /var/run/docker.sock')
+      .max(SOCKET_CHARS_MAX)
+      .describe('The socket of Docker or Podman. Whoever may open the socket of a root engine is root.'),
+    'allow-commands': z
+      .boolean()
+      .default(true)
+      .describe("Whether services without an `image` may run. Under Waiter's account they can open the socket, too."),
+    'publish-ports': z
+      .boolean()
+      .default(false)
+      .describe(
+        'Publish ports even on one server with a root engine. Set it if Waiter cannot reach container addresses.',
+      ),
+    'pids-max': z
+      .int()
+      .min(16)
+      .max(4_194_304)
+      .default(4_096)
+      .describe('The limit on processes and threads in one container.'),
+  })
+  .optional()
+  .describe(
+    "Runs services with an `image` as [containers](../operations/containers.md) on Waiter's hosts. Default: off.",
+  )
+
+export type ContainerSettings = NonNullable<z.infer<typeof containers>>

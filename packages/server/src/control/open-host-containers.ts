@@ -1,0 +1,17 @@
+import { type HostEngine, openHostEngine } from '@waiter/drivers/containers'
+import type { StartStep } from '@waiter/drivers/process'
+import type { ContainerSettings } from '../config/containers-schema.ts'
+import type { ControlStart } from '../process/messages.ts'
+
+/** The parts of a control process that use the host's container engine. They outlive each scheduler. */
+export interface HostContainers {
+  readonly engine: HostEngine
+  /** The steps that provide the image of a service. */
+  readonly startSteps: readonly StartStep[]
+}
+
+/** Builds the parts for containers. This module is loaded only if `scheduler-config.containers` is set. */
+export function openHostContainers(message: ControlStart, settings: ContainerSettings): HostContainers {
+  const engine = openHostEngine(settings.socket, { hostId: message.host.hostId, directory: message.schedulerDirectory })
+  return { engine, startSteps: [] }
+}
