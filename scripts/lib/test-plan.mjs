@@ -40,9 +40,9 @@ export function listDefaultTests() {
   return [...files.filter(file => !WHOLE_SYSTEM_TESTS.includes(file)), ...BASIC_END_TO_END]
 }
 
-/** Lists the files of `npm run test:e2e`. Those in `test/cluster` need the cluster of `npm run test:cluster`. */
+/** Lists the files of `npm run test:e2e`. Those in `test/cluster` and `test/containers` have commands of their own. */
 export function listEndToEndTests() {
-  const isElsewhere = file => BASIC_END_TO_END.includes(file) || file.startsWith('test/cluster/')
+  const isElsewhere = file => BASIC_END_TO_END.includes(file) || /^test\/(?:cluster|containers)\//.test(file)
   return [...WHOLE_SYSTEM_TESTS, ...findTests('test').filter(file => !isElsewhere(file))]
 }
 

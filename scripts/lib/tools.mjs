@@ -34,6 +34,7 @@ export const TOOLS = {
   },
   test: {
     cluster: ['test/cluster/test-main.ts', 'Waiter, installed by Helm on a real Kubernetes cluster'],
+    containers: ['test/containers/rig/test-main.ts', 'Waiter on real Docker and real Podman'],
   },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],

@@ -6,7 +6,7 @@ import { OBJECT_API_VERSION, OBJECT_KIND } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { ROOT } from '../../scripts/lib/install.mjs'
-import { run } from './commands.ts'
+import { run } from '../support/namespaces/commands.ts'
 import { apply, findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
 import {
   listPods,

@@ -1,7 +1,7 @@
 // Helpers for the tests in this folder. The tests run on the control plane of a test cluster, as its administrator.
 import { randomBytes } from 'node:crypto'
 import { isIPv6 } from 'node:net'
-import { type CommandOptions, run } from './commands.ts'
+import { type CommandOptions, run } from '../support/namespaces/commands.ts'
 import { assertInsideCluster } from './layout.ts'
 
 export { pushImage } from './images/registry.ts'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { missingLines, readExamples } from '../support/console-examples.ts'
-import { run } from './commands.ts'
+import { run } from '../support/namespaces/commands.ts'
 import { apply, findWaiter, get, helm, IMAGES, kubectl, pushImage } from './fixture.ts'
 
 const TEST_MS_MAX = 240_000

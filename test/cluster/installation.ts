@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { readExamples } from '../support/console-examples.ts'
-import { run } from './commands.ts'
+import { run } from '../support/namespaces/commands.ts'
 import { apply, findWaiter, get } from './fixture.ts'
 
 const GUIDE = join(ROOT, 'docs/operations/kubernetes-install.md')

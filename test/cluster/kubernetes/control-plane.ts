@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
 import { eventually } from '@waiter/testkit'
-import { run } from '../commands.ts'
+import { run } from '../../support/namespaces/commands.ts'
 import { CONTROL_PLANE_HOST, type Family, KUBECONFIG, NETWORKS, REGISTRY, STATE } from '../layout.ts'
 import { startDaemon, toFlags } from './daemons.ts'
 

@@ -1,10 +1,9 @@
 // Runs inside the namespaces. It starts the cluster, prints one line when it is ready, and ends when its stdin closes.
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { eventually } from '@waiter/testkit'
-import { run } from '../commands.ts'
+import { findProgram, run } from '../../support/namespaces/commands.ts'
 import { pushTestImages } from '../images/test-images.ts'
 import { assertInsideCluster, KUBECONFIG, LOGS, NODES, STACKS, STATE, type Stack } from '../layout.ts'
-import { findProgram } from '../requirements.ts'
 import { startControlPlane } from './control-plane.ts'
 import { describeLogs } from './daemons.ts'
 import { createNetwork } from './network.ts'

@@ -1,4 +1,4 @@
-import { run } from '../commands.ts'
+import { run } from '../../support/namespaces/commands.ts'
 import { CONTROL_PLANE_HOST, type Family, hostOf, NETWORKS, NODES } from '../layout.ts'
 
 /** Without the search for duplicates, a new IPv6 address works at once. */

@@ -3,6 +3,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { cgroupOf, KEEPER } from '../../support/namespaces/keeper.ts'
 import { KUBECONFIG, STATE, type Stack } from '../layout.ts'
 
 export interface RunningCluster extends AsyncDisposable {
@@ -15,9 +16,10 @@ export interface RunningCluster extends AsyncDisposable {
 /** The cluster ends with this process, even if that gets SIGKILL. */
 export async function startCluster(name: string, stack: Stack): Promise<RunningCluster> {
   if (findCluster(name) !== undefined) throw new Error(`The cluster "${name}" is running already.`)
+  const prepare = ['bash', join(import.meta.dirname, 'control-plane.sh')]
   const init = [process.execPath, join(import.meta.dirname, '../kubernetes/init-main.ts'), stack]
   // A signal to this process's group must not end the keeper before it has cleaned up.
-  const keeper = spawn('bash', [join(import.meta.dirname, 'keeper.sh'), pidFileOf(name), ...init], {
+  const keeper = spawn('bash', [KEEPER, pidFileOf(name), ...prepare, ...init], {
     detached: true,
     stdio: ['pipe', 'pipe', 'inherit'],
   })
@@ -25,7 +27,7 @@ export async function startCluster(name: string, stack: Stack): Promise<RunningC
   const isReady = await Promise.race([once(keeper.stdout, 'data').then(() => true), ended.then(() => false)])
   if (!isReady) throw new Error('The cluster did not start.')
   return {
-    cgroup: `waiter-cluster-${keeper.pid}`,
+    cgroup: cgroupOf(keeper),
     ended,
     async [Symbol.asyncDispose]() {
       keeper.stdin.destroy()

@@ -1,7 +1,7 @@
 # node.sh NAME
 # Runs containerd, the kubelet and kube-proxy of one node, from the files in /run/cluster/NAME. It ends if one of them ends.
 set -eu
-source "$(dirname "$0")/cgroups.sh"
+source "$(dirname "$0")/../../support/namespaces/cgroups.sh"
 name=$1
 folder=/run/cluster/$name
 [ -d "$folder" ] || { echo 'A node runs only inside the namespaces of a test cluster.' >&2; exit 1; }

@@ -33,6 +33,8 @@ export interface StartWaiterOptions {
   readonly environment?: Readonly<Record<string, string>>
   /** The directory of another release to run. The default is this checkout. */
   readonly programs?: string
+  /** A command that replaces itself with Waiter, such as `nsenter --net=FILE`. */
+  readonly wrapper?: readonly string[]
 }
 
 /** The line that `--json` prints. */
@@ -175,11 +177,10 @@ interface Life {
 
 function spawnWaiter(
   args: readonly string[],
-  { viaNpm = false, programs = ROOT, environment = {} }: StartWaiterOptions = {},
+  { viaNpm = false, programs = ROOT, environment = {}, wrapper = [] }: StartWaiterOptions = {},
 ): Life {
-  const [command, ...words] = viaNpm
-    ? ['npm', 'start', '--']
-    : [process.execPath, join(programs, 'scripts', 'start.mjs')]
+  const start = viaNpm ? ['npm', 'start', '--'] : [process.execPath, join(programs, 'scripts', 'start.mjs')]
+  const [command, ...words] = [...wrapper, ...start]
   const child = spawn(command as string, [...words, ...args], {
     cwd: programs,
     // Another release keeps its compile cache in its own folder, so the cache is removed with the release. The shell

@@ -17,13 +17,13 @@ remove_cgroups() {
 }
 
 # A keeper that got SIGKILL itself has left its cgroups.
-for name in $(find /sys/fs/cgroup -type d -name 'waiter-cluster-*' -prune -printf '%f\n' 2>/dev/null | sort -u); do
+for name in $(find /sys/fs/cgroup -type d -name 'waiter-isolated-*' -prune -printf '%f\n' 2>/dev/null | sort -u); do
   [ -e "/proc/${name##*-}" ] || remove_cgroups "$name"
 done
 
-trap 'rm -f "$pid_file"; remove_cgroups "waiter-cluster-$$"' EXIT
+trap 'rm -f "$pid_file"; remove_cgroups "waiter-isolated-$$"' EXIT
 (
-  join_new_cgroup "waiter-cluster-$$"
+  join_new_cgroup "waiter-isolated-$$"
   exec unshare --net --mount --uts --ipc --cgroup --pid --fork --kill-child --mount-proc bash "$here/isolate.sh" "$@"
 ) <&0 &
 child=$!

@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { delimiter, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 
 export interface CommandOptions {
@@ -23,4 +25,9 @@ export async function run(program: string, args: readonly string[], options: Com
   ])
   if (code !== 0) throw new Error(`\`${program} ${args.join(' ')}\` ended with ${code ?? signal}:\n${stdout}${stderr}`)
   return stdout
+}
+
+export function findProgram(name: string): string | undefined {
+  const folders = (process.env['PATH'] ?? '').split(delimiter)
+  return folders.map(folder => resolve(folder, name)).find(existsSync)
 }

@@ -1,11 +1,18 @@
-// What a kubelet, kube-proxy and containerd would change on a machine, if they were not confined.
+// Reads the parts of a machine that Kubernetes or a container engine would change, if it were not confined.
 import { spawnSync } from 'node:child_process'
-import { globSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync, statSync } from 'node:fs'
 
 /** The kernel changes these by itself, or acts when they are read. */
 const UNSTEADY = /\/(?:ns_last_pid|tainted|perf_event_max_sample_rate|tcp_fastopen_key|stat_refresh)$/
 
-/** Returns one line for each setting, rule, mount, link and cgroup. */
+const CGROUPS = '.*/\\(kubepods.*\\|docker\\|libpod_parent\\)'
+/** The engines create these at their first start. */
+const FILES = [
+  ...['/etc/docker/key.json', '/opt/containerd', '/var/lib/docker', '/var/lib/containers/storage', '/var/lib/cni'],
+  ...['/run/docker', '/run/libpod', '/dev/shm/libpod_lock'],
+]
+
+/** Returns one line for each setting, rule, mount, link, cgroup and file. */
 export function readMachineState(): Set<string> {
   const rules = ['iptables-save', 'ip6tables-save'].flatMap(program => linesOf(program))
   return new Set([
@@ -14,7 +21,8 @@ export function readMachineState(): Set<string> {
     ...linesOf('findmnt', '--raw', '--output=TARGET').map(path => `mount: ${path}`),
     ...readdirSync('/sys/class/net').map(name => `link: ${name}`),
     // Other programs create cgroups all the time, and so may another test cluster.
-    ...linesOf('find', '/sys/fs/cgroup', '-maxdepth', '2', '-name', 'kubepods*').map(path => `cgroup: ${path}`),
+    ...linesOf('find', '/sys/fs/cgroup', '-maxdepth', '2', '-regex', CGROUPS).map(path => `cgroup: ${path}`),
+    ...FILES.filter(existsSync).map(path => `file: ${path}`),
   ])
 }
 

@@ -1,4 +1,4 @@
-# Functions that give a cluster or a node cgroups of its own. Other scripts source this file.
+# Functions that give new namespaces cgroups of its own. Other scripts source this file.
 
 is_cgroup_v2() { [ -e /sys/fs/cgroup/cgroup.controllers ]; }
 
