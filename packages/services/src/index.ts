@@ -141,6 +141,7 @@ export {
   type StatusPageInput,
   type StatusPageRecord,
 } from './description/status-page.ts'
+export { type BusyCheck, busyCheckOf, sessionIdleSecsOf } from './description/stay-parameters.ts'
 export type { SuspensionRecord } from './description/suspension.ts'
 export {
   type DescriptionProblem,

@@ -12,6 +12,9 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   'allowed-params': [[], ['FOO', 'bar_1'], ['WAITER_CONFIG_X']],
   authentication: ['disabled', 'standard', 'saml'],
   'backend-proto': ['http', 'https', 'h2', 'h2c'],
+  'busy-check': ['/busy', { path: '/busy?all' }, { path: '/', 'max-secs': 604_800 }],
+  'keep-warm-secs': [1, 604_800],
+  'session-idle-secs': [1, 604_800],
   cmd: ['x', 'x'.repeat(1200)],
   'cmd-type': ['shell', 'docker'],
   'concurrency-level': [1, 10_000],
@@ -97,6 +100,9 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   'allowed-params': ['FOO', [1], ['1A'], ['USER'], ['WAITER_X'], Array.from({ length: 100 }, (_, i) => `A${i}`)],
   authentication: ['', 'a\nb'],
   'backend-proto': ['tcp', null],
+  'busy-check': ['busy', 'http://a/', '/a b', { path: 'a' }, { path: '/', 'max-secs': 0 }, { path: '/', max: 1 }],
+  'keep-warm-secs': [0, 1.5, '1'],
+  'session-idle-secs': [0, 604_801],
   cmd: ['', ' \t', 'a\0b', '\ud800', 'x'.repeat(20_000)],
   'cmd-type': ['', 'perl'],
   'concurrency-level': [0, 10_001, 1.5, '1'],
@@ -208,6 +214,8 @@ const INTERVALS: Readonly<Record<string, readonly [from: number, to: number]>> =
   'kpa-scale-to-zero-retention-secs': [0, 3600],
   'kpa-window-secs': [6, 3600],
   'scaling-priority': [1, 100],
+  'keep-warm-secs': [1, 604_800],
+  'session-idle-secs': [1, 604_800],
 }
 const CHOICES: Readonly<Record<string, string>> = {
   'backend-proto': 'http, https, h2, h2c.',
@@ -225,6 +233,7 @@ const CHOICES: Readonly<Record<string, string>> = {
 const PHRASES: Readonly<Record<string, string>> = {
   'data-directory': 'true or false.',
   'single-instance': 'true or false.',
+  'busy-check': 'a path such as /busy, or a map with path and max-secs.',
   cpus: 'a positive number.',
   mem: 'a positive number.',
   'expired-instance-restart-rate': 'a number greater than 0 and at most 1.',
@@ -346,6 +355,7 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
       ...['liveness-check-interval-secs', 'liveness-check-max-consecutive-failures', 'load-balancing'],
       ...['max-instances', 'max-queue-length', 'min-instances', 'price', 'restart-backoff-factor', 'scale-down-factor'],
       ...['scale-factor', 'scale-up-factor', 'scaling-policy', 'scaling-priority'],
+      ...['keep-warm-secs', 'session-idle-secs'],
       ...['termination-grace-period-secs', 'wear'],
     ],
   )

@@ -79,6 +79,9 @@ spec:
                     - https
                     - h2
                     - h2c
+                busy-check:
+                  description: A path, or {path, max-secs}. An idle instance stops only when it answers 2xx there, or after 3600 s.
+                  x-kubernetes-preserve-unknown-fields: true
                 cmd:
                   description: The shell command that starts the server. It listens on $PORT. With image it may be absent.
                   type: string
@@ -215,6 +218,11 @@ spec:
                 jitter-threshold:
                   description: "The number of instances changes only if the wanted number differs from it by this or more. Default: 0.5."
                   type: number
+                keep-warm-secs:
+                  description: The last instance stays at least so long after the last request. The scaling policy does not change.
+                  type: integer
+                  minimum: 1
+                  maximum: 604800
                 kpa-activation-scale:
                   description: "With kpa: the fewest instances while there is load. Default: 1."
                   type: integer
@@ -401,6 +409,11 @@ spec:
                 service-account:
                   description: The Kubernetes service account of the pods. Without it they get no API token.
                   type: string
+                session-idle-secs:
+                  description: "With affinity: an instance stays until its sessions have been idle for so long. Default: 300."
+                  type: integer
+                  minimum: 1
+                  maximum: 604800
                 socket-timeout-ms:
                   description: How long an instance may stay silent before it responds.
                   type: integer

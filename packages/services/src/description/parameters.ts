@@ -26,6 +26,7 @@ import {
   checkRelease,
   checkUrlPath,
 } from './parameter-checks.ts'
+import { STAY_DECLARATIONS, type StayParameters } from './stay-parameters.ts'
 
 /** Protocols that Waiter can speak to an instance. */
 export type BackendProto = 'http' | 'https' | 'h2' | 'h2c'
@@ -83,7 +84,7 @@ export interface DefaultedParameters {
 }
 
 /** Parameters that a service may leave out. */
-export interface OptionalParameters extends PodParameters, KpaParameters {
+export interface OptionalParameters extends PodParameters, KpaParameters, StayParameters {
   readonly 'cmd-type': string
   readonly 'data-directory': boolean
   readonly 'health-check-host': string
@@ -423,6 +424,7 @@ const DECLARATIONS: Declarations = {
     about:
       '[At most one instance](../guides/versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
   },
+  ...STAY_DECLARATIONS,
   'termination-grace-period-secs': {
     ...OVERRIDABLE,
     check: integerBetween(0, 300),

@@ -6,12 +6,15 @@ export const EARLIER_RELEASES: readonly string[] = ['0.1.0', '0.2.0']
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
 const NEW_KEYS = [
   'always-on',
+  'busy-check',
   'data-directory',
   'deploy-keys',
   'hosts',
+  'keep-warm-secs',
   'kubernetes-object',
   'release',
   'secrets-id',
+  'session-idle-secs',
   'single-instance',
 ]
 
