@@ -6,6 +6,7 @@ import { endOrphans } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import { readLastWords } from './log-files.ts'
 import { isAlive } from './process-table.ts'
+import { ProcessWorkload } from './process-workload.ts'
 import { applyEnded, createServiceState, type ServiceState } from './service-state.ts'
 import { readChangeMs, type StoredInstance } from './state-files.ts'
 
@@ -63,16 +64,9 @@ function adoptInstance(context: InstanceContext, service: ServiceState, stored: 
   const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
   const { definition } = service
   const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
-  const instance = new Instance(context, {
-    definition,
-    record,
-    sandbox,
-    pid,
-    startTicks,
-    child: null,
-    cgroup,
-    streak: 0,
-  })
+  const memMb = definition.effective.mem
+  const workload = new ProcessWorkload(context, { pid, startTicks, sandbox, child: null, cgroup, memMb })
+  const instance = new Instance(context, { definition, record, sandbox, workload, streak: 0 })
   service.running.set(record.instanceId, instance)
   return instance
 }

@@ -2,7 +2,8 @@ import { STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { Cgroup } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
 import type { Instance, InstanceContext } from './instance.ts'
-import { processKey, type ProcessTree } from './process-tree.ts'
+import { type ProcessTree, processKey } from './process-tree.ts'
+import { ProcessWorkload } from './process-workload.ts'
 import type { StoredInstance } from './state-files.ts'
 import { stopTree } from './stop-tree.ts'
 
@@ -19,7 +20,7 @@ export async function endOrphans(
   others: readonly StoredInstance[],
 ): Promise<void> {
   const snapshot = await context.members.scan()
-  const kept = adopted.map(({ tree }) => tree)
+  const kept = adopted.flatMap(({ workload }) => (workload instanceof ProcessWorkload ? [workload.tree] : []))
   const lost = others.filter(stored => !stored.hasEnded && stored.bootId === context.bootId).map(describeTree(context))
   const members = context.members.sort(snapshot, [...kept, ...lost])
   const owned = new Set(kept.flatMap(tree => (members.get(tree) ?? []).map(processKey)))
@@ -68,7 +69,7 @@ function findCgroups(
   others: readonly StoredInstance[],
 ): readonly Cgroup[] {
   const paths = new Set([...(context.cgroups?.list() ?? []), ...others.flatMap(({ cgroup }) => cgroup ?? [])])
-  for (const { setup } of adopted) if (setup.cgroup !== null) paths.delete(setup.cgroup.path)
+  for (const { workload } of adopted) paths.delete(workload.stored.cgroup ?? '')
   return [...paths].flatMap(path => Cgroup.find(path) ?? [])
 }
 

@@ -1,5 +1,4 @@
 import { LISTENED_PORTS_MAX, type StartFindings } from '@waiter/services'
-import { findListeningPorts } from './listening-ports.ts'
 import { readLastWords } from './log-files.ts'
 
 /** The delay before a slow start is first diagnosed. Most services respond sooner. */
@@ -14,15 +13,16 @@ export function chooseInspectionDelayMs(inspections: number): number {
 
 /** The inputs for diagnosing an instance that is slow to become healthy. */
 export interface StartInspection {
-  readonly pids: readonly number[]
+  /** The ports on which the instance listens, in ascending order. */
+  readonly listened: readonly number[]
   readonly sandbox: string
   /** The ports assigned to the instance. */
   readonly ports: readonly number[]
 }
 
-/** Finds the ports that the processes listen on, and their output. */
-export function inspectStart({ pids, sandbox, ports }: StartInspection): StartFindings {
-  const otherPorts = findListeningPorts(pids).filter(port => !ports.includes(port))
+/** Finds the ports that the instance listens on but was not assigned, and its output. */
+export function inspectStart({ listened, sandbox, ports }: StartInspection): StartFindings {
+  const otherPorts = listened.filter(port => !ports.includes(port))
   const { stdoutTail } = readLastWords(sandbox)
   return {
     ...(otherPorts.length === 0 ? {} : { otherPorts: otherPorts.slice(0, LISTENED_PORTS_MAX) }),

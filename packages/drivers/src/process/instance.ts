@@ -3,20 +3,16 @@ import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from
 import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
 import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
-import type { Cgroup } from './cgroup.ts'
-import { type Cgroups, removeWhenEmpty } from './cgroups.ts'
-import { chooseInspectionDelayMs, inspectStart } from './inspect-start.ts'
+import type { Cgroups } from './cgroups.ts'
+import { chooseInspectionDelayMs } from './inspect-start.ts'
 import type { InstanceShell } from './instance-shell.ts'
 import { type LastWords, readLastWords } from './log-files.ts'
 import type { Members } from './members.ts'
-import { MemoryUse } from './memory-use.ts'
 import type { PortPool } from './port-pool.ts'
-import { hasProcess, type ProcessEntry } from './process-table.ts'
-import type { ProcessTree } from './process-tree.ts'
-import type { Child, Exit } from './spawn/spawn-shell.ts'
+import type { Exit } from './spawn/spawn-shell.ts'
 import type { StateFiles } from './state-files.ts'
-import { stopTree } from './stop-tree.ts'
 import type { Turns } from './turns.ts'
+import { describeOveruse, type Ending, type Workload, type WorkloadExit } from './workload.ts'
 
 /** The context that all instances of a scheduler share. */
 export interface InstanceContext {
@@ -52,43 +48,25 @@ export interface InstanceContext {
   onFinish(instance: Instance): void
 }
 
-/** The parameters of one instance's process. */
+/** The parameters of one instance. */
 export interface InstanceSetup {
   readonly definition: ServiceDefinition
   readonly record: InstanceRecord
   readonly sandbox: string
-  readonly pid: number
-  readonly startTicks: number
-  /**
-   * The child process handle. Null if Waiter gets no exit event for the process, because an earlier Waiter started it,
-   * or because the helper process that spawned it (the fork server) has exited.
-   */
-  readonly child: Child | null
-  readonly cgroup: Cgroup | null
+  readonly workload: Workload
   /** The number of consecutive failures of the service when this instance started. */
   readonly streak: number
 }
 
-interface Ending {
-  readonly state: 'failed' | 'killed'
-  readonly message: string
-  readonly flag: InstanceFlag | null
-  /** The known causes of a failed or slow start. */
-  readonly findings?: StartFindings
-}
-
-const BYTES_PER_MIB = 1024 * 1024
 const NO_WORDS: LastWords = { stderrTail: '' }
 
-/** Manages the process, health checks and termination of one instance. */
+/** Manages the health checks, the record and the termination of one instance, which is a process or a container. */
 export class Instance {
   setup: InstanceSetup
-  readonly tree: ProcessTree
-  readonly memory: MemoryUse
+  readonly workload: Workload
   record: InstanceRecord
   readonly #context: InstanceContext
   readonly #health: HealthMonitor
-  readonly #exited = Promise.withResolvers<void>()
   readonly #finished = Promise.withResolvers<void>()
   /** When the instance became healthy, by the monotonic clock. */
   #healthySinceMs: Millis | undefined
@@ -102,9 +80,7 @@ export class Instance {
     this.#context = context
     this.setup = setup
     this.record = setup.record
-    const { pid, startTicks, sandbox, cgroup } = setup
-    this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
-    this.memory = new MemoryUse(cgroup)
+    this.workload = setup.workload
     const { healthyAtMs } = this.record
     if (healthyAtMs !== null) this.#healthySinceMs = momentOf(healthyAtMs, context.clock)
     this.#health = this.#createMonitor()
@@ -141,16 +117,14 @@ export class Instance {
   }
 
   /**
-   * Starts monitoring the process. If several running instances are adopted after a restart of Waiter, `place` is this
+   * Starts monitoring the workload. If several running instances are adopted after a restart of Waiter, `place` is this
    * one's index among them, which staggers their health checks.
    */
   start(place = 0): void {
-    void this.setup.child?.exited.then(exit => {
-      if (exit === null) this.setup = { ...this.setup, child: null }
-      else this.#onExit(exit)
+    this.workload.watch({
+      onRunning: isAdopted => (isAdopted ? this.#health.resume(place) : this.#health.start()),
+      onExit: exit => this.#onExit(exit),
     })
-    if (this.setup.child === null) this.#health.resume(place)
-    else this.#health.start()
     if (this.record.healthyAtMs === null) this.#scheduleInspection(0)
   }
 
@@ -159,10 +133,10 @@ export class Instance {
     this.setup = { ...this.setup, definition }
   }
 
-  /** Releases the process without stopping it. Another scheduler object may adopt it. */
+  /** Releases the workload without stopping it. Another scheduler object may adopt it. */
   detach(): void {
     this.#stopWatching()
-    this.setup.child?.unref()
+    this.workload.detach()
     this.#finished.resolve()
   }
 
@@ -193,19 +167,6 @@ export class Instance {
     this.#context.onFailure(this)
   }
 
-  /** Detects the exit of an adopted process, which has no exit event, by checking whether its pid still exists. */
-  checkGone(): void {
-    if (this.setup.child !== null || this.#exit !== null) return
-    if (!hasProcess(this.setup.pid)) this.#onExit({ code: null, signal: null })
-  }
-
-  /** Detects an exit that left a zombie, or whose pid was reused. `entry` is the process that has the pid now. */
-  checkAlive(entry: ProcessEntry | undefined): void {
-    if (this.setup.child !== null || this.#exit !== null) return
-    const isAlive = entry !== undefined && entry.startTicks === this.setup.startTicks && !entry.isZombie
-    if (!isAlive) this.#onExit({ code: null, signal: null })
-  }
-
   /** Restores the normal health check interval, because the service is in use again. */
   noteUse(place: number): void {
     this.#health.wake(place)
@@ -220,14 +181,13 @@ export class Instance {
     const { effective, id } = this.setup.definition
     const { record } = this
     const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
-    // A health endpoint on a separate port only needs to be reachable from this machine.
-    const pageHosts = [...new Set([this.#context.advertise ?? record.host, '127.0.0.1', '::1'])]
+    const hosts = this.workload.listProbedHosts(record)
     return new HealthMonitor(
       {
         rules: () => this.setup.definition,
-        hosts: this.#probedHosts(),
+        hosts: hosts.service,
         port: record.port,
-        page: pagePort === record.port ? undefined : { hosts: pageHosts, port: pagePort },
+        page: pagePort === record.port ? undefined : { hosts: hosts.page, port: pagePort },
         password: this.#context.password(id),
         startedAtMs: momentOf(record.startedAtMs, this.#context.clock),
         clock: this.#context.clock,
@@ -239,13 +199,6 @@ export class Instance {
       },
       { state: record.state, flags: record.flags },
     )
-  }
-
-  /** The addresses to probe. An address that only this machine can reach would be useless to routers on other hosts. */
-  #probedHosts(): readonly string[] {
-    const { advertise } = this.#context
-    if (advertise !== undefined) return [advertise]
-    return this.record.healthyAtMs === null ? [...new Set([this.record.host, '127.0.0.1', '::1'])] : [this.record.host]
   }
 
   #giveUp(): void {
@@ -282,10 +235,9 @@ export class Instance {
 
   async #inspect(): Promise<void> {
     if (!this.#isStarting) return
-    const pids = (await this.#context.members.of(this.tree)).map(({ pid }) => pid)
+    const seen = await this.workload.inspect(this.record)
     if (!this.#isStarting) return
-    const { port, extraPorts, findings: { check } = {} } = this.record
-    const seen = inspectStart({ pids, sandbox: this.setup.sandbox, ports: [port, ...extraPorts] })
+    const check = this.record.findings?.check
     const findings = check === undefined ? seen : { ...seen, check }
     if (isDeepStrictEqual(findings, this.record.findings ?? {})) return
     this.record = { ...this.record, findings }
@@ -319,15 +271,12 @@ export class Instance {
     if (report.isGivenUp) this.#giveUp()
   }
 
-  #onExit(exit: Exit): void {
+  #onExit(exit: WorkloadExit): void {
     if (this.#exit !== null || this.#context.isClosed()) return
     this.#exit = exit
-    this.#exited.resolve()
     if (this.#ending !== null) return // on request: the stop in progress reports it
     const wasHealthy = this.record.healthyAtMs !== null
-    const { mem } = this.setup.definition.effective
-    const overuseBytes = this.memory.findKill(mem * BYTES_PER_MIB)
-    this.#ending = overuseBytes === null ? describeExit(exit, wasHealthy) : describeOveruse(overuseBytes, mem)
+    this.#ending = exit.ending ?? describeExit(exit, wasHealthy)
     this.#stopWatching()
     if (exit.code !== 0 || wasHealthy) this.#fail()
     else void this.#lookBehind().then(() => this.#fail())
@@ -335,8 +284,7 @@ export class Instance {
 
   /** Checks whether a command that exited before becoming healthy left its server running in the background. */
   async #lookBehind(): Promise<void> {
-    const members = await this.#context.members.of(this.tree).catch(() => [])
-    if (members.length > 0 && this.#ending !== null)
+    if ((await this.workload.hasSurvivors()) && this.#ending !== null)
       this.#ending = { ...this.#ending, findings: { isInBackground: true } }
   }
 
@@ -361,23 +309,12 @@ export class Instance {
 
   /** Stops the remaining processes of the instance, then releases its ports. */
   #reap(graceMs: number): void {
-    const { members, clock, log } = this.#context
-    const exited = this.#exited.promise
-    stopTree(this.tree, graceMs, {
-      findMembers: members.of,
-      clock,
-      log,
-      exited,
-      isClosed: () => this.#context.isClosed(),
-      onForce: () => this.#reportForce(graceMs),
-    })
-      .then(isStopped => {
-        if (!isStopped) return this.#finished.resolve() // closed: the next scheduler continues
-        // The process is dead, but a child's exit code only arrives with its exit event.
-        return this.setup.child === null ? this.#finish() : exited.then(() => this.#finish())
-      })
+    this.workload
+      .stop(graceMs, () => this.#reportForce(graceMs))
+      .then(isStopped => (isStopped ? this.#finish() : this.#finished.resolve()))
       .catch(cause => {
-        log.error({ instanceId: this.record.instanceId, cause: String(cause) }, 'stopping an instance failed')
+        const { instanceId } = this.record
+        this.#context.log.error({ instanceId, cause: String(cause) }, 'stopping an instance failed')
         this.#finish()
       })
   }
@@ -398,11 +335,7 @@ export class Instance {
   #finish(): void {
     this.#isGone = true
     if (this.record.endedAtMs === null && this.#ending !== null) this.#settle(this.#ending)
-    const ports = [this.record.port, ...this.record.extraPorts]
-    // An instance that was never healthy got no requests, so its ports can be reused at once.
-    if (this.record.healthyAtMs === null) this.#context.ports.releaseUnused(ports)
-    else this.#context.ports.release(ports)
-    const removal = this.setup.cgroup === null ? undefined : removeWhenEmpty(this.setup.cgroup, this.#context.log)
+    const removal = this.workload.release(this.record)
     this.#context.onFinish(this)
     // Count the instance as finished only once its cgroup is removed, because a Waiter that is shutting down exits as
     // soon as its last instance has finished.
@@ -436,10 +369,8 @@ export class Instance {
       this.#context.files.writeInstance({
         format: 1,
         bootId: this.#context.bootId,
-        pid: setup.pid,
-        startTicks: setup.startTicks,
+        ...this.workload.stored,
         hasEnded,
-        ...(setup.cgroup === null ? {} : { cgroup: setup.cgroup.path }),
         definition: setup.definition,
         record,
       })
@@ -450,16 +381,6 @@ export class Instance {
         'cannot write the state file of an instance',
       )
     }
-  }
-}
-
-function describeOveruse(usedBytes: number, limitMb: number): Ending {
-  const memory = { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb }
-  return {
-    state: 'failed',
-    message: 'Exceeded allocated memory usage',
-    flag: 'memory-limit-exceeded',
-    findings: { memory },
   }
 }
 

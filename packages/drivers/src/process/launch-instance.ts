@@ -6,6 +6,7 @@ import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
+import { ProcessWorkload } from './process-workload.ts'
 import type { Child } from './spawn/spawn-shell.ts'
 import type { StartAdditions } from './start-steps.ts'
 
@@ -107,16 +108,10 @@ async function spawnInstance(
     ...before,
     extra: { ...before.extra, 'shell-scheduler/pid': pid, 'spawned-at-ms': spawnedAtMs },
   }
-  const instance = new Instance(context, {
-    definition,
-    record,
-    sandbox: allocation.directory,
-    pid,
-    startTicks,
-    child,
-    cgroup,
-    streak,
-  })
+  const sandbox = allocation.directory
+  const memMb = definition.effective.mem
+  const workload = new ProcessWorkload(context, { pid, startTicks, sandbox, child, cgroup, memMb })
+  const instance = new Instance(context, { definition, record, sandbox, workload, streak })
   try {
     context.files.writeInstance({ ...stored, pid, startTicks, record })
   } catch (cause) {

@@ -69,12 +69,16 @@ export class MemoryUse {
     if (residentBytes <= limitBytes) return residentBytes
     const likelyBytes = residentBytes - this.#sharedBytes
     if (likelyBytes <= limitBytes && nowMs - this.#lookedAtMs < LOOK_MS_MIN) return likelyBytes
-    const own = await Promise.all(entries.map(readOwnBytes))
-    const usedBytes = own.reduce((sum, bytes) => sum + bytes, 0)
+    const usedBytes = await sumOwnBytes(entries)
     this.#sharedBytes = residentBytes - usedBytes
     this.#lookedAtMs = nowMs
     return usedBytes
   }
+}
+
+/** Measures exactly how much memory these processes use together. */
+export async function sumOwnBytes(entries: readonly ProcessEntry[]): Promise<number> {
+  return (await Promise.all(entries.map(readOwnBytes))).reduce((sum, bytes) => sum + bytes, 0)
 }
 
 async function readOwnBytes({ pid, rssBytes }: ProcessEntry): Promise<number> {

@@ -1,10 +1,11 @@
 import type { CancelTimer, ServiceId } from '@waiter/base'
-import type { OutputCollector } from './output/output-collector.ts'
 import { removeForgottenDirectories } from './adopt.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { rotateOutput } from './log-files.ts'
+import type { OutputCollector } from './output/output-collector.ts'
 import type { ResolvedProcessOptions } from './process-options.ts'
 import type { ProcessEntry } from './process-table.ts'
+import { ProcessWorkload } from './process-workload.ts'
 import type { ServiceState } from './service-state.ts'
 import { OUTPUT_NAMES } from './spawn/spawn-shell.ts'
 
@@ -68,7 +69,7 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): CancelTimer {
       async () => {
         // This runs several times a second, so avoid building a list of all instances.
         for (const { running } of checks.services().values())
-          for (const instance of running.values()) instance.checkGone()
+          for (const { workload } of running.values()) if (workload instanceof ProcessWorkload) workload.checkGone()
       },
       GONE_SHARE_MAX,
     ),
@@ -140,29 +141,24 @@ class OutputWatch {
 }
 
 async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {
-  const instances = runningInstances(checks)
-  if (instances.length === 0) return
-  const snapshot = await checks.context.members.scan()
-  const members = checks.context.members.sort(
-    snapshot,
-    instances.map(instance => instance.tree),
+  const { members, clock } = checks.context
+  const all = runningInstances(checks).flatMap(instance =>
+    instance.workload instanceof ProcessWorkload ? [{ instance, processes: instance.workload }] : [],
   )
-  for (const instance of instances) {
-    instance.checkAlive(snapshot.get(instance.setup.pid))
-    const entries = members.get(instance.tree) ?? []
+  if (all.length === 0) return
+  const snapshot = await members.scan()
+  const entriesByTree = members.sort(
+    snapshot,
+    all.map(({ processes }) => processes.tree),
+  )
+  for (const { instance, processes } of all) {
+    processes.checkAlive(snapshot.get(processes.stored.pid))
+    const entries = entriesByTree.get(processes.tree) ?? []
     outputs.note(instance, entries)
-    await checkMemory(checks, instance, entries)
+    const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
+    const usedBytes = await processes.memory.findOveruse(entries, limitBytes, clock.nowMs())
+    if (usedBytes !== null) instance.endForMemory(usedBytes)
   }
-}
-
-async function checkMemory(
-  checks: PeriodicCheckOptions,
-  instance: Instance,
-  entries: readonly ProcessEntry[],
-): Promise<void> {
-  const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
-  const usedBytes = await instance.memory.findOveruse(entries, limitBytes, checks.context.clock.nowMs())
-  if (usedBytes !== null) instance.endForMemory(usedBytes)
 }
 
 async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {

@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { InstanceId, Logger, ServiceId } from '@waiter/base'
-import { replaceFile, type ReplaceOptions } from '@waiter/base/node'
+import { type ReplaceOptions, replaceFile } from '@waiter/base/node'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { Sandboxes } from './sandboxes.ts'
@@ -35,8 +35,16 @@ export interface StoredInstance {
   readonly hasEnded: boolean
   /** The path of the instance's cgroup, if it has one. */
   readonly cgroup?: string
+  /** Set if the instance is a container, which has no `pid`. The file is written before the container is created. */
+  readonly container?: StoredContainer
   readonly definition: ServiceDefinition
   readonly record: InstanceRecord
+}
+
+export interface StoredContainer {
+  readonly name: string
+  /** Whether the record has ports of the host. Otherwise it has the container's own address and ports. */
+  readonly isPublished: boolean
 }
 
 /** The stored state of one service. */
@@ -216,6 +224,7 @@ interface Fields {
   readonly [name: string]: unknown
   readonly bootId?: unknown
   readonly cgroup?: unknown
+  readonly container?: unknown
   readonly core?: unknown
   readonly definition?: unknown
   readonly effective?: unknown
@@ -244,7 +253,7 @@ function parseStoredService(value: unknown): StoredService | null {
 
 function parseStoredInstance(value: unknown): StoredInstance | null {
   if (!isFields(value) || value.format !== 1) return null
-  const { bootId, pid, startTicks, hasEnded, cgroup, definition, record } = value
+  const { bootId, pid, startTicks, hasEnded, cgroup, container, definition, record } = value
   const isShaped =
     typeof bootId === 'string' &&
     isPidOrNull(pid) &&
@@ -254,7 +263,12 @@ function parseStoredInstance(value: unknown): StoredInstance | null {
     isRecord(record)
   if (!isShaped) return null
   const stored = { format: 1, bootId, pid, startTicks, hasEnded, definition, record } as const
+  if (container !== undefined) return isContainer(container) ? { ...stored, container } : null
   return typeof cgroup === 'string' ? { ...stored, cgroup } : stored
+}
+
+function isContainer(value: unknown): value is StoredContainer {
+  return isFields(value) && /^waiter-[\w-]+$/.test(String(value['name'])) && typeof value['isPublished'] === 'boolean'
 }
 
 function isPidOrNull(value: unknown): value is number | null {

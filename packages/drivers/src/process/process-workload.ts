@@ -1,0 +1,137 @@
+import type { InstanceRecord } from '@waiter/schedulers'
+import type { StartFindings } from '@waiter/services'
+import type { Cgroup } from './cgroup.ts'
+import { removeWhenEmpty } from './cgroups.ts'
+import { inspectStart } from './inspect-start.ts'
+import type { InstanceContext } from './instance.ts'
+import { findListeningPorts } from './listening-ports.ts'
+import { MemoryUse, sumOwnBytes } from './memory-use.ts'
+import { hasProcess, type ProcessEntry } from './process-table.ts'
+import type { ProcessTree } from './process-tree.ts'
+import type { Child, Exit } from './spawn/spawn-shell.ts'
+import { stopTree } from './stop-tree.ts'
+import { describeOveruse, type ProbedHosts, type Workload, type WorkloadObserver } from './workload.ts'
+
+const BYTES_PER_MIB = 1024 * 1024
+const LOOPBACK = ['127.0.0.1', '::1']
+
+/** The main process of an instance, and where its other processes are found. */
+export interface ProcessSetup {
+  readonly pid: number
+  readonly startTicks: number
+  readonly sandbox: string
+  /** Null if an earlier Waiter started the process. */
+  readonly child: Child | null
+  readonly cgroup: Cgroup | null
+  /** The memory limit of the instance. */
+  readonly memMb: number
+}
+
+/** The processes of one instance. */
+export class ProcessWorkload implements Workload {
+  readonly tree: ProcessTree
+  readonly memory: MemoryUse
+  readonly stored: Workload['stored'] & { readonly pid: number }
+  readonly #context: InstanceContext
+  readonly #memMb: number
+  readonly #exited = Promise.withResolvers<void>()
+  /**
+   * Null if Waiter gets no exit event for the process, because an earlier Waiter started it, or because the helper
+   * process that spawned it (the fork server) has exited.
+   */
+  #child: Child | null
+  #observer: WorkloadObserver | undefined
+  #hasExited = false
+
+  constructor(context: InstanceContext, { pid, startTicks, sandbox, child, cgroup, memMb }: ProcessSetup) {
+    this.#context = context
+    this.#child = child
+    this.#memMb = memMb
+    this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
+    this.memory = new MemoryUse(cgroup)
+    this.stored = { pid, startTicks, ...(cgroup === null ? {} : { cgroup: cgroup.path }) }
+  }
+
+  watch(observer: WorkloadObserver): void {
+    this.#observer = observer
+    void this.#child?.exited.then(exit => {
+      if (exit === null) this.#child = null
+      else this.#onExit(exit)
+    })
+    observer.onRunning(this.#child === null)
+  }
+
+  /** An address that only this machine can reach would be useless to routers on other hosts. */
+  listProbedHosts({ host, healthyAtMs }: InstanceRecord): ProbedHosts {
+    const { advertise } = this.#context
+    // A health endpoint on a separate port only needs to be reachable from this machine.
+    const page = [...new Set([advertise ?? host, ...LOOPBACK])]
+    if (advertise !== undefined) return { service: [advertise], page }
+    return { service: healthyAtMs === null ? page : [host], page }
+  }
+
+  async inspect({ port, extraPorts }: InstanceRecord): Promise<StartFindings> {
+    const listened = findListeningPorts((await this.#context.members.of(this.tree)).map(({ pid }) => pid))
+    return inspectStart({ listened, sandbox: this.tree.sandbox, ports: [port, ...extraPorts] })
+  }
+
+  async hasSurvivors(): Promise<boolean> {
+    return (await this.#context.members.of(this.tree).catch(() => [])).length > 0
+  }
+
+  async readMemoryBytes(): Promise<number> {
+    return await sumOwnBytes(await this.#context.members.of(this.tree))
+  }
+
+  /** Detects the exit of an adopted process, which has no exit event, by checking whether its pid still exists. */
+  checkGone(): void {
+    if (this.#child !== null || this.#hasExited) return
+    if (!hasProcess(this.stored.pid)) this.#onExit({ code: null, signal: null })
+  }
+
+  /** Detects an exit that left a zombie, or whose pid was reused. `entry` is the process that has the pid at present. */
+  checkAlive(entry: ProcessEntry | undefined): void {
+    if (this.#child !== null || this.#hasExited) return
+    const isAlive = entry !== undefined && entry.startTicks === this.stored.startTicks && !entry.isZombie
+    if (!isAlive) this.#onExit({ code: null, signal: null })
+  }
+
+  async stop(graceMs: number, onForce: () => void): Promise<boolean> {
+    const { members, clock, log } = this.#context
+    const exited = this.#exited.promise
+    const isClosed = (): boolean => this.#context.isClosed()
+    const isStopped = await stopTree(this.tree, graceMs, {
+      findMembers: members.of,
+      clock,
+      log,
+      exited,
+      isClosed,
+      onForce,
+    })
+    // The process is dead, but a child's exit code only arrives with its exit event.
+    if (isStopped && this.#child !== null) await exited
+    return isStopped
+  }
+
+  release(record: InstanceRecord): Promise<void> | undefined {
+    const { ports, log } = this.#context
+    const own = [record.port, ...record.extraPorts]
+    // An instance that was never healthy got no requests, so its ports can be reused at once.
+    if (record.healthyAtMs === null) ports.releaseUnused(own)
+    else ports.release(own)
+    return this.tree.cgroup == null ? undefined : removeWhenEmpty(this.tree.cgroup, log)
+  }
+
+  detach(): void {
+    this.#child?.unref()
+  }
+
+  #onExit(exit: Exit): void {
+    if (this.#hasExited || this.#context.isClosed()) return
+    this.#hasExited = true
+    this.#exited.resolve()
+    const overuseBytes = this.memory.findKill(this.#memMb * BYTES_PER_MIB)
+    const ending = overuseBytes === null ? undefined : describeOveruse(overuseBytes, this.#memMb)
+    this.#observer?.onExit({ ...exit, ending })
+  }
+}

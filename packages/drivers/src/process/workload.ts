@@ -1,0 +1,73 @@
+import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
+import type { StartFindings } from '@waiter/services'
+import type { Exit } from './spawn/spawn-shell.ts'
+import type { StoredInstance } from './state-files.ts'
+
+const BYTES_PER_MIB = 1024 * 1024
+
+/** How an instance ends. */
+export interface Ending {
+  readonly state: 'failed' | 'killed'
+  readonly message: string
+  readonly flag: InstanceFlag | null
+  /** The known causes of a failed or slow start. */
+  readonly findings?: StartFindings
+}
+
+/** The exit of a workload. `ending` is set if the workload knows more than the exit code says. */
+export interface WorkloadExit extends Exit {
+  readonly ending?: Ending | undefined
+}
+
+export interface WorkloadObserver {
+  /** Called when health checks can begin. `isAdopted` is true if an earlier Waiter started the workload. */
+  onRunning(isAdopted: boolean): void
+  /** Called at most once, when the main process has exited and its output is in the instance's directory. */
+  onExit(exit: WorkloadExit): void
+}
+
+/** The addresses at which health checks try an instance, in order of preference. */
+export interface ProbedHosts {
+  readonly service: readonly string[]
+  /** The addresses of a health endpoint that has a port of its own. */
+  readonly page: readonly string[]
+  /** True if a proxy accepts connections there even while the instance does not listen. */
+  readonly isProxied?: boolean
+}
+
+/**
+ * The processes or the container of one instance. `Instance` has everything that both have in common: health checks,
+ * the record and its file, and the reasons for an end.
+ */
+export interface Workload {
+  /** The fields of the state file by which the next Waiter finds the workload. */
+  readonly stored: Pick<StoredInstance, 'pid' | 'startTicks' | 'cgroup' | 'container'>
+  /** Starts the workload unless it runs already, and reports on it from then on. */
+  watch(observer: WorkloadObserver): void
+  listProbedHosts(record: InstanceRecord): ProbedHosts
+  /** Finds out why the workload does not answer on its ports. */
+  inspect(record: InstanceRecord): Promise<StartFindings>
+  /** Whether processes still run although the main one has exited. */
+  hasSurvivors(): Promise<boolean>
+  /** Returns the memory that the workload uses at present, or null if that cannot be measured. */
+  readMemoryBytes(): Promise<number | null>
+  /**
+   * Sends SIGTERM, and SIGKILL after `graceMs`, which it reports by `onForce`. Resolves with true when nothing runs any
+   * more, or with false if the next scheduler must continue.
+   */
+  stop(graceMs: number, onForce: () => void): Promise<boolean>
+  /** Frees the ports, and whatever else the stopped workload has held. */
+  release(record: InstanceRecord): Promise<void> | undefined
+  /** Stops watching, and leaves the workload running. */
+  detach(): void
+}
+
+export function describeOveruse(usedBytes: number, limitMb: number): Ending {
+  const memory = { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb }
+  return {
+    state: 'failed',
+    message: 'Exceeded allocated memory usage',
+    flag: 'memory-limit-exceeded',
+    findings: { memory },
+  }
+}
