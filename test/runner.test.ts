@@ -37,8 +37,12 @@ t.test('test directories work in a process with many files', async t => {
   t.strictSame(counts, { passed: 1, failed: 0 })
 })
 
-t.test('npm test, test:e2e and test:cluster together run each test file once', async t => {
-  const listed = [...listDefaultTests(), ...listEndToEndTests(), ...findTests('test/cluster')]
+t.test('the test commands together run each test file once', async t => {
+  const listed = [
+    ...listDefaultTests(),
+    ...listEndToEndTests(),
+    ...['test/cluster', 'test/containers'].flatMap(findTests),
+  ]
   const planned = planProcesses(listed).flatMap(({ files }) => files)
   const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')
   t.equal(new Set(planned).size, planned.length)

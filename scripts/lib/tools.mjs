@@ -4,6 +4,7 @@
 export const TOOLS = {
   bench: {
     'cold-start': ['benchmarks/cold-start/main.ts', "how long a first request takes, and Waiter's share of it"],
+    containers: ['benchmarks/containers/main.ts', 'a cold start on Docker and Podman, beside a start by hand'],
     dashboard: ['benchmarks/dashboard/main.ts', 'what 100 viewers cost with 10,000 tokens'],
     deploy: ['benchmarks/deploy/main.ts', "how long waiter deploy takes, and a router's memory in a large upload"],
     differential: ['benchmarks/differential/main.ts', 'how odd requests fare in Waiter, nginx and HAProxy'],

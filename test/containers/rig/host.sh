@@ -8,12 +8,12 @@ hostname "$name"
 
 # A further host drops its copies of the first host's mounts. They would keep the networks of ended containers alive.
 if [ "$name" != a ]; then
-  umount --lazy /etc /opt /var/lib /dev/shm
+  umount --lazy /etc /opt /var /dev/shm
   for path in $(findmnt --raw --output=TARGET | grep '^/run/' | sort -r); do umount --lazy "$path" || true; done
 fi
 
 # The engines have paths in these folders built in. All changes to them stay in memory.
-for path in /etc /opt /var/lib; do
+for path in /etc /opt /var; do
   layer=/run/engines/$name/changes$path
   mkdir -p "$layer/upper" "$layer/work"
   mount -t overlay -o "lowerdir=$path,upperdir=$layer/upper,workdir=$layer/work" overlay "$path"
