@@ -103,7 +103,7 @@ export {
 export { confirmTerm } from './rpc/confirm-term.ts'
 export { ControlDirectory } from './rpc/control-directory.ts'
 export { type ControlLocator, leaderChange, onlyControl } from './rpc/control-locator.ts'
-export type { FailureReason, InstanceCounts, StartReason } from './rpc/control-measures.ts'
+export type { FailureReason, InstanceCounts, StandbyCounts, StartReason } from './rpc/control-measures.ts'
 export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'

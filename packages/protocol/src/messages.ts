@@ -39,6 +39,7 @@ export {
   LowerHostedResponse,
   ReadHostedLogResponse,
   ReadHostedOutputResponse,
+  SetHostedStandbyResponse,
   WatchHostRequest,
   WatchHostResponse,
 } from './generated/waiter/v1/host_scheduler.ts'

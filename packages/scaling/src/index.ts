@@ -82,13 +82,24 @@ export type {
   ScalingPolicy,
   Traffic,
 } from './scaling-policy.ts'
+export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
 export {
+  chooseStandbyStops,
+  NO_SLEEPS,
+  rankStandby,
+  recordSleep,
+  type SleepHistory,
+  STANDBY_CPUS_MAX,
+  STANDBY_START_SECONDS_MIN,
+  type StandbyCandidate,
+} from './standby.ts'
+export {
+  type DescribeFailingStartsInput,
   type DescribeProgressInput,
   type DescribeRecentFailureInput,
-  type DescribeFailingStartsInput,
+  describeFailingStarts,
   describeProgress,
   describeRecentFailure,
-  describeFailingStarts,
   type StartNews,
 } from './start-progress.ts'
 export { type StatusFacts, type StatusLabel, statusLabel } from './status-label.ts'
@@ -101,7 +112,6 @@ export {
   type TakeoverDecision,
   type TakeoverInput,
 } from './takeover.ts'
-export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
 export { CapacityUsage } from './turns/capacity-usage.ts'
 export { ServiceActivity, TURN_TIMES, turnMsOf } from './turns/service-activity.ts'
 export { shareInTurns } from './turns/share-in-turns.ts'

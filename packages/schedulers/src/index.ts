@@ -40,4 +40,5 @@ export type {
   SilentHost,
   StartError,
 } from './scheduler.ts'
+export type { StandbyNote, StandbyRecord } from './standby.ts'
 export { STOP_GRACE_MS_MIN } from './stop-grace.ts'

@@ -8,6 +8,8 @@ interface MirroredService extends Omit<ServiceRecord, 'instances'> {
   readonly running: Map<InstanceId, InstanceRecord>
   /** The ended instances, oldest first. */
   ended: readonly InstanceRecord[]
+  /** The number of running instances that are on standby. */
+  onStandby: number
 }
 
 /** The services and instances that the watch of one scheduler has reported. */
@@ -16,7 +18,7 @@ export class SchedulerMirror {
   #cpus = 0
   #memMb = 0
 
-  /** The total resources that services request from this scheduler. */
+  /** The total resources that services request from this scheduler, without those of instances on standby. */
   get reserved(): { readonly cpus: number; readonly memMb: number } {
     return { cpus: this.#cpus, memMb: this.#memMb }
   }
@@ -47,7 +49,7 @@ export class SchedulerMirror {
   find(id: ServiceId): ServiceRecord | undefined {
     const service = this.#services.get(id)
     if (service === undefined) return undefined
-    const { running, ended, ...state } = service
+    const { running, ended, onStandby: _, ...state } = service
     return { ...state, instances: [...running.values(), ...ended] }
   }
 
@@ -113,6 +115,7 @@ export class SchedulerMirror {
       startTrouble: startTrouble ?? null,
       running: former?.running ?? new Map(),
       ended: former?.ended ?? [],
+      onStandby: former?.onStandby ?? 0,
     }
     this.#services.set(definition.id, service)
     this.#reserve(service, 1)
@@ -121,8 +124,10 @@ export class SchedulerMirror {
   #setInstance(record: InstanceRecord): void {
     const service = this.#services.get(record.serviceId)
     if (service === undefined) return
+    this.#reserveStandby(service, service.running.get(record.instanceId), -1)
     if (record.endedAtMs === null) {
       service.running.set(record.instanceId, record)
+      this.#reserveStandby(service, record, 1)
       return
     }
     service.running.delete(record.instanceId)
@@ -130,9 +135,17 @@ export class SchedulerMirror {
     service.ended = keepNewestEnded([...others, record])
   }
 
-  #reserve({ definition: { effective }, requested }: MirroredService, sign: 1 | -1): void {
-    this.#cpus += sign * requested * effective.cpus
-    this.#memMb += sign * requested * effective.mem
+  #reserveStandby(service: MirroredService, record: InstanceRecord | undefined, sign: 1 | -1): void {
+    if (record?.standby === undefined) return
+    this.#reserve(service, -1)
+    service.onStandby += sign
+    this.#reserve(service, 1)
+  }
+
+  #reserve({ definition: { effective }, requested, onStandby }: MirroredService, sign: 1 | -1): void {
+    const count = Math.max(0, requested - onStandby)
+    this.#cpus += sign * count * effective.cpus
+    this.#memMb += sign * count * effective.mem
   }
 }
 

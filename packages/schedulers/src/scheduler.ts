@@ -1,6 +1,7 @@
 import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
+import type { StandbyNote, StandbyRecord } from './standby.ts'
 
 /**
  * Runs instances of services as local processes, on Kubernetes or on Mesos.
@@ -45,6 +46,15 @@ export interface Scheduler {
    * service is ignored.
    */
   update(service: ServiceDefinition, fence: Fence): Promise<void>
+  /**
+   * Puts a healthy instance on standby, or returns it to service if `note` is null. The instance keeps running and
+   * serving, and still counts as requested. While it is on standby its record has `standby`, also for the next leader.
+   * If it ends by itself in that time, the requested count falls by one, so that nothing replaces it.
+   *
+   * @returns false if the platform refuses or the instance does not run. The leader then stops the instance, as it does
+   *   if the method is absent.
+   */
+  setStandby?(instance: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean>
   /**
    * Called repeatedly while the service gets requests, so that the scheduler can run fewer health checks on unused
    * services. A scheduler that does not need this omits it.
@@ -311,6 +321,8 @@ export interface InstanceRecord extends InstanceRef {
   readonly isPlatformDown?: true
   /** Set if the host is about to stop and other hosts are available. The instance should be replaced, then stopped. */
   readonly hostDrains?: true
+  /** Set while the instance is on standby, and kept if it ends there. */
+  readonly standby?: StandbyRecord
   /** Scheduler-specific details that are shown unchanged, such as `shell-scheduler/pid`. */
   readonly extra: Readonly<Record<string, string | number | null>>
 }

@@ -110,6 +110,9 @@ export function createHostSchedulerHandlers(
       await scheduler.update(parseDefinition(definitionJson), fence)
       return {}
     }),
+    setHostedStandby: unary(async (scheduler, { serviceId, instanceId, noteJson }, fence) => ({
+      isAccepted: (await scheduler.setStandby?.({ serviceId, instanceId }, JSON.parse(noteJson), fence)) ?? false,
+    })),
     noteHostedUse: unary(async (scheduler, { serviceIds, busy }) => {
       for (const id of serviceIds) scheduler.noteUse?.(id)
       for (const { forMs, ...instance } of busy) scheduler.noteBusy?.(instance, forMs)

@@ -1,10 +1,10 @@
 import type { ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { type InstanceId, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import {
-  callUnary,
-  channelOptions,
   type ClientCall,
   ClientPool,
+  callUnary,
+  channelOptions,
   fromServiceError,
   isUnimplemented,
   type NodeAuth,
@@ -17,6 +17,7 @@ import {
   type LowerHostedResponse,
   type ReadHostedLogResponse,
   type ReadHostedOutputResponse,
+  type SetHostedStandbyResponse,
   type WatchHostResponse,
 } from '@waiter/protocol/messages'
 import type {
@@ -33,6 +34,7 @@ import type {
   OutputQuery,
   Scheduler,
   SchedulerEvent,
+  StandbyNote,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 
@@ -229,6 +231,19 @@ export class RemoteHost implements FleetHost, Scheduler {
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     const request = { order: this.#order(fence), definitionJson: JSON.stringify(definition) }
     await this.#call((client, ...rest) => client.updateHosted(request, ...rest))
+  }
+
+  async setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    const request = { order: this.#order(fence), serviceId, instanceId, noteJson: JSON.stringify(note) }
+    try {
+      const { isAccepted } = await this.#call<SetHostedStandbyResponse>((client, ...rest) =>
+        client.setHostedStandby(request, ...rest),
+      )
+      return isAccepted
+    } catch (error) {
+      if (isUnimplemented(error)) return false
+      throw error
+    }
   }
 
   async logs({ serviceId, instanceId }: InstanceRef, path: string): Promise<readonly LogEntry[]> {

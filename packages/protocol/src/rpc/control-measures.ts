@@ -10,6 +10,16 @@ export interface InstanceCounts {
   readonly starts: Record<StartReason, number>
   readonly failures: Partial<Record<FailureReason, number>>
   readonly startTimes: Durations
+  /** Absent unless the service has been on standby. */
+  readonly standby?: StandbyCounts
+}
+
+export interface StandbyCounts {
+  /** The memory of the instance that is on standby, or 0 if none is. */
+  readonly memMb: number
+  readonly seconds: number
+  /** How often an instance was needed and came from standby. */
+  readonly savedStarts: number
 }
 
 /** The metrics of a control process. The routers of its node export them to Prometheus. */

@@ -18,6 +18,7 @@ import type {
   SchedulerEvent,
   SilentHost,
 } from '../scheduler.ts'
+import type { StandbyNote } from '../standby.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
 import { type Platform, PlatformLink } from './platform-link.ts'
@@ -129,6 +130,11 @@ export class CompositeScheduler implements Scheduler {
     if (link.outage !== null) return
     await (await link.reach()).update(definition, fence)
     if (this.#updates.get(definition.id) === definition) this.#updates.delete(definition.id)
+  }
+
+  async setStandby(instance: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    const driver = await this.#admit(instance.serviceId, fence)?.reach()
+    return (await driver?.setStandby?.(instance, note, fence)) ?? false
   }
 
   noteUse(id: ServiceId): void {

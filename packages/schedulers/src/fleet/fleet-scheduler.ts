@@ -18,6 +18,7 @@ import type {
   SilentHost,
 } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
+import type { StandbyNote } from '../standby.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { DataPlacement, type DataRecordSource } from './data-placement.ts'
 import { DataReconciler } from './data-reconciler.ts'
@@ -228,6 +229,13 @@ export class FleetScheduler implements Scheduler {
       holders.map(async ({ host }) => await host.scheduler.update(definition, fence)),
     )
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  }
+
+  async setStandby(instance: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    this.#note(fence)
+    const owner = this.#ownerOf(instance)
+    if (owner !== undefined) await this.#requireHeard(owner)
+    return (await owner?.host.scheduler.setStandby?.(instance, note, fence)) ?? false
   }
 
   isUnheard(instance: InstanceRef): boolean {

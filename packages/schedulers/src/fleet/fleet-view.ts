@@ -233,9 +233,10 @@ export class FleetView {
   #decorate(follower: HostFollower, record: InstanceRecord): InstanceRecord {
     const { host, contact } = follower
     const isAway = contact !== 'up' && record.endedAtMs === null
-    if (this.#followers.size < 2 && !isAway) return record
+    if (this.#followers.size < 2 && !isAway && record.standby === undefined) return record
     return {
       ...record,
+      ...(record.standby && { standby: { ...record.standby, place: `host ${host.hostId}` } }),
       ...(isAway ? { hostContact: contact } : {}),
       ...(record.endedAtMs === null && follower.isMovingAway(record.serviceId) ? { hostDrains: true } : {}),
       extra: { ...record.extra, 'fleet/host-id': host.hostId },

@@ -6,10 +6,12 @@ import {
   type InstanceState,
   type KillRequest,
   type NoRoom,
-  schedulerError,
   type SchedulerEvent,
   type ServiceRecord,
+  type StandbyNote,
+  type StandbyRecord,
   schedulerClock,
+  schedulerError,
 } from '@waiter/schedulers'
 import { computeStopGraceMs, countAllowed, keepNewestEnded } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
@@ -25,6 +27,8 @@ export interface MemoryProgram {
   stopMs?(service: ServiceDefinition, graceMs: number): number
   /** Returns why there is no capacity for another instance, if so. If absent, capacity is unlimited. */
   refuses?(service: ServiceDefinition): NoRoom | undefined
+  /** Returns what an instance uses on standby, or undefined to refuse it. If absent, the instance uses its `mem`. */
+  standbyUse?(service: ServiceDefinition): Omit<StandbyRecord, 'note'> | undefined
 }
 
 export interface MemoryMachineOptions {
@@ -181,10 +185,24 @@ export class MemoryMachine {
     this.#publishService(service)
   }
 
+  setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null): boolean {
+    const service = this.services.get(serviceId)
+    const instance = service?.running.get(instanceId)
+    if (service === undefined || instance === undefined) return false
+    const { standby: _, ...rest } = instance
+    const { standbyUse = ({ effective }) => ({ place: this.#host, memMb: effective.mem }) } = this.program
+    const use = standbyUse(service.definition)
+    if (note === null) this.report(rest)
+    else if (use !== undefined) this.report({ ...rest, standby: { ...use, note } })
+    return note === null || use !== undefined
+  }
+
   // -- what happens by itself ---------------------------------------------------------------------------------------
 
-  /** Simulates the crash of an instance, which is then replaced. */
+  /** Simulates the crash of an instance, which is then replaced unless it was on standby. */
   fail(instance: InstanceRef, findings: Partial<InstanceRecord> = {}): void {
+    const service = this.services.get(instance.serviceId)
+    if (service?.running.get(instance.instanceId)?.standby !== undefined) service.requested -= 1
     if (this.become(instance, 'failed', findings))
       this.#after(this.#restartMs, () => this.reconcile(instance.serviceId))
   }

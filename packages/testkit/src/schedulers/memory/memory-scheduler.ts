@@ -9,15 +9,16 @@ import {
   type LogPiece,
   type LogRange,
   type Scheduler,
-  schedulerError,
   type SchedulerEvent,
+  type StandbyNote,
+  schedulerError,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine } from './memory-machine.ts'
 
 /** A scheduler call that changes state. */
 export interface MemoryOrder {
-  readonly name: 'create' | 'scale' | 'lower' | 'kill' | 'delete' | 'update'
+  readonly name: 'create' | 'scale' | 'lower' | 'kill' | 'delete' | 'update' | 'standby'
   readonly serviceId: ServiceId
   readonly count?: number
   readonly instanceId?: InstanceId
@@ -100,6 +101,10 @@ export class MemoryScheduler implements Scheduler {
   async update(definition: ServiceDefinition, fence: Fence): Promise<void> {
     const order = { name: 'update', serviceId: definition.id } as const
     await this.#carryOut(order, fence, () => this.machine.update(definition))
+  }
+
+  async setStandby(instance: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    return await this.#carryOut({ name: 'standby', ...instance }, fence, () => this.machine.setStandby(instance, note))
   }
 
   async logs(instance: InstanceRef, path: string): Promise<readonly LogEntry[]> {

@@ -128,6 +128,19 @@ export interface UpdateHostedRequest {
 export interface UpdateHostedResponse {
 }
 
+export interface SetHostedStandbyRequest {
+  order: HostOrder | undefined;
+  serviceId: string;
+  instanceId: string;
+  /** StandbyNote (packages/schedulers), or null to return the instance to service. */
+  noteJson: string;
+}
+
+export interface SetHostedStandbyResponse {
+  /** False: the host refuses, or the instance does not run. */
+  isAccepted: boolean;
+}
+
 export interface NoteHostedUseRequest {
   order: HostOrder | undefined;
   serviceIds: string[];
@@ -1189,6 +1202,131 @@ export const UpdateHostedResponse: MessageFns<UpdateHostedResponse> = {
   },
 };
 
+function createBaseSetHostedStandbyRequest(): SetHostedStandbyRequest {
+  return { order: undefined, serviceId: "", instanceId: "", noteJson: "" };
+}
+
+export const SetHostedStandbyRequest: MessageFns<SetHostedStandbyRequest> = {
+  encode(message: SetHostedStandbyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.order !== undefined) {
+      HostOrder.encode(message.order, writer.uint32(10).fork()).join();
+    }
+    if (message.serviceId !== "") {
+      writer.uint32(18).string(message.serviceId);
+    }
+    if (message.instanceId !== "") {
+      writer.uint32(26).string(message.instanceId);
+    }
+    if (message.noteJson !== "") {
+      writer.uint32(34).string(message.noteJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetHostedStandbyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetHostedStandbyRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.order = HostOrder.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.noteJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetHostedStandbyResponse(): SetHostedStandbyResponse {
+  return { isAccepted: false };
+}
+
+export const SetHostedStandbyResponse: MessageFns<SetHostedStandbyResponse> = {
+  encode(message: SetHostedStandbyResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isAccepted !== false) {
+      writer.uint32(8).bool(message.isAccepted);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetHostedStandbyResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetHostedStandbyResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isAccepted = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseNoteHostedUseRequest(): NoteHostedUseRequest {
   return { order: undefined, serviceIds: [], busy: [] };
 }
@@ -1829,6 +1967,18 @@ export const HostSchedulerServiceService = {
       Buffer.from(UpdateHostedResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UpdateHostedResponse => UpdateHostedResponse.decode(value),
   },
+  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  setHostedStandby: {
+    path: "/waiter.v1.HostSchedulerService/SetHostedStandby" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetHostedStandbyRequest): Buffer =>
+      Buffer.from(SetHostedStandbyRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SetHostedStandbyRequest => SetHostedStandbyRequest.decode(value),
+    responseSerialize: (value: SetHostedStandbyResponse): Buffer =>
+      Buffer.from(SetHostedStandbyResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SetHostedStandbyResponse => SetHostedStandbyResponse.decode(value),
+  },
   /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse: {
     path: "/waiter.v1.HostSchedulerService/NoteHostedUse" as const,
@@ -1895,6 +2045,8 @@ export interface HostSchedulerServiceServer extends UntypedServiceImplementation
   deleteHosted: handleUnaryCall<DeleteHostedRequest, DeleteHostedResponse>;
   /** Overrides of a service changed. */
   updateHosted: handleUnaryCall<UpdateHostedRequest, UpdateHostedResponse>;
+  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  setHostedStandby: handleUnaryCall<SetHostedStandbyRequest, SetHostedStandbyResponse>;
   /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse: handleUnaryCall<NoteHostedUseRequest, NoteHostedUseResponse>;
   /** Lists files of an instance's working directory. */
@@ -2011,6 +2163,22 @@ export interface HostSchedulerServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UpdateHostedResponse) => void,
+  ): ClientUnaryCall;
+  /** Puts an instance on standby, or returns it to service. Hosts of earlier releases do not know it. */
+  setHostedStandby(
+    request: SetHostedStandbyRequest,
+    callback: (error: ServiceError | null, response: SetHostedStandbyResponse) => void,
+  ): ClientUnaryCall;
+  setHostedStandby(
+    request: SetHostedStandbyRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetHostedStandbyResponse) => void,
+  ): ClientUnaryCall;
+  setHostedStandby(
+    request: SetHostedStandbyRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetHostedStandbyResponse) => void,
   ): ClientUnaryCall;
   /** These services get requests. The leader repeats this call while they do. */
   noteHostedUse(
