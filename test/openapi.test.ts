@@ -209,6 +209,9 @@ t.test('status and deployments', async t => {
   await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })
   await check(t, post('/token-secrets?token=shown', { set: [{ name: 'KEY', value: 'x' }] }))
   await check(t, { path: '/token-secrets?token=shown' })
+  await check(t, post('/registry-logins?registry=registry.test', { username: 'robot', password: 'x' }))
+  await check(t, { path: '/registry-logins' })
+  await check(t, { method: 'DELETE', path: '/registry-logins?registry=registry.test' })
 })
 
 t.test('data directories', async t => {

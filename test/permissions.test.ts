@@ -87,12 +87,14 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-restart': 'token=failing',
   '/token-unlock': 'token=hers',
   '/token-secrets': 'token=hers',
+  '/registry-logins': 'owner=alice&registry=registry.test',
   '/data-directories': 'token=hers',
   '/releases/{id}': 'token=hers',
 }
 const RELEASE = `sha256:${'0'.repeat(64)}`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
+  '/registry-logins': { username: 'robot', password: SECRET },
   '/builds': { token: 'hers', source: RELEASE, command: 'true', description: hers },
   '/eject': { instance: { id: instance.id, 'service-id': serviceId }, 'period-in-ms': 1, reason: 'test' },
   '/metrics/external': {

@@ -56,6 +56,7 @@ import { OLD_SPACE_MB } from '../../packages/server/src/process/control-engine-f
 import { BATCHING } from '../../packages/server/src/telemetry/otlp.ts'
 import { FORWARDED_LINES_PER_SECOND_MAX } from '../../packages/server/src/telemetry/output-forwarder.ts'
 import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/data/data-problems.ts'
+import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/services/src/secrets/change-secrets.ts'
@@ -194,6 +195,12 @@ export const LIMITS: readonly LimitSection[] = [
       ['key in them', `${KEY_CHARS_MAX} characters`, '400', FIXED],
       ['value in `env`, or of a secret', `${ENV_VALUE_BYTES_MAX / 1024} KiB`, '400', FIXED],
       ['secrets of a token', `${SECRETS_PER_TOKEN_MAX}, ${SECRETS_BYTES_MAX / 1024} KiB when encrypted`, '400', FIXED],
+      [
+        'registry logins of a user',
+        `${LOGINS_PER_OWNER_MAX}, each password ${PASSWORD_BYTES_MAX / 1024} KiB`,
+        '400',
+        FIXED,
+      ],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],

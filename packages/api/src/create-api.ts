@@ -2,7 +2,6 @@ import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { ALL_METHODS, LoggedExchange, type RequestContext, toRequestError } from '@waiter/router'
 import { Hono } from 'hono'
-import { InstanceWatch } from './operations/instance-watch.ts'
 import { enterApi } from './api-access.ts'
 import type { ApiEnvironment, ApiParts } from './api-context.ts'
 import { addInstanceRoutes } from './apps/app-instances.ts'
@@ -26,10 +25,12 @@ import { addBasicRoutes } from './general/basic.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addReadyRoute } from './general/ready.ts'
 import { addStaticRoutes } from './general/static.ts'
+import { addRegistryRoutes } from './images/registry-routes.ts'
 import { addExternalMetricsRoutes } from './monitoring/external-metrics.ts'
 import { addMetricsRoutes } from './monitoring/metrics.ts'
 import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
+import { InstanceWatch } from './operations/instance-watch.ts'
 import { addBuildRoutes } from './releases/build-routes.ts'
 import { addReleaseRoutes } from './releases/release-routes.ts'
 import { addSecretRoutes } from './secrets/secret-routes.ts'
@@ -148,6 +149,7 @@ function addEndpoints(
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
   addSecretRoutes(endpoints, parts)
+  addRegistryRoutes(endpoints, parts)
   addDataRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)

@@ -12,6 +12,7 @@ import { HELP_COLUMNS_MAX, HELP_LAYOUT } from './help/format-help.ts'
 import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
+import { addRegistryCommands } from './registry-commands.ts'
 import { addSecretCommands } from './secret-commands.ts'
 import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
@@ -115,6 +116,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
     addGlobals(command)
   for (const command of addDataCommands(program, add)) addGlobals(command)
   for (const command of addSecretCommands(program, add)) addGlobals(command)
+  for (const command of addRegistryCommands(program, add)) addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)

@@ -14,6 +14,8 @@ export const STORE_PREFIXES = {
   statusPages: 'status-pages/',
   /** Token name → `SecretsRecord`. */
   secrets: 'secrets/',
+  /** User name → `LoginsRecord`. */
+  registryLogins: 'registry-logins/',
   /** Hash of token name and owner → `DataRecord`. */
   dataDirectories: 'data-directories/',
   /** Host name → `CertificateRecord` of `@waiter/acme`. */

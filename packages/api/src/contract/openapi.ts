@@ -13,6 +13,7 @@ const ACCESS: Readonly<Record<EndpointSpec['access'], string>> = {
   'hand-over': 'Needs the owner of the token, or an administrator.',
   inspect: 'Needs the user whom the service runs as, or an administrator.',
   control: 'Needs the user whom the service runs as, or an administrator.',
+  'registry-logins': 'Needs the user to whom the logins belong, or an administrator.',
   administrator: 'For administrators.',
 }
 

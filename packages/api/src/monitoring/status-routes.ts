@@ -3,6 +3,7 @@ import type { StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, integer, text } from '../contract/query.ts'
+import { addPullsToRows, addPullToDeployment } from '../images/show-pulls.ts'
 import {
   deploymentSchema,
   explanationSchema,
@@ -51,7 +52,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
         owner === undefined
           ? name !== undefined || overview.isOwn(call.env.requester, row)
           : owner === '*' || owner === row.owner
-      const wanted = named.filter(isWanted).sort(compareRows)
+      const wanted = (await addPullsToRows(parts, named.filter(isWanted))).sort(compareRows)
       return call.json({ services: withUrls(call, parts, wanted.slice(0, limit)), total: wanted.length, warnings })
     },
   )
@@ -69,7 +70,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => {
       const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
-      const [status] = withUrls(call, parts, [explanation.status])
+      const [status] = withUrls(call, parts, await addPullsToRows(parts, [explanation.status]))
       return call.json({ ...explanation, status })
     },
   )
@@ -114,7 +115,10 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       description: 'It answers at once. Repeat it to follow the deployment.',
       answers: { 200: { description: 'How far the version has come.', json: deploymentSchema } },
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).deploy()),
+    async ({ call, query }) => {
+      const report = await (await open(call, query.token)).deploy()
+      return call.json(await addPullToDeployment(parts, requireName('token', query.token), report))
+    },
   )
   endpoints.add(
     {

@@ -4,7 +4,10 @@
  */
 export const GROUPS: readonly (readonly [heading: string, commands: readonly string[]])[] = [
   ['Get started:', ['up', 'deploy', 'status', 'logs', 'rollback']],
-  ['Run an application:', ['open', 'secrets', 'data', 'history', 'explain', 'restart', 'retry', 'maintenance']],
+  [
+    'Run an application:',
+    ['open', 'secrets', 'registry', 'data', 'history', 'explain', 'restart', 'retry', 'maintenance'],
+  ],
   [
     'Edit tokens (a token is the stored description of a service):',
     ['tokens', 'show', 'export', 'apply', 'create', 'update', 'delete', 'init', 'import'],

@@ -13,6 +13,7 @@ import { renderTime } from '../status/text.ts'
 import { waitForReplacement } from '../status/versions.ts'
 import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
 import { parseEnvFile } from './env-file.ts'
+import { readHidden } from './read-hidden.ts'
 
 /** The body of `POST /token-secrets`. */
 interface Change {
@@ -40,28 +41,9 @@ export async function setSecret(
     )
   }
   const { api } = await findToken(context, token)
-  const value = await readValue(context.io, name)
+  const value = await readHidden(context.io, `value of ${name}`, ENV_VALUE_BYTES_MAX)
   if (value === '') context.io.err(`The value of ${name} is empty.`)
   return await change(context.io, { api, token }, { set: [{ name, value }] }, options)
-}
-
-/** Reads a value. The line break after a single line is dropped, because `echo` adds one. Other text is kept exactly. */
-async function readValue(io: Io, name: string): Promise<string> {
-  if (io.isInteractive) {
-    const typed = await io.askHidden(`Value of ${name} (one line, not shown):`)
-    if (typed === undefined) throw cliError('notDone', 'No value was given. Nothing was changed.')
-    return typed
-  }
-  try {
-    const bytes = await io.readStdin(ENV_VALUE_BYTES_MAX + '\r\n'.length)
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes).replace(/^([^\n]*?)\r?\n$/, '$1')
-  } catch (error) {
-    const reason =
-      error instanceof TypeError
-        ? 'it is not UTF-8 text. Encode it, for example with base64'
-        : `a secret may have ${ENV_VALUE_BYTES_MAX} bytes at most`
-    throw cliError('document', `cannot read the value of ${name} from standard input: ${reason}.`)
-  }
 }
 
 /** `waiter secrets unset`: removes secrets. */

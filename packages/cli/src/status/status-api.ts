@@ -43,6 +43,11 @@ interface ListedSecret {
   readonly readable: boolean
 }
 
+interface RegistryLogins {
+  readonly owner: string
+  readonly logins: readonly (Omit<ListedSecret, 'name'> & { readonly registry: string; readonly username: string })[]
+}
+
 interface SecretsChanged {
   readonly set: readonly string[]
   readonly unset: readonly string[]
@@ -64,6 +69,9 @@ interface Answers {
   'POST /token-restart': Restart
   'GET /token-secrets': { readonly secrets: readonly ListedSecret[] }
   'POST /token-secrets': SecretsChanged
+  'GET /registry-logins': RegistryLogins
+  'POST /registry-logins': RegistryLogins
+  'DELETE /registry-logins': RegistryLogins
   'POST /token-unlock': { readonly hosts: readonly string[] }
 }
 

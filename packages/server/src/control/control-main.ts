@@ -58,6 +58,7 @@ import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
 import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
+import { keepLoginsRenewed } from './renew-logins.ts'
 import { SecretsReader } from './secrets-reader.ts'
 
 /** The components that run while this node is the leader. */
@@ -361,6 +362,13 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   const running = leader.run()
   const write = ownStore.compareAndSet
   const certificates = parts.keepCertificates?.({ leader, store: parts.store, write, signal: end.signal })
+  const logins = keepLoginsRenewed({
+    store: member.store,
+    write,
+    sealer: openSecretSealer(message),
+    signal: end.signal,
+    log,
+  })
   leading.resolve(leader)
   const aborted = new Promise<void>(resolve => {
     const onAbort = (): void => {
@@ -378,7 +386,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     hostScheduler,
     halt,
     ended: async () => {
-      await Promise.all([running, stopped, certificates, members])
+      await Promise.all([running, stopped, certificates, logins, members])
     },
   }
 }

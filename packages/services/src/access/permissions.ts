@@ -26,6 +26,7 @@ export type PermissionName =
   | 'hand-over'
   | 'inspect'
   | 'control'
+  | 'registry-logins'
   | 'administrator'
 
 export interface Permission {
@@ -47,6 +48,7 @@ export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
   'hand-over': { to: 'delete a token, or change its `owner`, `editor`, `hosts` and `run-as-user`', roles: MANAGERS },
   inspect: { to: "read a service's `env`, logs, and what failed starts wrote", roles: MANAGERS },
   control: { to: 'stop, suspend and override a service, eject and stop its instances', roles: MANAGERS },
+  'registry-logins': { to: "list and change a user's logins for image registries", roles: MANAGERS },
   administrator: {
     to: 'drain nodes, take and restore backups, delete tokens for good, copy them as they are',
     roles: ADMINISTRATORS,

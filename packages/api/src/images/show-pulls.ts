@@ -1,0 +1,45 @@
+import { mergeDefaults } from '@waiter/services'
+import type { PullNews, PullReport } from '@waiter/services/images'
+import type { DeploymentReport, StatusRow } from '@waiter/services/status'
+import type { ApiParts } from '../api-context.ts'
+
+/** Puts the progress or failure of each token's pull before the reason for its state. */
+export async function addPullsToRows(parts: ApiParts, rows: readonly StatusRow[]): Promise<StatusRow[]> {
+  const names = rows.map(({ name }) => name)
+  const pulls = await readPulls(parts, names)
+  return rows.map(row => {
+    const news = pulls.get(row.name)
+    // A service that has tried to start reports the failure itself.
+    if (news === undefined || (news.failed && row['needs-attention'])) return row
+    return { ...row, reason: `${news.text} ${row.reason}`, 'needs-attention': row['needs-attention'] || news.failed }
+  })
+}
+
+/** Gives the progress of the pull as the reason why a version is still starting. */
+export async function addPullToDeployment(
+  parts: ApiParts,
+  token: string,
+  report: DeploymentReport,
+): Promise<DeploymentReport> {
+  const news = report.state === 'starting' ? (await readPulls(parts, [token])).get(token) : undefined
+  return news === undefined || news.failed ? report : { ...report, reason: news.text }
+}
+
+/** Reads what the hosts report about pulls, by token. The store is not asked unless one of these tokens has an image. */
+async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<ReadonlyMap<string, PullNews>> {
+  const { store, services, log } = parts.options
+  const hasImage = (token: string): boolean => {
+    const record = parts.tokens.find(token)?.record
+    return record !== undefined && mergeDefaults(record, services).image !== undefined
+  }
+  if (!tokens.some(hasImage)) return new Map()
+  const { describePulls, PULL_REPORT_PREFIX } = await import('@waiter/services/images')
+  const reports = new Map<string, PullReport>()
+  try {
+    for await (const { key, value } of store.list(PULL_REPORT_PREFIX))
+      reports.set(key.slice(PULL_REPORT_PREFIX.length), JSON.parse(value))
+  } catch (error) {
+    log.info({ err: error }, 'cannot read the progress of image pulls')
+  }
+  return describePulls(reports, Date.now())
+}
