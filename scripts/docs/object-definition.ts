@@ -32,6 +32,7 @@ const dataSources = listOf(
 
 /** The schemas of the keys whose check has none of its own. */
 const SCHEMAS: Readonly<Record<string, object>> = {
+  affinity: text,
   // A structural schema has no type for a value that is a string or a map.
   'busy-check': { 'x-kubernetes-preserve-unknown-fields': true },
   'config-maps': dataSources,

@@ -55,6 +55,7 @@ export type {
   ServiceSlotsRow,
   ServiceSummary,
   ServiceUseRow,
+  SessionInstance,
   SourceToken,
   SuccessionRequest,
   SuccessionState,
@@ -108,9 +109,9 @@ export { CoordinatorServiceService } from './rpc/coordinator-service.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
 export { createNodeAuth, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
 export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
-export { createRemoteStore } from './rpc/remote-store.ts'
 export { ReleaseClients, TRANSFER_MS_MAX } from './rpc/release-client.ts'
 export { type ClusterReleases, createReleaseHandlers, type HeldReleases } from './rpc/release-service.ts'
+export { createRemoteStore } from './rpc/remote-store.ts'
 export { type RpcServer, type RpcService, startRpcServer } from './rpc/rpc-server.ts'
 export { serveStream } from './rpc/serve-stream.ts'
 export { TurnLimit } from './rpc/turn-limit.ts'

@@ -23,6 +23,7 @@ export {
   ServiceAssignment,
   ServiceNeeded,
   ServiceView,
+  SessionUpdate,
   SignalInstanceRequest,
   SignalInstanceResponse,
   WatchInstancesRequest,

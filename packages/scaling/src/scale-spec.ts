@@ -1,4 +1,4 @@
-import type { EffectiveDescription } from '@waiter/services'
+import { type EffectiveDescription, plannedSlotsOf } from '@waiter/services'
 import { DEFAULT_KPA } from './policies/kpa.ts'
 import type { KpaSettings, ScaleSpec } from './scaling-policy.ts'
 
@@ -7,7 +7,7 @@ export function scaleSpecOf(description: EffectiveDescription, options: { readon
   return {
     minInstances: options.isStale ? 1 : description['min-instances'],
     maxInstances: description['max-instances'],
-    concurrencyLevel: description['concurrency-level'],
+    concurrencyLevel: plannedSlotsOf(description),
     scaleFactor: description['scale-factor'],
     scaleUpFactor: description['scale-up-factor'],
     scaleDownFactor: description['scale-down-factor'],

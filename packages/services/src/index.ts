@@ -93,6 +93,7 @@ export {
   parseDataRecord,
 } from './data/data-record.ts'
 export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
+export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
 export {

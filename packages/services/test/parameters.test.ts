@@ -9,6 +9,7 @@ const problemsOf = (input: Record<string, unknown>): string[] => {
 const show = (value: unknown): string => `${JSON.stringify(value)}`.slice(0, 60)
 
 const valid: Readonly<Record<string, readonly unknown[]>> = {
+  affinity: ['cookie', 'header:mcp-session-id', 'header:X_Room'],
   'allowed-params': [[], ['FOO', 'bar_1'], ['WAITER_CONFIG_X']],
   authentication: ['disabled', 'standard', 'saml'],
   'backend-proto': ['http', 'https', 'h2', 'h2c'],
@@ -97,6 +98,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
 }
 
 const invalid: Readonly<Record<string, readonly unknown[]>> = {
+  affinity: [true, 'Cookie', 'header:', 'header:a b', 'header:Cookie', 'header:x-waiter-token'],
   'allowed-params': ['FOO', [1], ['1A'], ['USER'], ['WAITER_X'], Array.from({ length: 100 }, (_, i) => `A${i}`)],
   authentication: ['', 'a\nb'],
   'backend-proto': ['tcp', null],
@@ -231,6 +233,7 @@ const CHOICES: Readonly<Record<string, string>> = {
   'scaling-policy': 'adaptive, kpa, waiter.',
 }
 const PHRASES: Readonly<Record<string, string>> = {
+  affinity: 'cookie, or header: and the name of a header, such as header:mcp-session-id.',
   'data-directory': 'true or false.',
   'single-instance': 'true or false.',
   'busy-check': 'a path such as /busy, or a map with path and max-secs.',

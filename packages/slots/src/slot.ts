@@ -13,6 +13,8 @@ export interface AssignedInstance {
   readonly startedAtMs: Millis
   /** True if the instance is too old or fails too often. It is then used only if no other instance has a free slot. */
   readonly expired?: boolean
+  /** True if the instance gets only requests of the sessions that it has. */
+  readonly isSessionsOnly?: boolean
 }
 
 /**

@@ -64,6 +64,9 @@ spec:
               required:
                 - image
               properties:
+                affinity:
+                  description: "cookie or header:NAME: the requests of one session go to one instance."
+                  type: string
                 always-on:
                   description: "The service starts without a request, and never stops. Default: true if min-instances is at least 1."
                   type: boolean

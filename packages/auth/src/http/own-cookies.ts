@@ -1,5 +1,5 @@
 import { createCookieTest } from '@waiter/base'
-import { SPLIT_COOKIE_PREFIX } from '@waiter/services'
+import { SESSION_COOKIE_PREFIX, SPLIT_COOKIE_PREFIX } from '@waiter/services'
 
 /** Name prefixes of Waiter's own cookies. Backends can neither see nor set these cookies. */
 export const OWN_COOKIES: readonly string[] = [
@@ -7,6 +7,7 @@ export const OWN_COOKIES: readonly string[] = [
   'x-waiter-auth=',
   'x-waiter-consent=',
   'x-waiter-oidc-challenge-',
+  SESSION_COOKIE_PREFIX,
   SPLIT_COOKIE_PREFIX,
 ]
 

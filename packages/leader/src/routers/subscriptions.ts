@@ -105,7 +105,7 @@ export class Subscriptions {
       else subscribers.note(routerId, nowMs)
     for (const routerId of ledger.takeUnsubscribed()) {
       subscribers.remove(routerId)
-      loads.drop(routerId)
+      loads.drop(routerId, nowMs)
       sessions.get(routerId)?.markDirty(service.id)
     }
     return subscribers.dueAtMs

@@ -9,16 +9,18 @@ export function ledgerInstanceOf(
     readonly slots: number
     readonly expired: boolean
     readonly isFresh: boolean
+    readonly isSessionsOnly?: boolean
     readonly known: LedgerInstance | undefined
   },
 ): LedgerInstance {
-  const { slots, expired, isFresh, known } = facts
+  const { slots, expired, isFresh, isSessionsOnly = false, known } = facts
   const isKnown =
     known?.host === host &&
     known.port === port &&
     known.slots === slots &&
     known.startedAtMs === startedAtMs &&
     known.expired === expired &&
-    known.isFresh === isFresh
-  return isKnown ? known : { instanceId, host, port, slots, startedAtMs, expired, isFresh }
+    known.isFresh === isFresh &&
+    known.isSessionsOnly === isSessionsOnly
+  return isKnown ? known : { instanceId, host, port, slots, startedAtMs, expired, isFresh, isSessionsOnly }
 }

@@ -7,7 +7,13 @@ export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
 type InstanceLoad = { -readonly [Key in keyof InstanceLoadRow]: InstanceLoadRow[Key] }
 
 const NONE: never[] = []
-const UNUSED = { inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
+const UNUSED = {
+  inUse: 0,
+  consecutiveFailures: 0,
+  unansweredMs: undefined,
+  asyncMs: undefined,
+  sessionIdleMs: undefined,
+}
 /** The limit on unused instance entries that are kept for reuse by later reports. */
 const UNUSED_MAX = 4
 
@@ -58,11 +64,12 @@ export class RouterLoad implements LoadFigures {
       const entry = this.instances[at]!
       const row = at < reported.length ? reported[at] : undefined
       if (row !== undefined && row.instanceId !== entry.instanceId) entry.instanceId = row.instanceId
-      const { inUse, consecutiveFailures, unansweredMs, asyncMs } = row ?? UNUSED
+      const { inUse, consecutiveFailures, unansweredMs, asyncMs, sessionIdleMs } = row ?? UNUSED
       entry.inUse = inUse
       entry.consecutiveFailures = consecutiveFailures
       entry.unansweredMs = unansweredMs
       entry.asyncMs = asyncMs
+      entry.sessionIdleMs = sessionIdleMs
     }
   }
 }
@@ -73,5 +80,5 @@ export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
 }
 
 function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
-  return { instanceId, inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined }
+  return { instanceId, ...UNUSED }
 }

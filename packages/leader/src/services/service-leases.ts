@@ -1,9 +1,10 @@
 import type { InstanceId } from '@waiter/base'
 import type { InstanceLease, ServiceLeases } from '@waiter/protocol'
 import type { AssignedInstance } from '@waiter/slots'
-import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
+import { listSessionInstances } from './session-instances.ts'
 import type { Subscriber } from './subscriber.ts'
+import { isEnded } from './tracked-instance.ts'
 
 const NO_INSTANCES: readonly InstanceId[] = []
 
@@ -14,18 +15,21 @@ export function leasesOf(
   assigned: readonly AssignedInstance[],
 ): ServiceLeases {
   const leases: InstanceLease[] = []
-  for (const { instanceId, host, port, slots, startedAtMs, expired = false } of assigned) {
+  for (const { instanceId, host, port, slots, startedAtMs, expired = false, isSessionsOnly = false } of assigned) {
     const record = service.instances.get(instanceId)
     if (record === undefined) continue
     const { extraPorts, logDirectory } = record
-    leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory })
+    leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly })
   }
   const waitingElsewhere = service.isQueueNearlyFull
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
     : 0
   const closingInstanceIds = findClosing(service)
   const summary = awaitsVerdict(service) ? { ...service.summary(), problem: null } : service.summary()
-  return { definition: service.definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+  const { definition } = service
+  const common = { definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+  if (definition.effective.affinity === undefined) return common
+  return { ...common, sessionInstances: listSessionInstances(service, routerId) }
 }
 
 /**

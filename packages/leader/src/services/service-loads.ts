@@ -1,9 +1,11 @@
-import type { Clocks, InstanceId, Millis, RouterId } from '@waiter/base'
+import { BoundedMap, type Clocks, type InstanceId, type Millis, type RouterId } from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
 import { type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
+/** Twice the highest `max-instances`. Instances that have ended are the first to be dropped. */
+const SESSION_TIMES_MAX = 4_000
 
 /**
  * The routers' load reports for one service, and their sums. The sums are updated with every row, because they are read
@@ -14,6 +16,7 @@ export class ServiceLoads {
   /** The routers whose last request to some instance failed. */
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
+  #lastSessionMs: BoundedMap<InstanceId, Millis> | undefined
   #failingRevision = 0
   #outstanding = 0
   #waiting = 0
@@ -66,6 +69,18 @@ export class ServiceLoads {
     return longestMs === undefined ? undefined : Math.min(longestMs, seenMs)
   }
 
+  /** Returns when a request of one of the instance's sessions was last seen, including at routers that have left. */
+  lastSessionMs(instanceId: InstanceId): Millis | undefined {
+    return this.#lastSessionMs?.get(instanceId)
+  }
+
+  /** Returns true while a request of one of the instance's sessions runs, or waits for a slot. */
+  hasSessionRequests(instanceId: InstanceId): boolean {
+    for (const { instances } of this.#rows.values())
+      if (instances.some(one => one.instanceId === instanceId && one.sessionIdleMs === 0)) return true
+    return false
+  }
+
   of(routerId: RouterId): Readonly<RouterLoad> | undefined {
     return this.#rows.get(routerId)
   }
@@ -93,6 +108,8 @@ export class ServiceLoads {
     const load = known ?? new RouterLoad()
     if (known === undefined) this.#rows.set(routerId, load)
     load.update(row, nowMs)
+    for (const { instanceId, sessionIdleMs } of row.instances)
+      if (sessionIdleMs !== undefined) this.#noteSession(instanceId, nowMs - sessionIdleMs)
     this.#noteFailing(routerId, isAnyFailing(row))
   }
 
@@ -102,10 +119,12 @@ export class ServiceLoads {
   }
 
   /** Removes a router's load when it stops following the service. Its requests count as ended. */
-  drop(routerId: RouterId): void {
+  drop(routerId: RouterId, nowMs: Millis): void {
     const row = this.#rows.get(routerId)
     if (row === undefined) return
     this.#rows.delete(routerId)
+    for (const { instanceId, sessionIdleMs } of row.instances)
+      if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
     this.#outstanding -= row.outstanding
     this.#waiting -= row.waiting
     this.#noteFailing(routerId, false)
@@ -136,6 +155,11 @@ export class ServiceLoads {
       for (const { instanceId, consecutiveFailures } of this.#rows.get(routerId)?.instances ?? [])
         if (consecutiveFailures >= afterFailures) suspects.add(instanceId)
     return suspects
+  }
+
+  #noteSession(instanceId: InstanceId, atMs: Millis): void {
+    this.#lastSessionMs ??= new BoundedMap(SESSION_TIMES_MAX)
+    this.#lastSessionMs.setNewest(instanceId, Math.max(atMs, this.#lastSessionMs.get(instanceId) ?? atMs))
   }
 
   #noteFailing(routerId: RouterId, isFailing: boolean): void {

@@ -1,6 +1,7 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
 import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import type { SessionUpdate } from '../generated/waiter/v1/coordinator.ts'
 import type { PeerChange } from './peer-change.ts'
 
 /** A token through which a service was reached, with the token version that was read. */
@@ -19,6 +20,14 @@ export interface InstanceLease {
   readonly startedAtMs: Millis
   readonly expired: boolean
   readonly logDirectory: string | null
+  /** True if the instance gets only requests of the sessions that it has. */
+  readonly isSessionsOnly?: boolean
+}
+
+/** An instance for which sessions may wait, and a few other routers that have slots of it. */
+export interface SessionInstance {
+  readonly instanceId: InstanceId
+  readonly lenderIds: readonly RouterId[]
 }
 
 /** The reason why no instance of a service can start. */
@@ -115,6 +124,8 @@ export interface ServiceLeases {
   readonly closingInstanceIds?: readonly InstanceId[]
   /** The other routers that lend slots of this service. */
   readonly lenderIds?: readonly RouterId[]
+  /** With `affinity`: all instances for which a session may wait, whether or not this router has slots of them. */
+  readonly sessionInstances?: readonly SessionInstance[]
 }
 
 /** An update from the leader, which a router must apply atomically. */
@@ -160,6 +171,8 @@ export interface InstanceLoadRow {
   readonly consecutiveFailures: number
   /** How much longer clients may poll the instance for asynchronous requests. */
   readonly asyncMs?: number | undefined
+  /** How long ago a request of one of the instance's sessions last ended at this router; 0 while one runs or waits. */
+  readonly sessionIdleMs?: number | undefined
   /**
    * How long the instance has had requests without sending any part of a response. Undefined if it has no requests, or
    * if that is unknown. If `inUse` is 0, the value refers to a request on a borrowed slot.
@@ -207,6 +220,12 @@ export interface AgentHost {
   collectRelated(): readonly RouterId[]
   /** Returns the token references that have not been sent to a leader yet, or all known ones if `all` is set. */
   collectReferences(all: boolean): readonly ReferenceRow[]
+  /** The router's copy of the table that says which instance has which session. */
+  readonly sessions?: {
+    receive(update: SessionUpdate): void
+    /** Returns the next message for the leader, or undefined if there is nothing to send. */
+    collect(): SessionUpdate | undefined
+  }
 }
 
 /** Handles a query that the leader forwards. The topic determines the type of the argument. */
@@ -242,5 +261,7 @@ export interface LeaderStream {
    * slots.
    */
   noteReducedUse(): void
+  /** Signals that `AgentHost.sessions` has a message for the leader. */
+  noteSessions?(): void
   close(): void
 }

@@ -53,6 +53,7 @@ function toServiceLeases(message: proto.ServiceAssignment, known: Map<ServiceId,
     waitingElsewhere: message.waitingElsewhere,
     closingInstanceIds: message.closingInstanceIds,
     lenderIds: message.lenderIds,
+    ...(message.sessionInstances.length > 0 && { sessionInstances: message.sessionInstances }),
   }
 }
 
@@ -91,11 +92,13 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
       startedAtMs: Math.round(lease.startedAtMs),
       extraPorts: [...lease.extraPorts],
       logDirectory: lease.logDirectory ?? '',
+      isSessionsOnly: lease.isSessionsOnly === true,
     })),
     summary: fromSummary(service.summary),
     waitingElsewhere: service.waitingElsewhere ?? 0,
     closingInstanceIds: [...(service.closingInstanceIds ?? [])],
     lenderIds: [...(service.lenderIds ?? [])],
+    sessionInstances: (service.sessionInstances ?? []).map(one => ({ ...one, lenderIds: [...one.lenderIds] })),
   }
 }
 

@@ -17,7 +17,11 @@ const STATUSES: ReadonlySet<string> = new Set<ReleaseStatus>([
 ])
 
 export function fromNeed(need: SlotNeed): proto.SlotNeed {
-  return { ...need, waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })) }
+  return {
+    ...need,
+    pinnedTo: '',
+    waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })),
+  }
 }
 
 /**
@@ -67,6 +71,7 @@ export function fromGrant({ grantId, serviceId, instance, keepAgeMs }: SlotGrant
     startedAtMs: Math.round(startedAtMs),
     expired: expired === true,
     keepAgeMs,
+    isPinned: false,
     extraPorts: [...extraPorts],
     logDirectory: logDirectory ?? '',
   }

@@ -1,7 +1,7 @@
 import type { ServicesConfig } from '../config.ts'
+import { compilePattern } from '../values/pattern.ts'
 import type { EffectiveDescription, ServiceDescription } from './description.ts'
 import { PARAMETERS } from './parameters.ts'
-import { compilePattern } from '../values/pattern.ts'
 
 /** Parameters that may be changed for a live service, as validated by `validateOverrides`. */
 export type ServiceOverrides = ServiceDescription
@@ -14,6 +14,8 @@ export function mergeDefaults(core: ServiceDescription, config: ServicesConfig):
   const profile = profileParameters(core.profile, config)
   const merged: ServiceDescription = {
     ...config.defaults,
+    // A session cannot move later, so sessions are spread from the start.
+    ...((core.affinity ?? profile.affinity) !== undefined && { 'load-balancing': 'round-robin' }),
     ...profile,
     ...(core['single-instance'] === true && { 'max-instances': 1 }),
     ...core,

@@ -11,6 +11,7 @@ import {
   oneOf,
   type ValueCheck,
 } from '../values/value-checks.ts'
+import { type Affinity, checkAffinity } from './affinity.ts'
 import { KPA_DECLARATIONS, type KpaParameters } from './kpa-parameters.ts'
 import {
   checkCommandType,
@@ -85,6 +86,7 @@ export interface DefaultedParameters {
 
 /** Parameters that a service may leave out. */
 export interface OptionalParameters extends PodParameters, KpaParameters, StayParameters {
+  readonly affinity: Affinity
   readonly 'cmd-type': string
   readonly 'data-directory': boolean
   readonly 'health-check-host': string
@@ -141,6 +143,11 @@ const NO_EFFECT = { hasNoEffect: true } as const
  * but existing ones must not be reordered.
  */
 const DECLARATIONS: Declarations = {
+  affinity: {
+    ...TEXT,
+    check: checkAffinity,
+    about: '`cookie` or `header:NAME`: the requests of one [session](../guides/sessions.md) go to one instance.',
+  },
   'allowed-params': {
     ...TEXT,
     check: checkAllowedParams,

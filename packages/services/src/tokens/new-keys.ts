@@ -5,6 +5,7 @@ export const EARLIER_RELEASES: readonly string[] = ['0.1.0', '0.2.0']
 
 /** The token keys that promise something which nodes of `EARLIER_RELEASES` would ignore. */
 const NEW_KEYS = [
+  'affinity',
   'always-on',
   'busy-check',
   'data-directory',

@@ -19,6 +19,7 @@ export function isSameInstance(a: AssignedInstance, b: AssignedInstance): boolea
     a.host === b.host &&
     a.port === b.port &&
     a.startedAtMs === b.startedAtMs &&
-    (a.expired === true) === (b.expired === true)
+    (a.expired === true) === (b.expired === true) &&
+    (a.isSessionsOnly === true) === (b.isSessionsOnly === true)
   )
 }

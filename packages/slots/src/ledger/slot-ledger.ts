@@ -332,6 +332,11 @@ export class SlotLedger {
     return holders.slice()
   }
 
+  /** Returns the routers that have slots of one instance or are about to, sorted. */
+  holdersOf(instanceId: InstanceId): readonly RouterId[] {
+    return this.#sortedLeases().flatMap(({ routerId, target }) => (target.has(instanceId) ? [routerId] : []))
+  }
+
   /** Returns the last assignment sent to a router, or undefined if none was sent since it joined. */
   assignmentOf(routerId: RouterId): RouterAssignment | undefined {
     const lease = this.#leases.get(routerId)

@@ -39,6 +39,7 @@ export interface AttachRequest {
     | //
     /** Only for a leader that has set `takes_need_batches`. */
     { $case: "needBatch"; value: NeedBatch }
+    | { $case: "sessions"; value: SessionUpdate }
     | undefined;
 }
 
@@ -59,7 +60,47 @@ export interface AttachResponse {
     | { $case: "assignment"; value: Assignment }
     | { $case: "question"; value: RouterQuestion }
     | { $case: "platforms"; value: PlatformReport }
+    | { $case: "sessions"; value: SessionUpdate }
     | undefined;
+}
+
+/** Routers and the leader tell each other which instance has which session. It is sent only for services with `affinity`. */
+export interface SessionUpdate {
+  /** From the leader: a number to confirm, or 0. From a router: it has sent every binding that it had when this round arrived. */
+  round: number;
+  bindings: SessionBinding[];
+  /** From a router: the services whose bindings it wants in full. */
+  wantedServiceIds: string[];
+  queries: SessionQuery[];
+  answers: SessionAnswer[];
+}
+
+export interface SessionPlace {
+  serviceId: string;
+  instanceId: string;
+}
+
+export interface SessionBinding {
+  serviceId: string;
+  /** A hash of the header's value. */
+  key: string;
+  instanceId: string;
+}
+
+export interface SessionQuery {
+  queryId: number;
+  /** The versions that may have the session. */
+  serviceIds: string[];
+  /** Empty: the router only asks whether `proposal` still takes requests of sessions. */
+  key: string;
+  /** The session gets this instance, unless it has one. */
+  proposal: SessionPlace | undefined;
+}
+
+export interface SessionAnswer {
+  queryId: number;
+  /** Absent: no instance has the session. */
+  place: SessionPlace | undefined;
 }
 
 /** The state of all platforms. It is sent after `welcome` and after each change, unless all instances are local processes. */
@@ -171,7 +212,11 @@ export interface InstanceLoad {
     | number
     | undefined;
   /** For how much longer clients may ask the instance about asynchronous requests. */
-  asyncMs?: number | undefined;
+  asyncMs?:
+    | number
+    | undefined;
+  /** How long ago a request of one of the instance's sessions last ended at this router. 0: one runs or waits. */
+  sessionIdleMs?: number | undefined;
 }
 
 /** A request waits for a service that has no instance here: start it if it does not run. */
@@ -299,6 +344,14 @@ export interface ServiceAssignment {
   closingInstanceIds: string[];
   /** A few other routers that have slots of this service. The router borrows from them when it has none free. */
   lenderIds: string[];
+  /** With `affinity`: all instances for which a session may wait, including those on which this router has no slot. */
+  sessionInstances: SessionInstance[];
+}
+
+export interface SessionInstance {
+  instanceId: string;
+  /** A few other routers that have slots of this instance. */
+  lenderIds: string[];
 }
 
 export interface AssignedInstance {
@@ -310,6 +363,8 @@ export interface AssignedInstance {
   startedAtMs: number;
   expired: boolean;
   logDirectory: string;
+  /** The instance gets only requests of the sessions that it has. */
+  isSessionsOnly: boolean;
 }
 
 /** What `/apps` shows of a service without asking the leader. */
@@ -597,6 +652,9 @@ export const AttachRequest: MessageFns<AttachRequest> = {
       case "needBatch":
         NeedBatch.encode(message.message.value, writer.uint32(122).fork()).join();
         break;
+      case "sessions":
+        SessionUpdate.encode(message.message.value, writer.uint32(130).fork()).join();
+        break;
     }
     return writer;
   },
@@ -700,6 +758,14 @@ export const AttachRequest: MessageFns<AttachRequest> = {
             }
 
             message.message = { $case: "needBatch", value: NeedBatch.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.message = { $case: "sessions", value: SessionUpdate.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -826,6 +892,9 @@ export const AttachResponse: MessageFns<AttachResponse> = {
       case "platforms":
         PlatformReport.encode(message.message.value, writer.uint32(34).fork()).join();
         break;
+      case "sessions":
+        SessionUpdate.encode(message.message.value, writer.uint32(42).fork()).join();
+        break;
     }
     return writer;
   },
@@ -873,6 +942,365 @@ export const AttachResponse: MessageFns<AttachResponse> = {
             }
 
             message.message = { $case: "platforms", value: PlatformReport.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.message = { $case: "sessions", value: SessionUpdate.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionUpdate(): SessionUpdate {
+  return { round: 0, bindings: [], wantedServiceIds: [], queries: [], answers: [] };
+}
+
+export const SessionUpdate: MessageFns<SessionUpdate> = {
+  encode(message: SessionUpdate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.round !== 0) {
+      writer.uint32(8).uint64(message.round);
+    }
+    for (const v of message.bindings) {
+      SessionBinding.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.wantedServiceIds) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.queries) {
+      SessionQuery.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.answers) {
+      SessionAnswer.encode(v!, writer.uint32(42).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionUpdate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionUpdate();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.round = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.bindings.push(SessionBinding.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.wantedServiceIds.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.queries.push(SessionQuery.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.answers.push(SessionAnswer.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionPlace(): SessionPlace {
+  return { serviceId: "", instanceId: "" };
+}
+
+export const SessionPlace: MessageFns<SessionPlace> = {
+  encode(message: SessionPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.instanceId !== "") {
+      writer.uint32(18).string(message.instanceId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionPlace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionPlace();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionBinding(): SessionBinding {
+  return { serviceId: "", key: "", instanceId: "" };
+}
+
+export const SessionBinding: MessageFns<SessionBinding> = {
+  encode(message: SessionBinding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.serviceId !== "") {
+      writer.uint32(10).string(message.serviceId);
+    }
+    if (message.key !== "") {
+      writer.uint32(18).string(message.key);
+    }
+    if (message.instanceId !== "") {
+      writer.uint32(26).string(message.instanceId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionBinding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionBinding();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.serviceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionQuery(): SessionQuery {
+  return { queryId: 0, serviceIds: [], key: "", proposal: undefined };
+}
+
+export const SessionQuery: MessageFns<SessionQuery> = {
+  encode(message: SessionQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint64(message.queryId);
+    }
+    for (const v of message.serviceIds) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.key !== "") {
+      writer.uint32(26).string(message.key);
+    }
+    if (message.proposal !== undefined) {
+      SessionPlace.encode(message.proposal, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionQuery();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.serviceIds.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.proposal = SessionPlace.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionAnswer(): SessionAnswer {
+  return { queryId: 0, place: undefined };
+}
+
+export const SessionAnswer: MessageFns<SessionAnswer> = {
+  encode(message: SessionAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.queryId !== 0) {
+      writer.uint32(8).uint64(message.queryId);
+    }
+    if (message.place !== undefined) {
+      SessionPlace.encode(message.place, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionAnswer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionAnswer();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.queryId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.place = SessionPlace.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1718,7 +2146,14 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
 };
 
 function createBaseInstanceLoad(): InstanceLoad {
-  return { instanceId: "", inUse: 0, consecutiveFailures: 0, unansweredMs: undefined, asyncMs: undefined };
+  return {
+    instanceId: "",
+    inUse: 0,
+    consecutiveFailures: 0,
+    unansweredMs: undefined,
+    asyncMs: undefined,
+    sessionIdleMs: undefined,
+  };
 }
 
 export const InstanceLoad: MessageFns<InstanceLoad> = {
@@ -1737,6 +2172,9 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
     }
     if (message.asyncMs !== undefined) {
       writer.uint32(40).uint32(message.asyncMs);
+    }
+    if (message.sessionIdleMs !== undefined) {
+      writer.uint32(48).uint64(message.sessionIdleMs);
     }
     return writer;
   },
@@ -1792,6 +2230,14 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
             }
 
             message.asyncMs = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sessionIdleMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2628,6 +3074,7 @@ function createBaseServiceAssignment(): ServiceAssignment {
     waitingElsewhere: 0,
     closingInstanceIds: [],
     lenderIds: [],
+    sessionInstances: [],
   };
 }
 
@@ -2653,6 +3100,9 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
     }
     for (const v of message.lenderIds) {
       writer.uint32(82).string(v!);
+    }
+    for (const v of message.sessionInstances) {
+      SessionInstance.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -2726,6 +3176,71 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
             message.lenderIds.push(reader.string());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.sessionInstances.push(SessionInstance.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSessionInstance(): SessionInstance {
+  return { instanceId: "", lenderIds: [] };
+}
+
+export const SessionInstance: MessageFns<SessionInstance> = {
+  encode(message: SessionInstance, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.instanceId !== "") {
+      writer.uint32(10).string(message.instanceId);
+    }
+    for (const v of message.lenderIds) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionInstance {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSessionInstance();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.lenderIds.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2749,6 +3264,7 @@ function createBaseAssignedInstance(): AssignedInstance {
     startedAtMs: 0,
     expired: false,
     logDirectory: "",
+    isSessionsOnly: false,
   };
 }
 
@@ -2781,6 +3297,9 @@ export const AssignedInstance: MessageFns<AssignedInstance> = {
     }
     if (message.logDirectory !== "") {
       writer.uint32(66).string(message.logDirectory);
+    }
+    if (message.isSessionsOnly !== false) {
+      writer.uint32(72).bool(message.isSessionsOnly);
     }
     return writer;
   },
@@ -2870,6 +3389,14 @@ export const AssignedInstance: MessageFns<AssignedInstance> = {
             }
 
             message.logDirectory = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.isSessionsOnly = reader.bool();
             continue;
           }
         }

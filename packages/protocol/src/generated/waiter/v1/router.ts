@@ -68,6 +68,8 @@ export interface SlotNeed {
   /** The last grant seen when this was written; later ones have served the first of `waiting`. */
   lastGrantId: number;
   waiting: WaitingRequest[];
+  /** The requests belong to sessions of this instance, and replace the previous need for it. Empty: any instance will do. */
+  pinnedTo: string;
 }
 
 export interface WaitingRequest {
@@ -105,6 +107,8 @@ export interface SlotGrant {
   keepAgeMs: number;
   extraPorts: number[];
   logDirectory: string;
+  /** The slot answers a need with `pinned_to`. */
+  isPinned: boolean;
 }
 
 function createBaseMeasureRequest(): MeasureRequest {
@@ -488,7 +492,7 @@ export const BorrowHello: MessageFns<BorrowHello> = {
 };
 
 function createBaseSlotNeed(): SlotNeed {
-  return { serviceId: "", lastGrantId: 0, waiting: [] };
+  return { serviceId: "", lastGrantId: 0, waiting: [], pinnedTo: "" };
 }
 
 export const SlotNeed: MessageFns<SlotNeed> = {
@@ -501,6 +505,9 @@ export const SlotNeed: MessageFns<SlotNeed> = {
     }
     for (const v of message.waiting) {
       WaitingRequest.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.pinnedTo !== "") {
+      writer.uint32(34).string(message.pinnedTo);
     }
     return writer;
   },
@@ -540,6 +547,14 @@ export const SlotNeed: MessageFns<SlotNeed> = {
             }
 
             message.waiting.push(WaitingRequest.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.pinnedTo = reader.string();
             continue;
           }
         }
@@ -760,6 +775,7 @@ function createBaseSlotGrant(): SlotGrant {
     keepAgeMs: 0,
     extraPorts: [],
     logDirectory: "",
+    isPinned: false,
   };
 }
 
@@ -798,6 +814,9 @@ export const SlotGrant: MessageFns<SlotGrant> = {
     }
     if (message.logDirectory !== "") {
       writer.uint32(82).string(message.logDirectory);
+    }
+    if (message.isPinned !== false) {
+      writer.uint32(88).bool(message.isPinned);
     }
     return writer;
   },
@@ -903,6 +922,14 @@ export const SlotGrant: MessageFns<SlotGrant> = {
             }
 
             message.logDirectory = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.isPinned = reader.bool();
             continue;
           }
         }
