@@ -34,7 +34,7 @@ const FLOORS = {
     'background-writer|count-workers|own-user|secret-sealer|service-password|version',
   ],
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
-  leader: ['leader', 'routers|versions|scheduler|scaling|secrets|status', 'locks', 'state', 'services'],
+  leader: ['leader', 'routers|versions|scheduler|scaling|secrets|status', 'locks|stay', 'state', 'services'],
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host|data', 'releases', 'decide|remote'],

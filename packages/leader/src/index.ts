@@ -8,6 +8,7 @@
  * - `secrets/`: replaces instances after a change of their secrets, and encrypts secrets with the newest key.
  * - `scaling/`: runs the scaling policies, and shares a full cluster.
  * - `scheduler/`: sends commands about single instances to the scheduler.
+ * - `stay/`: postpones stops for `keep-warm-secs`, sessions and busy instances.
  * - `state/`: `LeaderState`, which these parts share: services, attached routers, and pending reviews.
  * - `services/`: the instances, load and problems of one service.
  *

@@ -18,6 +18,8 @@ export interface VictimCandidate {
   readonly isExpired: boolean
   /** True if the instance is already draining or stopping. */
   readonly isLeaving: boolean
+  /** When a session last used the instance. Undefined if none has. */
+  readonly lastSessionMs?: number | undefined
 }
 
 export interface ChooseVictimsInput {
@@ -65,7 +67,8 @@ function isQuiet(instance: VictimCandidate, input: ChooseVictimsInput): boolean 
 }
 
 /**
- * Orders idle instances first, then expired, unhealthy and ejected ones, then those that load balancing prefers least.
+ * Orders idle instances first, then expired, unhealthy and ejected ones, then those whose sessions have been idle
+ * longest, then those that load balancing prefers least.
  */
 function compareVictims(loadBalancing: LoadBalancing, a: VictimCandidate, b: VictimCandidate): number {
   return (
@@ -73,6 +76,8 @@ function compareVictims(loadBalancing: LoadBalancing, a: VictimCandidate, b: Vic
     first(a.isExpired, b.isExpired) ||
     first(a.health === 'unhealthy', b.health === 'unhealthy') ||
     first(a.isEjected, b.isEjected) ||
+    first(a.lastSessionMs === undefined, b.lastSessionMs === undefined) ||
+    (a.lastSessionMs ?? 0) - (b.lastSessionMs ?? 0) ||
     compareAge(a.isExpired || loadBalancing === 'youngest', a, b)
   )
 }

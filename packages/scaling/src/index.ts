@@ -9,6 +9,7 @@
  * 3. `applyLimits` computes the step that may be taken now.
  * 4. `chooseVictims` selects the instances to stop. The leader removes them from all routers *before* it stops them
  * (`SlotLedger.isReleased` in `@waiter/slots`).
+ * 5. `decideStay` postpones a stop for `keep-warm-secs`, sessions and `busy-check`.
  *
  * `decideDeploymentError` detects that a service cannot start, and `explainStart` explains why an instance does not.
  * `describeProgress` and `describeFailingStarts` describe starts in progress. `decideIdle` and `decideBroken` decide
@@ -49,6 +50,15 @@ export {
   type GarbageVerdict,
   type ServiceUsage,
 } from './decide-garbage.ts'
+export {
+  BUSY_CHECK_MS,
+  type BusyFacts,
+  type DecideStayInput,
+  decideStay,
+  permitsStop,
+  type Stay,
+  type Stop,
+} from './decide-stay.ts'
 export {
   DEFAULT_DEPLOYMENT_ERROR,
   type DecideDeploymentErrorInput,

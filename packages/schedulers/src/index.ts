@@ -16,6 +16,7 @@ export type { DataRecordSource } from './fleet/data-placement.ts'
 export { FleetScheduler } from './fleet/fleet-scheduler.ts'
 export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact.ts'
 export type { FleetHost, HostReport } from './fleet/host-follower.ts'
+export { type CallInstance, callInstance } from './health/call-instance.ts'
 export type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from './output/output.ts'
 export type {
   FailedPlace,

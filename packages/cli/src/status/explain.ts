@@ -22,6 +22,7 @@ const HAPPENINGS: Readonly<Record<EventKind, string>> = {
   'instance-started': 'started',
   'instance-healthy': 'became healthy',
   'instance-unhealthy': 'became unhealthy',
+  'instance-stays': 'stayed',
   'instance-stopped': 'stopped',
   'instance-failed': 'failed',
   'took-over': 'took over',

@@ -219,6 +219,7 @@ export class Leader {
         reason: 'A user stopped the service.',
         drainUntilMs: this.#state.clock.nowMs() + DELETE_DRAIN_MS,
         isRevocable: false,
+        isUnconditional: true,
         isStarted: false,
       }
     this.#state.touch(service)

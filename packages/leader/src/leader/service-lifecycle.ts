@@ -20,6 +20,7 @@ import { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
+import { StayKeeper } from '../stay/stay-keeper.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
 
@@ -65,10 +66,12 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#locks = new InstanceLocks(state, this.#versions)
     this.#versions.onTokenChange = token => this.#locks.tokenChanged(token)
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
-    this.autoscaler = new Autoscaler(state, this.#locks)
+    const stays = new StayKeeper(state)
+    this.autoscaler = new Autoscaler(state, this.#locks, stays)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
       autoscaler: this.autoscaler,
+      stays,
     })
     this.#busy = new BusyInstances(state.scheduler)
     this.#secrets = new SecretsKeeper(state)

@@ -7,9 +7,11 @@ import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { GOODBYE_MS } from '../services/service-ending.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
+import type { StayKeeper } from '../stay/stay-keeper.ts'
 import type { SuccessionController } from '../versions/succession-controller.ts'
 
 const MS_PER_SECOND = 1_000
@@ -22,8 +24,12 @@ const REFUSED_RETRY_MS = 5_000
 const COLLECT_DRAIN_MS = 60_000
 /** How often the leader tells the scheduler that a service is in use. The scheduler considers it unused after 30 s. */
 const USE_MS_MAX = 10_000
-/** WebSockets get a close frame this long before their instance is stopped, so that peers have time to reply. */
-const GOODBYE_MS = 3_000
+
+interface ReviewerParts {
+  readonly successions: SuccessionController
+  readonly autoscaler: Autoscaler
+  readonly stays: StayKeeper
+}
 
 /**
  * Reconciles one service: assigns its slots, scales it, stops released instances, and deletes it when it is unused. The
@@ -35,18 +41,20 @@ export class ServiceReviewer {
   readonly #subscriptions: Subscriptions
   readonly #successions: SuccessionController
   readonly #autoscaler: Autoscaler
+  readonly #stays: StayKeeper
 
   constructor(
     state: LeaderState,
     commands: ServiceCommands,
     subscriptions: Subscriptions,
-    { successions, autoscaler }: { readonly successions: SuccessionController; readonly autoscaler: Autoscaler },
+    { successions, autoscaler, stays }: ReviewerParts,
   ) {
     this.#state = state
     this.#commands = commands
     this.#subscriptions = subscriptions
     this.#successions = successions
     this.#autoscaler = autoscaler
+    this.#stays = stays
   }
 
   /**
@@ -106,6 +114,12 @@ export class ServiceReviewer {
 
   /** @returns when the next review is due if no event comes first */
   review(service: ManagedService, nowMs: number): number {
+    this.#stays.beginReview(service)
+    const nextMs = this.#reconcile(service, nowMs)
+    return Math.min(nextMs, this.#stays.endReview(service))
+  }
+
+  #reconcile(service: ManagedService, nowMs: number): number {
     const { settings, sessions } = this.#state
     const nextUseMs = this.#noteUse(service, nowMs)
     this.#publishSummary(service, nowMs)
@@ -116,6 +130,7 @@ export class ServiceReviewer {
       const { floor, nextMs: nextSuccessionMs } = this.#successions.review(service, nowMs)
       const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs, floor)
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
+      this.#stays.endIdleSessions(service, nowMs)
       const nextHoldersMs = this.#share(service, nowMs)
       this.#stopReleased(service, nowMs)
       const needsTurn = sessions.size > 1 && service.loads.waiting > 0 && service.ledger.needsTurns
@@ -135,9 +150,9 @@ export class ServiceReviewer {
       )
     }
     this.#share(service, nowMs)
-    this.#deleteWhenReleased(service, nowMs)
-    // A pending scheduler call triggers a review when it ends, so no timer is needed.
-    const isWaiting = service.deletion.isStarted || service.isScaling
+    const isDrained = this.#deleteWhenReleased(service, nowMs)
+    // The end of a scheduler call or of a busy check triggers a review, so no timer is needed.
+    const isWaiting = isDrained || service.isScaling
     if (isWaiting) return Number.POSITIVE_INFINITY
     const { drainUntilMs, isClosing } = service.deletion
     return isClosing ? drainUntilMs : Math.max(nowMs, drainUntilMs - GOODBYE_MS)
@@ -222,13 +237,15 @@ export class ServiceReviewer {
       if (nowMs >= overdueAtMs - GOODBYE_MS) this.#sayGoodbye(service, removal)
       const isOverdue = nowMs >= overdueAtMs
       if (!service.ledger.isReleased(instanceId) && !isOverdue) continue
+      const reason = this.#stays.permitStop(service, instanceId, removal, nowMs)
+      if (reason === undefined) continue
       removal.isStopping = true
       service.requested = Math.max(0, service.requested - 1)
       const request = {
         serviceId: service.id,
         instanceId,
         graceMs: removal.isHard ? 0 : graceMs,
-        reason: removal.reason,
+        reason,
       }
       scheduler.kill(request, fence).then(
         result => {
@@ -295,6 +312,7 @@ export class ServiceReviewer {
       else if (service.deletion === undefined) {
         const settledAtMs = this.#state.startedAtMs + this.#state.settings.settleMs
         if (nowMs < settledAtMs) return settledAtMs
+        if (this.#stays.postponesDeletion(service, nowMs)) continue
         service.deletion = {
           reason: verdict.reason,
           drainUntilMs: nowMs + COLLECT_DRAIN_MS,
@@ -307,17 +325,21 @@ export class ServiceReviewer {
     return nextMs
   }
 
-  #deleteWhenReleased(service: ManagedService, nowMs: number): void {
+  /** @returns true if the drain is over */
+  #deleteWhenReleased(service: ManagedService, nowMs: number): boolean {
     const { scheduler, fence, log, clock } = this.#state
     const { deletion } = service
-    if (deletion === undefined || deletion.isStarted || service.isScaling) return
+    if (deletion === undefined || deletion.isStarted || service.isScaling) return deletion?.isStarted === true
     const running = [...service.instances.values()].filter(record => !isEnded(record))
     const isReleased = running.every(record => service.ledger.isReleased(record.instanceId))
     if (!isReleased && nowMs >= deletion.drainUntilMs - GOODBYE_MS) this.#sayGoodbye(service, deletion)
-    if (!isReleased && nowMs < deletion.drainUntilMs) return
+    if (!isReleased && nowMs < deletion.drainUntilMs) return false
+    const reason = this.#stays.permitDeletion(service, deletion, nowMs)
+    if (reason === undefined) return true
     deletion.isStarted = true
-    log.info({ serviceId: service.id, reason: deletion.reason }, 'deleting a service')
-    scheduler.delete(service.id, fence, deletion.reason).then(
+    deletion.finalReason = reason
+    log.info({ serviceId: service.id, reason }, 'deleting a service')
+    scheduler.delete(service.id, fence, reason).then(
       () => this.#commands.forget(service),
       error => {
         log.error({ err: error, serviceId: service.id }, 'could not delete a service; retrying')
@@ -327,6 +349,7 @@ export class ServiceReviewer {
         })
       },
     )
+    return true
   }
 }
 

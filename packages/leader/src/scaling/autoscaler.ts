@@ -4,7 +4,9 @@ import { isBypassService } from '@waiter/services'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Lingering } from '../services/staying-instances.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { DemandRecorder } from './demand-recorder.ts'
 import { FairShares } from './fair-shares.ts'
@@ -27,14 +29,16 @@ export class Autoscaler {
   readonly #history: ScalingHistory
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
+  readonly #stays: StayKeeper
   readonly #shares: FairShares | undefined
   readonly #platformShares: PlatformShares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState, locks: InstanceLocks) {
+  constructor(state: LeaderState, locks: InstanceLocks, stays: StayKeeper) {
     const { capacity } = state.settings
     this.#state = state
     this.#locks = locks
+    this.#stays = stays
     this.demand = new DemandRecorder(state.clock)
     this.#history = new ScalingHistory(state)
     this.#shares = capacity && new FairShares(state, capacity)
@@ -109,7 +113,7 @@ export class Autoscaler {
     // it.
     if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null)
       return Number.POSITIVE_INFINITY
-    const wish = scaler.decide(spec, snapshot, traffic, nowMs)
+    const wish = this.#stays.keepLast(service, scaler.decide(spec, snapshot, traffic, nowMs), nowMs)
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
     const limit = this.#limit.limitOf(service)
     service.instanceLimit = limit
@@ -174,8 +178,15 @@ export class Autoscaler {
     shortage: string | null = null,
   ): ScaleDecision {
     const wish = this.#withinLock(service, wanted)
-    const configured = this.#shares?.grant(service, wish.scaleTo, isReplacing)
-    const grant = this.#platformShares.limit(service, configured?.count ?? wish.scaleTo) ?? configured
+    // Instances that stay for sessions or jobs need room, too. They are the first to lose it.
+    const lingering = findUnneeded(service, wish)
+    const claim = wish.scaleTo + lingering.length
+    const configured = this.#shares?.grant(service, claim, isReplacing)
+    const share = this.#platformShares.limit(service, configured?.count ?? claim) ?? configured
+    const granted = share?.count ?? claim
+    for (const { removal } of lingering.slice(0, Math.max(0, claim - granted)))
+      service.changeRemoval(removal, { isHurried: true })
+    const grant = granted < wish.scaleTo ? share : undefined
     this.#report(service, grant?.shortage ?? shortage)
     return grant?.shortage ? decisionOf(wish.scaleTo - wish.amount, grant.count, grant.shortage) : wish
   }
@@ -191,6 +202,13 @@ export class Autoscaler {
 
 const NO_INSTANCE = 'A request has arrived, and no instance runs'
 const COLD_START = decisionOf(0, 1, `${NO_INSTANCE}: start 1.`)
+
+/** Returns the lingering instances that this decision does not bring back into service, oldest removal first. */
+function findUnneeded({ lingering }: ManagedService, { amount }: ScaleDecision): readonly Lingering[] {
+  if (lingering.length === 0 || amount <= 0) return lingering
+  const spared = new Set(lingering.filter(({ removal }) => !removal.isFinal).slice(0, amount))
+  return lingering.filter(one => !spared.has(one))
+}
 
 function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {
   return loads.outstanding > 0 || nowMs < scaler.expectsRequestUntilMs

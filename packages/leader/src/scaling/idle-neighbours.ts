@@ -9,7 +9,7 @@ const MS_PER_SECOND = 1_000
 export function hasDemand(service: ManagedService, nowMs: Millis): boolean {
   const { scaler, loads } = service
   if (scaler.isTakingOver || nowMs < scaler.expectsRequestUntilMs) return true
-  return service.usage().outstanding > 0 || loads.asyncInstances(nowMs).size > 0
+  return service.usage().outstanding > 0 || service.busyCount > 0 || loads.asyncInstances(nowMs).size > 0
 }
 
 /**

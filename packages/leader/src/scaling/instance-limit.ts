@@ -79,7 +79,8 @@ export class InstanceLimit {
     if (victims.length === 0) return
     const reason = `It is being replaced, and stops first because the service may have only ${service.requested}.`
     log.info({ serviceId: service.id, victims, reason }, 'scaling down')
-    for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, isFinal: true })
+    for (const id of victims)
+      service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, isFinal: true, isHurried: true })
   }
 
   /** Shortens the drain of instances that exceed the limit or delay a start, because a stream may never end by itself. */
@@ -88,6 +89,7 @@ export class InstanceLimit {
     if (removals.size === 0 || (lastDecision?.to ?? 0) + service.pendingRemovals <= this.limitOf(service)) return
     for (const removal of removals.values()) {
       if (removal.isStopping) continue
+      service.changeRemoval(removal, { isHurried: true })
       const times = this.#blocking.get(removal) ?? { sinceMs: nowMs, awaitedSinceMs: undefined }
       this.#blocking.set(removal, times)
       if (loads.waiting > 0) {

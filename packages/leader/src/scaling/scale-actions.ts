@@ -8,6 +8,7 @@ import {
   type ScaleSnapshot,
   type VictimCandidate,
 } from '@waiter/scaling'
+import { sessionIdleSecsOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -96,7 +97,8 @@ function remove(
   { count, reason }: { readonly count: number; readonly reason: string },
 ): void {
   const nowMs = clock.nowMs()
-  const loadBalancing = service.definition.effective['load-balancing']
+  const { effective } = service.definition
+  const loadBalancing = effective['load-balancing']
   const input = {
     instances: withoutAsync(service, instances, nowMs),
     count,
@@ -106,12 +108,24 @@ function remove(
   }
   const idle = chooseVictims(input)
   const isPreempted = service.shortage !== null
-  const drains = idle.length === 0 && (isPreempted || service.scaler.policyName !== 'waiter')
+  const hasSessions = sessionIdleSecsOf(effective) !== undefined
+  const drains = idle.length === 0 && (isPreempted || hasSessions || service.scaler.policyName !== 'waiter')
   const victims = drains ? chooseSurplus(input) : idle
   if (victims.length === 0) return
   log.info({ serviceId: service.id, victims, reason }, 'scaling down')
-  const patience = drains && !isPreempted ? { isPatient: true } : {}
-  for (const id of victims) service.beginRemoval(id, { reason, sinceMs: nowMs, isStopping: false, ...patience })
+  const mayLinger = hasSessions || effective['busy-check'] !== undefined
+  for (const id of victims)
+    service.beginRemoval(id, {
+      reason,
+      sinceMs: nowMs,
+      isStopping: false,
+      // A session's stream may never end by itself, so the drain time-out applies to it.
+      ...(drains && !isPreempted && !hasSessions && { isPatient: true }),
+      ...(hasSessions && { stay: 'sessions' }),
+      ...(mayLinger && isPreempted && { isHurried: true }),
+      // An expired instance that came back with every rise of the load might never be replaced.
+      ...(mayLinger && instances.some(one => one.instanceId === id && one.isExpired) && { isFinal: true }),
+    })
 }
 
 /** Excludes instances with pending asynchronous requests, whose results a fast scale-down would lose. */

@@ -70,15 +70,16 @@ export class ShareAccount implements TurnClaim {
     const { outstanding, waiting, total } = service.usage()
     const isAnnounced = nowMs < scaler.expectsRequestUntilMs && !this.#isSplitPartner
     const sample = {
-      // An instance from which clients may still fetch the result of an asynchronous request has something to do.
-      outstanding: outstanding > 0 ? outstanding : loads.asyncInstances(nowMs).size,
+      // An instance from which clients may still fetch the result of an asynchronous request has something to do,
+      // and so has one that says that it is busy.
+      outstanding: outstanding > 0 ? outstanding : loads.asyncInstances(nowMs).size + service.busyCount,
       total,
       isAskedFor: waiting > 0 || isAnnounced || scaler.isTakingOver,
       held: Math.max(0, service.requested - service.pendingRemovals),
       healthy: service.healthyCount,
       startMs: scaler.lastStartSeconds === undefined ? undefined : scaler.lastStartSeconds * MS_PER_SECOND,
     }
-    this.held = sample.held
+    this.held = sample.held + service.lingering.length
     this.activity.observe(sample, nowMs)
   }
 

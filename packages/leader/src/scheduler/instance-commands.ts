@@ -34,6 +34,7 @@ export class InstanceCommands {
         sinceMs,
         isStopping: false,
         isFinal: true,
+        isUnconditional: true,
         isHard: kind === 'force-kill',
         ...(kind === 'force-kill' ? { drainUntilMs: sinceMs } : {}),
         ...(kind === 'soft-kill' && drainTimeoutMs > 0 ? { drainUntilMs: sinceMs + drainTimeoutMs } : {}),

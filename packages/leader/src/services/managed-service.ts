@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem, type ServiceSummary } from '@waiter/protocol'
-import { decideExpired, type DeploymentErrorConfig, statusLabel } from '@waiter/scaling'
+import { type DeploymentErrorConfig, decideExpired, statusLabel } from '@waiter/scaling'
 import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -33,7 +33,7 @@ import type { Deletion, Removal, StartWait } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import { findStaying, type Staying } from './staying-instances.ts'
+import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
 import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
@@ -140,6 +140,8 @@ export class ManagedService {
   stopping = 0
   /** The highest number of instances that the service may have, as of the last scaling decision. */
   instanceLimit: number = Number.POSITIVE_INFINITY
+  /** The number of serving instances whose last busy check kept them from stopping. */
+  busyCount = 0
   #isGettingRoom = false
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
@@ -303,6 +305,12 @@ export class ManagedService {
     this.#change()
   }
 
+  changeRemoval(removal: Removal, changes: Pick<Removal, 'stay' | 'isHurried'>): void {
+    const { stay, isHurried } = removal
+    Object.assign(removal, changes)
+    if (removal.stay !== stay || removal.isHurried !== isHurried) this.#change()
+  }
+
   /** Ends a removal because the instance is needed again or has already stopped. */
   endRemoval(instanceId: InstanceId): void {
     this.#removals = withoutEntry(this.#removals, instanceId)
@@ -411,6 +419,10 @@ export class ManagedService {
     return this.#staying.reachable
   }
 
+  get lingering(): readonly Lingering[] {
+    return this.#staying.lingering
+  }
+
   get isAnyEvacuating(): boolean {
     return this.#staying.isAnyEvacuating
   }
@@ -515,7 +527,9 @@ export class ManagedService {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
     if (this.#ledgerKey === key && this.lost.isEmpty) return
     this.#ledgerKey = key
-    const healthy = this.deletion === undefined ? this.staying().filter(({ state }) => state === 'healthy') : []
+    const withSessions = this.lingering.filter(({ removal }) => removal.stay === 'sessions').map(({ record }) => record)
+    const serving = this.deletion === undefined ? [...this.staying(), ...withSessions] : []
+    const healthy = serving.filter(({ state }) => state === 'healthy')
     const slots = this.definition.effective['concurrency-level']
     const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
     const rowOf = (record: TrackedInstance): LedgerInstance =>
@@ -589,7 +603,8 @@ export class ManagedService {
 
   summary(): ServiceSummary {
     const staying = this.staying()
-    const healthy = this.healthyCount
+    const scheduled = staying.length + this.lingering.length
+    const healthy = this.healthyCount + this.lingering.length
     const { outstanding, total, lastRequestMs } = this.usage()
     // A service that waits for its lock is starting, although the scheduler has no request for an instance yet.
     const requested = this.#lockWait === null ? this.requested : Math.max(1, this.requested)
@@ -597,11 +612,11 @@ export class ManagedService {
       status: statusLabel({
         hasDeploymentError: this.problem !== null,
         requested: this.#shortage === null ? requested : Math.max(1, requested),
-        scheduled: staying.length,
+        scheduled,
         healthy,
       }),
       healthy,
-      unhealthy: staying.length - healthy,
+      unhealthy: scheduled - healthy,
       requested,
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,

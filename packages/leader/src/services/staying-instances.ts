@@ -1,5 +1,11 @@
 import type { InstanceId } from '@waiter/base'
+import type { Removal } from './service-ending.ts'
 import { isEnded, isOutOfReach, type TrackedInstance } from './tracked-instance.ts'
+
+export interface Lingering {
+  readonly record: TrackedInstance
+  readonly removal: Removal
+}
 
 /** The running instances of a service that are not being removed. */
 export interface Staying {
@@ -9,20 +15,34 @@ export interface Staying {
   readonly healthy: number
   /** True if any instance runs on a draining host. */
   readonly isAnyEvacuating: boolean
+  /** The healthy instances that are being removed, but stay for their sessions or a job. They are not part of `all`. */
+  readonly lingering: readonly Lingering[]
 }
 
-const NONE: Staying = { all: [], reachable: [], healthy: 0, isAnyEvacuating: false }
+const NONE: Staying = { all: [], reachable: [], healthy: 0, isAnyEvacuating: false, lingering: [] }
 
 export function findStaying(
   instances: ReadonlyMap<InstanceId, TrackedInstance>,
-  removals: ReadonlyMap<InstanceId, unknown>,
+  removals: ReadonlyMap<InstanceId, Removal>,
 ): Staying {
   const all = [...instances.values()].filter(record => !isEnded(record) && !removals.has(record.instanceId))
-  if (all.length === 0) return NONE
+  const lingering = removals.size === 0 ? NONE.lingering : findLingering(instances, removals)
+  if (all.length === 0 && lingering.length === 0) return NONE
   return {
     all,
     reachable: all.some(isOutOfReach) ? all.filter(record => !isOutOfReach(record)) : all,
     healthy: all.reduce((count, { state }) => count + (state === 'healthy' ? 1 : 0), 0),
     isAnyEvacuating: all.some(record => record.hostDrains),
+    lingering,
   }
+}
+
+function findLingering(
+  instances: ReadonlyMap<InstanceId, TrackedInstance>,
+  removals: ReadonlyMap<InstanceId, Removal>,
+): readonly Lingering[] {
+  return [...removals].flatMap(([instanceId, removal]) => {
+    const record = instances.get(instanceId)
+    return record?.state === 'healthy' && removal.stay !== undefined && !removal.isHurried ? [{ record, removal }] : []
+  })
 }

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Term } from '@waiter/base'
-import type { Scheduler } from '@waiter/schedulers'
+import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import type { SecretSealer, ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { LeaderSettings } from './leader-settings.ts'
@@ -17,6 +17,8 @@ export interface LeaderOptions {
   /** The current run of this host. Routers of its earlier runs have exited, so the leader does not wait for them. */
   readonly host?: HostStart
   readonly scheduler: Scheduler
+  /** Sends Waiter's own requests, such as busy checks, to instances. */
+  readonly callInstance: CallInstance
   readonly store: KeyValueStore
   /**
    * A view of the store whose writes fail once this leader's Raft term has ended, so that a deposed leader cannot

@@ -45,7 +45,7 @@ export class LeaderState {
   readonly reviews: ReviewQueue<ManagedService>
   readonly watchers: InstanceWatchers
   readonly askRouters: AskRouters
-  #isStopped = false
+  readonly #stopped = new AbortController()
 
   /** @param review reviews one service, and returns when its next review is due */
   constructor(
@@ -66,7 +66,12 @@ export class LeaderState {
   }
 
   get isStopped(): boolean {
-    return this.#isStopped
+    return this.#stopped.signal.aborted
+  }
+
+  /** Aborts when the leader stops. Any number of calls may listen to it. */
+  get signal(): AbortSignal {
+    return AbortSignal.any([this.#stopped.signal])
   }
 
   /** Queues the service for a review at the end of this turn of the event loop. */
@@ -114,12 +119,12 @@ export class LeaderState {
   /** Runs a task after a delay, unless the leader has stopped by then. */
   later(delayMs: number, task: () => void): void {
     this.clock.schedule(delayMs, () => {
-      if (!this.#isStopped) task()
+      if (!this.isStopped) task()
     })
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#stopped.abort()
     this.reviews.stop()
     this.watchers.close()
   }

@@ -56,7 +56,7 @@ export class StatusReporter {
   /** Records the result of a review in the service's journal. */
   reviewed(service: ManagedService, nowMs: Millis): void {
     const { journal, healthyCount, lastDecision } = service
-    const state = stateOf(healthyCount, service.requested, service.problem !== null)
+    const state = stateOf(healthyCount + service.lingering.length, service.requested, service.problem !== null)
     journal.noteState(state, this.#state.clock)
     if (lastDecision?.label === 'scale-up')
       journal.orderCause =
@@ -69,7 +69,9 @@ export class StatusReporter {
   /** Keeps the last status and the history of a service that has stopped. */
   retire(service: ManagedService): void {
     const { clock } = this.#state
-    const cause = asSentence(service.deletion?.reason ?? 'The platform no longer has it')
+    const cause = asSentence(
+      service.deletion?.finalReason ?? service.deletion?.reason ?? 'The platform no longer has it',
+    )
     service.journal.note('service-stopped', cause, clock)
     const last = this.#describe(service)
     // A failing service that was deleted automatically will probably fail again, so it still needs attention.

@@ -1,5 +1,6 @@
 import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
+import type { CallInstance } from '@waiter/schedulers'
 import { createServicesConfig, DEFAULT_JUDGE, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
@@ -31,6 +32,8 @@ export class LeaderWorld {
   readonly routers: ModelRouter[] = []
   /** Set before the start. */
   log: Logger = silentLogger
+  /** Answers the leader's own calls to instances. */
+  callInstance: CallInstance = async () => ({ kind: 'refused' })
   leader!: Leader
   #running: Promise<void> = Promise.resolve()
   #term = 0
@@ -41,6 +44,7 @@ export class LeaderWorld {
       leaderId: 'node-1',
       term: ++this.#term,
       scheduler: this.scheduler,
+      callInstance: (call, signal) => this.callInstance(call, signal),
       store: this.store,
       services: createServicesConfig(),
       settings: { ...SETTINGS, ...settings },

@@ -1,4 +1,4 @@
-import type { Clocks, Millis } from '@waiter/base'
+import type { Clocks, InstanceId, Millis } from '@waiter/base'
 import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -44,8 +44,8 @@ export class ServiceJournal {
     this.note('service-started', cause, clocks)
   }
 
-  note(kind: EventKind, cause: string, clocks: Clocks): void {
-    this.#add({ atMs: clocks.wallMs(), kind, instanceId: null, cause, gain: 0 })
+  note(kind: EventKind, cause: string, clocks: Clocks, instanceId: InstanceId | null = null): void {
+    this.#add({ atMs: clocks.wallMs(), kind, instanceId, cause, gain: 0 })
   }
 
   noteState(state: StatusState, clocks: Clocks): void {

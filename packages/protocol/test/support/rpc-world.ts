@@ -5,15 +5,15 @@ import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { createServicesConfig, type ServiceDefinition } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import { createRecorder, type Recorder } from '@waiter/testkit'
+import { FakeScheduler } from '../../../leader/test/support/fake-scheduler.ts'
+import { SETTINGS } from '../../../leader/test/support/leader-world.ts'
+import { KeyValueServiceService } from '../../src/generated/waiter/v1/key_value.ts'
 import type { AgentHost, AssignmentChange, ServiceLoadRow } from '../../src/link/leader-link.ts'
+import { createRpcClients, type RpcClients } from '../../src/rpc/clients.ts'
 import { CoordinatorServiceService } from '../../src/rpc/coordinator-service.ts'
 import { createKeyValueHandlers } from '../../src/rpc/key-value-service.ts'
 import { createNodeAuth, type NodeAuth } from '../../src/rpc/node-auth.ts'
-import { createRpcClients, type RpcClients } from '../../src/rpc/clients.ts'
-import { KeyValueServiceService } from '../../src/generated/waiter/v1/key_value.ts'
 import { type RpcServer, startRpcServer } from '../../src/rpc/rpc-server.ts'
-import { FakeScheduler } from '../../../leader/test/support/fake-scheduler.ts'
-import { SETTINGS } from '../../../leader/test/support/leader-world.ts'
 
 export const SECRET = 'a cluster secret for tests only'
 export const auth: NodeAuth = createNodeAuth({ secrets: [SECRET], nodeId: 'node-1' })
@@ -38,6 +38,7 @@ export async function startLeader(options: {
   const store = options.store ?? createMemoryStore()
   const log = options.log ?? silentLogger
   const leader = new Leader({
+    callInstance: async () => ({ kind: 'refused' }),
     leaderId: `leader-${options.term}`,
     term: options.term,
     scheduler,

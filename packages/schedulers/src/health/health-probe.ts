@@ -35,6 +35,10 @@ export interface ProbeTarget extends ListenerTarget {
   readonly authority: string
   /** The value of the `Authorization` header (`Basic …`), if any. */
   readonly authorization: string | undefined
+  /** The default is `GET`. No request has a body. */
+  readonly method?: 'GET' | 'POST'
+  /** The value of `x-waiter-request-type`, which is also part of the user agent. The default is `health-check`. */
+  readonly purpose?: string
 }
 
 type NoConnection =
@@ -172,12 +176,13 @@ function askH1(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
       finish({ kind: 'hangup', host })
     }
   })
-  const authorization = Object.entries(credentialsOf(target))
+  const { method = 'GET', purpose = 'health-check' } = target
+  const others = Object.entries({ ...credentialsOf(target), ...(method === 'POST' && { 'content-length': '0' }) })
     .map(([name, value]) => `${name}: ${value}\r\n`)
     .join('')
   socket.write(
-    `GET ${escapePath(target.path)} HTTP/1.1\r\nhost: ${target.authority}\r\nuser-agent: waiter-health-check\r\naccept: */*\r\n` +
-      `x-waiter-request-type: health-check\r\n${authorization}connection: close\r\n\r\n`,
+    `${method} ${escapePath(target.path)} HTTP/1.1\r\nhost: ${target.authority}\r\nuser-agent: waiter-${purpose}\r\naccept: */*\r\n` +
+      `x-waiter-request-type: ${purpose}\r\n${others}connection: close\r\n\r\n`,
   )
 }
 
@@ -223,12 +228,13 @@ function askH2(target: ProbeTarget, socket: Socket | TLSSocket, host: string, fi
   }
   session.on('error', onHangup)
   session.on('close', onHangup)
+  const { method = 'GET', purpose = 'health-check' } = target
   const request = session.request({
-    ':method': 'GET',
+    ':method': method,
     ':authority': target.authority,
     ':path': escapePath(target.path),
-    'user-agent': 'waiter-health-check',
-    'x-waiter-request-type': 'health-check',
+    'user-agent': `waiter-${purpose}`,
+    'x-waiter-request-type': purpose,
     ...credentialsOf(target),
   })
   const onReset = (): void => {

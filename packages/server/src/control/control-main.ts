@@ -39,7 +39,7 @@ import {
   startRpcServer,
 } from '@waiter/protocol'
 import { RELEASE_PREFIX } from '@waiter/releases'
-import { type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import { callInstance, type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DATA_FOLDER, EARLIER_RELEASES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
@@ -334,6 +334,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     term,
     host: message.host,
     scheduler,
+    callInstance,
     store: parts.store,
     ownStore,
     secretSealer: openSecretSealer(message),

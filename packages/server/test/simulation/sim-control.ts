@@ -1,5 +1,5 @@
 import type { Logger, ServiceId, Term } from '@waiter/base'
-import { Leadership, type LeaderSession } from '@waiter/cluster'
+import { type LeaderSession, Leadership } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
 import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
@@ -133,6 +133,7 @@ export class SimControl {
     const access = { process, canCommit: () => this.reachesQuorum }
     const isDeposed = (): boolean => !(this.raft.leads && this.raft.term === term)
     const leader = new Leader({
+      callInstance: async () => ({ kind: 'refused' }),
       ...parts,
       leaderId: this.name,
       term,

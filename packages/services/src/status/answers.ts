@@ -42,6 +42,7 @@ export type EventKind =
   | 'instance-started'
   | 'instance-healthy'
   | 'instance-unhealthy'
+  | 'instance-stays'
   | 'instance-stopped'
   | 'instance-failed'
   | 'took-over'

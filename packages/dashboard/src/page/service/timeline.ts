@@ -14,6 +14,7 @@ const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
   'instance-started': ['Instance started', 'quiet'],
   'instance-healthy': ['Instance is healthy', 'good'],
   'instance-unhealthy': ['Instance is unhealthy', 'warn'],
+  'instance-stays': ['Instance stays', 'quiet'],
   'instance-stopped': ['Instance stopped', 'quiet'],
   'instance-failed': ['Instance failed', 'bad'],
   'took-over': ['Version took over', 'good'],

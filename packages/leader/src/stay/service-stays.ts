@@ -1,0 +1,146 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import { type DecideStayInput, decideStay, type Stay, type Stop } from '@waiter/scaling'
+import { sessionIdleSecsOf } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import { type Deletion, GOODBYE_MS, type Removal } from '../services/service-ending.ts'
+import type { TrackedInstance } from '../services/tracked-instance.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { BusyChecks } from './busy-checks.ts'
+
+/**
+ * An instance that is being removed keeps its sessions at least this long. Meanwhile routers learn that it takes no new
+ * ones, and report those that began at the last moment.
+ */
+const LATE_SESSIONS_MS = 1_000
+const NEVER = Number.POSITIVE_INFINITY
+
+/** Gathers the facts for `decideStay` about the instances of one service, and acts on its verdicts. */
+export class ServiceStays {
+  /** When a verdict of the present review may change by itself. */
+  dueMs: Millis = NEVER
+  readonly #state: LeaderState
+  readonly #service: ManagedService
+  readonly #checks: BusyChecks
+  /** The last reason in the timeline for each instance, and whether that instance is busy. */
+  readonly #verdicts = new Map<InstanceId, { readonly reason: string; isBusy: boolean }>()
+  /** When each instance that is being removed was last seen with a running request. */
+  readonly #inUseAtMs = new WeakMap<Removal, Millis>()
+  #usedAtMs: Millis
+
+  constructor(state: LeaderState, service: ManagedService) {
+    this.#state = state
+    this.#service = service
+    this.#checks = new BusyChecks(state, service)
+    this.#usedAtMs = service.lastModifiedMs
+  }
+
+  beginReview(): void {
+    const service = this.#service
+    const isUsed = service.lastModifiedMs > this.#usedAtMs
+    this.#usedAtMs = service.lastModifiedMs
+    this.dueMs = NEVER
+    this.#checks.forgetOutdated()
+    for (const [instanceId, verdict] of this.#verdicts) {
+      if (service.instances.get(instanceId)?.endedAtMs !== null) this.#verdicts.delete(instanceId)
+      else if (isUsed) verdict.isBusy = false
+    }
+  }
+
+  /** The number of serving instances that were busy when they were last asked. */
+  countBusy(): number {
+    return this.#service.staying().filter(({ instanceId }) => this.#verdicts.get(instanceId)?.isBusy).length
+  }
+
+  /** Returns why the service may not lose its last instance. The instances go on serving while they are asked. */
+  holdLast(nowMs: Millis): Stay | undefined {
+    const service = this.#service
+    const deadlineMs = this.#endOfVersionMs()
+    if (nowMs >= deadlineMs) return undefined
+    const { effective } = service.definition
+    const usedAtMs = service.lastModifiedMs
+    const warmSecs = service.staleness === undefined ? effective['keep-warm-secs'] : undefined
+    const warm = warmSecs === undefined ? undefined : { secs: warmSecs, usedAtMs }
+    const sessions = this.#sessionsOf(usedAtMs, deadlineMs)
+    let hold: Stay | undefined
+    for (const record of service.staying()) {
+      if (record.healthyAtMs === null) continue
+      const verdict = this.#judge(record, undefined, { warm, sessions, nowMs }, NEVER)
+      if (verdict.kind !== 'stop' && hold?.kind !== 'busy') hold = verdict
+    }
+    return hold
+  }
+
+  /** Returns true if the service may not be deleted yet, because its last instance or another one has to stay. */
+  holdsService(nowMs: Millis): boolean {
+    return this.holdLast(nowMs) !== undefined || (this.#service.lingering.length > 0 && nowMs < this.#endOfVersionMs())
+  }
+
+  /** Withdraws the instances whose sessions are idle or must end from the routers. */
+  endIdleSessions(nowMs: Millis): void {
+    const service = this.#service
+    const { settings, startedAtMs } = this.#state
+    if (service.removals.size === 0) return
+    const inUse = service.loads.inUseByInstance()
+    const failing = service.loads.suspects(settings.suspectAfterFailures)
+    for (const [instanceId, removal] of service.removals) {
+      const record = service.instances.get(instanceId)
+      if (removal.stay !== 'sessions' || removal.isHurried || record === undefined) continue
+      if (inUse.get(instanceId)) this.#inUseAtMs.set(removal, nowMs)
+      // The leader cannot know when a session was last used under its predecessor, so it assumes the latest moment.
+      const unknownUntilMs = record.startedAtMs < startedAtMs ? startedAtMs + settings.settleMs : -NEVER
+      const usedAtMs = Math.max(unknownUntilMs, this.#inUseAtMs.get(removal) ?? -NEVER, service.lastModifiedMs)
+      const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
+      const isBroken = record.state !== 'healthy' || failing.has(instanceId)
+      const sessions = isBroken ? undefined : this.#sessionsOf(usedAtMs, deadlineMs)
+      const verdict = this.#note(instanceId, decideStay({ sessions, nowMs }))
+      if (verdict.kind !== 'stop') continue
+      const reportedByMs = removal.sinceMs + LATE_SESSIONS_MS
+      if (sessions !== undefined && nowMs < reportedByMs) this.dueMs = Math.min(this.dueMs, reportedByMs)
+      else service.changeRemoval(removal, { stay: undefined })
+    }
+  }
+
+  /** Decides about an instance that no router uses any more, so that no request can start a job after its answer. */
+  judgeReleased(record: TrackedInstance, leaving: Removal | Deletion, deadlineMs: Millis, nowMs: Millis): Stay | Stop {
+    return this.#judge(record, leaving, { nowMs }, deadlineMs)
+  }
+
+  #judge(
+    record: TrackedInstance,
+    leaving: Removal | Deletion | undefined,
+    times: Omit<DecideStayInput, 'busy'>,
+    deadlineMs: Millis,
+  ): Stay | Stop {
+    const busy = this.#checks.factsOf(record, leaving, deadlineMs, times.nowMs)
+    const verdict = decideStay({ ...times, busy })
+    if (verdict.kind !== 'stop' && verdict.asks && busy !== undefined)
+      this.#checks.ask(record, busy.check, leaving, times.nowMs)
+    return this.#note(record.instanceId, verdict)
+  }
+
+  /** Schedules the next review, and adds a reason to the timeline when it differs from the instance's last one. */
+  #note(instanceId: InstanceId, verdict: Stay | Stop): Stay | Stop {
+    const known = this.#verdicts.get(instanceId)
+    if (known !== undefined) known.isBusy = verdict.kind === 'busy'
+    if (verdict.kind === 'stop') return verdict
+    const { kind, reason, untilMs } = verdict
+    this.dueMs = Math.min(this.dueMs, untilMs)
+    if (kind === 'asking' || reason === known?.reason) return verdict
+    this.#verdicts.set(instanceId, { reason, isBusy: kind === 'busy' })
+    this.#service.journal.note('instance-stays', reason, this.#state.clock, instanceId)
+    return verdict
+  }
+
+  #sessionsOf(usedAtMs: Millis, deadlineMs: Millis): DecideStayInput['sessions'] {
+    const { definition, isWithdrawn, hasOnlyDeletedTokens } = this.#service
+    const secs = isWithdrawn || hasOnlyDeletedTokens ? undefined : sessionIdleSecsOf(definition.effective)
+    return secs === undefined ? undefined : { secs, usedAtMs, deadlineMs }
+  }
+
+  /** The sessions of a superseded version end when its running requests would: after the drain time-out. */
+  #endOfVersionMs(): Millis {
+    const { staleness, lastModifiedMs } = this.#service
+    if (staleness === undefined) return NEVER
+    return (staleness.sinceMs ?? lastModifiedMs) + staleness.keepMs + this.#state.settings.drainTimeoutMs
+  }
+}
