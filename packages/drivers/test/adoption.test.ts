@@ -272,3 +272,36 @@ t.test('ended records survive a restart, and forgotten directories are removed i
   t.notOk(existsSync(gone))
   t.ok(existsSync(String(victim?.logDirectory)), 'a listed one is kept')
 })
+
+t.test('instances stay on standby for the next scheduler, and are not replaced if they die there', async t => {
+  const note = { sinceMs: 1, lastRequestMs: 2, wakes: 3, sleptSeconds: 4 }
+  const first = await openScheduler(t, { dataDir: makeDir(t) })
+  await first.scheduler.create(createExampleDefinition('s', fastKitchenCommand()), 3, FENCE)
+  const [unseen, seen, resumed] = (await first.view.untilHealthy('s', 3)) as InstanceRecord[]
+  for (const instance of [unseen!, seen!, resumed!]) t.ok(await first.scheduler.setStandby(instance, note, FENCE))
+  await first.scheduler.stop()
+  const kill = (instance: InstanceRecord): void =>
+    void process.kill(Number(instance.extra['shell-scheduler/pid']), 'SIGKILL')
+  kill(unseen!)
+  await eventually(() => !isRunning(Number(unseen!.extra['shell-scheduler/pid'])) || undefined, 'the process to end')
+
+  const { scheduler, view } = await first.reopen()
+  const adopted = await view.untilHealthy('s', 2)
+  t.strictSame(
+    adopted.map(({ standby }) => [standby?.note, Number(standby?.memMb) >= 1]),
+    [
+      [note, true],
+      [note, true],
+    ],
+  )
+  t.equal(view.services.get('s')?.requested, 2, 'one has died while no scheduler watched')
+  kill(seen!)
+  await view.until('a lower count', () => view.services.get('s')?.requested === 1)
+  t.notOk(await scheduler.setStandby(seen!, note, FENCE), 'an instance that has ended is refused')
+
+  t.ok(await scheduler.setStandby(resumed!, null, FENCE))
+  kill(resumed!)
+  await view.untilEnded('s', resumed!.instanceId)
+  await view.untilHealthy('s', 1)
+  t.equal(view.instances('s').length, 4, 'only the instance that had returned to service is replaced')
+})

@@ -58,6 +58,11 @@ function adoptInstance(context: InstanceContext, service: ServiceState, stored: 
     const ended = describeLost(context, stored)
     context.files.writeInstance({ ...stored, hasEnded: true, record: ended })
     recordEnded(context, service, ended)
+    if (record.standby !== undefined) {
+      // An instance that ends on standby is not replaced.
+      service.requested = Math.max(0, service.requested - 1)
+      context.files.writeService({ format: 1, definition: service.definition, requested: service.requested })
+    }
     return null
   }
   context.ports.adopt(ports)

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type CancelTimer, type Clock, type Logger, type Millis, momentOf } from '@waiter/base'
-import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
+import type { InstanceFlag, InstanceRecord, StandbyRecord } from '@waiter/schedulers'
 import { computeStopGraceMs, HealthMonitor, type HealthReport } from '@waiter/schedulers/driver'
 import type { ServiceDefinition, StartFindings } from '@waiter/services'
 import type { Cgroups } from './cgroups.ts'
@@ -165,6 +165,14 @@ export class Instance {
     if (this.#ending !== null || this.#context.isClosed()) return
     this.#stop(describeOveruse(usedBytes, this.setup.definition.effective.mem), 0)
     this.#context.onFailure(this)
+  }
+
+  /** Puts the instance on standby, updates its figures there, or returns it to service. */
+  setStandby(standby: StandbyRecord | undefined): void {
+    const { standby: before, ...rest } = this.record
+    this.record = standby === undefined ? rest : { ...rest, standby }
+    if (standby?.note !== before?.note) this.#write(false)
+    this.#context.onChange(this)
   }
 
   /** Restores the normal health check interval, because the service is in use again. */

@@ -10,9 +10,10 @@ import {
 } from '@waiter/base'
 import { type Fence, schedulerClock } from '@waiter/schedulers'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
-import type { OutputSettings } from './output/output-collector.ts'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
+import { type HostMemory, readHostMemory } from './host-memory.ts'
 import { findShell } from './machine-needs.ts'
+import type { OutputSettings } from './output/output-collector.ts'
 import type { PortRange } from './port-pool.ts'
 import type { FindIdentity } from './run-as-user.ts'
 import type { StartStep } from './start-steps.ts'
@@ -87,6 +88,8 @@ export interface ProcessSchedulerOptions {
   readonly portQuarantineMs?: number
   /** The interval between memory checks. Default 1 s. */
   readonly memoryCheckIntervalMs?: number
+  /** Measures the host's memory, which limits standby. Default: that of the machine, or of Waiter's cgroup. */
+  readonly readHostMemory?: () => HostMemory
   /** The interval for checking whether adopted processes have exited. Default 200 ms. */
   readonly adoptedPollIntervalMs?: number
   /** Size at which stdout and stderr are rotated. Default 16 MiB. */
@@ -107,6 +110,7 @@ export type ResolvedProcessOptions = Required<Omit<ProcessSchedulerOptions, 'fen
 
 /** Fills in the defaults. */
 export function resolveProcessOptions(options: ProcessSchedulerOptions): ResolvedProcessOptions {
+  const cgroupFacts = readCgroupFacts()
   return {
     name: 'process',
     clock: schedulerClock,
@@ -115,7 +119,8 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     environmentFor: computePlainEnvironment,
     starterEnvironment: selectStarterEnvironment(process.env),
     openFiles: options.openFiles === undefined ? findOpenFilesLimit() : options.openFiles,
-    cgroupPlace: findCgroupPlace(readCgroupFacts()),
+    cgroupPlace: findCgroupPlace(cgroupFacts),
+    readHostMemory: () => readHostMemory(cgroupFacts),
     passwordFor: () => '',
     findIdentity: async () => null,
     startSteps: [],

@@ -13,21 +13,24 @@ import {
   type LogRange,
   type OutputAnswer,
   type OutputQuery,
-  schedulerError,
   type SchedulerEvent,
   type ServiceRecord,
+  type StandbyNote,
+  schedulerError,
 } from '@waiter/schedulers'
 import { computeStopGraceMs, isResting, noteServiceUse } from '@waiter/schedulers/driver'
 import { type ServiceDefinition, secretsRefOf } from '@waiter/services'
-import type { OutputCollector } from './output/output-collector.ts'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
 import { openCgroups } from './cgroups.ts'
+import { DirectoryOwnership } from './directory-ownership.ts'
+import { HostStandby } from './host-standby.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { InstanceShell } from './instance-shell.ts'
 import { Launcher } from './launcher.ts'
 import { listLogs, readLogPiece } from './log-files.ts'
 import { Members } from './members.ts'
+import type { OutputCollector } from './output/output-collector.ts'
 import { startPeriodicChecks } from './periodic-checks.ts'
 import { PortPool } from './port-pool.ts'
 import { type ProcessSchedulerOptions, type ResolvedProcessOptions, resolveProcessOptions } from './process-options.ts'
@@ -43,10 +46,10 @@ import {
   describeService,
   type ServiceState,
   staysDown,
+  sumStartingMemMb,
 } from './service-state.ts'
 import { Spawner } from './spawn/spawner.ts'
 import { StateFiles } from './state-files.ts'
-import { DirectoryOwnership } from './directory-ownership.ts'
 import { Turns } from './turns.ts'
 
 /**
@@ -78,6 +81,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #spawner: Spawner
   readonly #context: InstanceContext
   readonly #launcher: Launcher
+  readonly #standby: HostStandby
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
@@ -93,6 +97,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
+    this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
     this.#launcher = new Launcher(this.#context, options, {
       isClosed: () => this.#isClosed,
       isOwner: () => this.#checkOwner(),
@@ -108,6 +113,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
+    for (const instance of adopted) this.#standby.follow(instance)
     this.#cancelPeriodicChecks = startPeriodicChecks({
       context: this.#context,
       options: this.#options,
@@ -221,6 +227,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#launcher.reconcile(service)
   }
 
+  async setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    this.#begin(fence)
+    return await this.#standby.set(this.#services.get(serviceId)?.running.get(instanceId), note)
+  }
+
   /**
    * Whether the scheduler that previously owned the data directory cannot know this instance. That is true for every
    * instance that this scheduler started itself instead of adopting it.
@@ -278,6 +289,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (!this.#isClosed) {
       this.#isClosed = true
       this.#cancelPeriodicChecks()
+      this.#standby.stop()
       this.#output?.stop()
       for (const service of this.#services.values()) {
         service.cancelRetry?.()
@@ -461,6 +473,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     instance.start()
+    this.#standby.checkMemory()
   }
 
   #onChange(instance: Instance): void {
@@ -480,8 +493,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   #onFailure(instance: Instance): void {
     const service = this.#services.get(instance.record.serviceId)
     if (service === undefined || this.#isClosed) return
-    applyFailure(service, instance, this.#options.clock.nowMs())
-    if (instance.record.endedAtMs === null) this.#publishService(service)
+    const { standby, endedAtMs } = instance.record
+    // An instance that ends on standby is not replaced.
+    if (standby === undefined) applyFailure(service, instance, this.#options.clock.nowMs())
+    else if (service.deletion === undefined) this.#lower(service)
+    if (endedAtMs === null || standby !== undefined) this.#publishService(service)
     this.#launcher.reconcile(service)
   }
 

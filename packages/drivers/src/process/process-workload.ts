@@ -13,6 +13,7 @@ import { stopTree } from './stop-tree.ts'
 import { describeOveruse, type ProbedHosts, type Workload, type WorkloadObserver } from './workload.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
+const MS_PER_TICK = 10
 const LOOPBACK = ['127.0.0.1', '::1']
 
 /** The main process of an instance, and where its other processes are found. */
@@ -81,6 +82,10 @@ export class ProcessWorkload implements Workload {
 
   async readMemoryBytes(): Promise<number> {
     return await sumOwnBytes(await this.#context.members.of(this.tree))
+  }
+
+  async readCpuMs(): Promise<number> {
+    return (await this.#context.members.of(this.tree)).reduce((sum, { cpuTicks }) => sum + cpuTicks * MS_PER_TICK, 0)
   }
 
   /** Detects the exit of an adopted process, which has no exit event, by checking whether its pid still exists. */

@@ -106,6 +106,15 @@ export function countStarting(services: Iterable<ServiceState>): number {
   return count
 }
 
+/** Sums `mem` over the instances of all services that have not become healthy yet. */
+export function sumStartingMemMb(services: Iterable<ServiceState>): number {
+  let memMb = 0
+  for (const { running, definition } of services) {
+    for (const { record } of running.values()) if (record.state === 'starting') memMb += definition.effective.mem
+  }
+  return memMb
+}
+
 /** The service as watchers see it. */
 export function describeService(service: ServiceState): ServiceRecord {
   const running = [...service.running.values()].map(instance => instance.record)

@@ -51,6 +51,8 @@ export interface Workload {
   hasSurvivors(): Promise<boolean>
   /** Returns the memory that the workload uses at present, or null if that cannot be measured. */
   readMemoryBytes(): Promise<number | null>
+  /** Returns the CPU time that the workload has used so far, or null if that cannot be measured. */
+  readCpuMs(): Promise<number | null>
   /**
    * Sends SIGTERM, and SIGKILL after `graceMs`, which it reports by `onForce`. Resolves with true when nothing runs any
    * more, or with false if the next scheduler must continue.
