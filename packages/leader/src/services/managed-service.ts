@@ -423,6 +423,11 @@ export class ManagedService {
     return this.#staying.lingering
   }
 
+  /** The number of healthy instances that users see. */
+  get healthyWithLingering(): number {
+    return this.#staying.healthyWithLingering
+  }
+
   get isAnyEvacuating(): boolean {
     return this.#staying.isAnyEvacuating
   }
@@ -538,6 +543,7 @@ export class ManagedService {
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
         expired: expired.has(record.instanceId) || record.hostContact !== undefined,
         isFresh: this.#fresh.has(record.instanceId),
+        isSessionsOnly: this.#removals.has(record.instanceId),
         known: this.ledger.find(record.instanceId),
       })
     this.ledger.setInstances(shared.map(rowOf))
@@ -604,7 +610,7 @@ export class ManagedService {
   summary(): ServiceSummary {
     const staying = this.staying()
     const scheduled = staying.length + this.lingering.length
-    const healthy = this.healthyCount + this.lingering.length
+    const healthy = this.#staying.healthyWithLingering
     const { outstanding, total, lastRequestMs } = this.usage()
     // A service that waits for its lock is starting, although the scheduler has no request for an instance yet.
     const requested = this.#lockWait === null ? this.requested : Math.max(1, this.requested)

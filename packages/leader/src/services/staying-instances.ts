@@ -15,11 +15,19 @@ export interface Staying {
   readonly healthy: number
   /** True if any instance runs on a draining host. */
   readonly isAnyEvacuating: boolean
-  /** The healthy instances that are being removed, but stay for their sessions or a job. They are not part of `all`. */
+  /** The instances that are being removed, but stay for their sessions or a job. They are not part of `all`. */
   readonly lingering: readonly Lingering[]
+  readonly healthyWithLingering: number
 }
 
-const NONE: Staying = { all: [], reachable: [], healthy: 0, isAnyEvacuating: false, lingering: [] }
+const NONE: Staying = {
+  all: [],
+  reachable: [],
+  healthy: 0,
+  isAnyEvacuating: false,
+  lingering: [],
+  healthyWithLingering: 0,
+}
 
 export function findStaying(
   instances: ReadonlyMap<InstanceId, TrackedInstance>,
@@ -28,12 +36,14 @@ export function findStaying(
   const all = [...instances.values()].filter(record => !isEnded(record) && !removals.has(record.instanceId))
   const lingering = removals.size === 0 ? NONE.lingering : findLingering(instances, removals)
   if (all.length === 0 && lingering.length === 0) return NONE
+  const healthy = all.reduce((count, { state }) => count + (state === 'healthy' ? 1 : 0), 0)
   return {
     all,
     reachable: all.some(isOutOfReach) ? all.filter(record => !isOutOfReach(record)) : all,
-    healthy: all.reduce((count, { state }) => count + (state === 'healthy' ? 1 : 0), 0),
+    healthy,
     isAnyEvacuating: all.some(record => record.hostDrains),
     lingering,
+    healthyWithLingering: healthy + lingering.filter(({ record }) => record.state === 'healthy').length,
   }
 }
 
@@ -43,6 +53,6 @@ function findLingering(
 ): readonly Lingering[] {
   return [...removals].flatMap(([instanceId, removal]) => {
     const record = instances.get(instanceId)
-    return record?.state === 'healthy' && removal.stay !== undefined && !removal.isHurried ? [{ record, removal }] : []
+    return record !== undefined && removal.stay !== undefined && !removal.isHurried ? [{ record, removal }] : []
   })
 }

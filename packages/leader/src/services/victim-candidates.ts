@@ -23,6 +23,7 @@ export function victimCandidatesOf(
       isEjected: false,
       isExpired: expired.has(record.instanceId),
       isLeaving: false,
+      lastSessionMs: service.loads.lastSessionMs(record.instanceId),
     }
   })
 }

@@ -56,7 +56,7 @@ export class StatusReporter {
   /** Records the result of a review in the service's journal. */
   reviewed(service: ManagedService, nowMs: Millis): void {
     const { journal, healthyCount, lastDecision } = service
-    const state = stateOf(healthyCount + service.lingering.length, service.requested, service.problem !== null)
+    const state = stateOf(service.healthyWithLingering, service.requested, service.problem !== null)
     journal.noteState(state, this.#state.clock)
     if (lastDecision?.label === 'scale-up')
       journal.orderCause =

@@ -23,8 +23,6 @@ export class ServiceStays {
   readonly #checks: BusyChecks
   /** The last reason in the timeline for each instance, and whether that instance is busy. */
   readonly #verdicts = new Map<InstanceId, { readonly reason: string; isBusy: boolean }>()
-  /** When each instance that is being removed was last seen with a running request. */
-  readonly #inUseAtMs = new WeakMap<Removal, Millis>()
   #usedAtMs: Millis
 
   constructor(state: LeaderState, service: ManagedService) {
@@ -85,12 +83,14 @@ export class ServiceStays {
     for (const [instanceId, removal] of service.removals) {
       const record = service.instances.get(instanceId)
       if (removal.stay !== 'sessions' || removal.isHurried || record === undefined) continue
-      if (inUse.get(instanceId)) this.#inUseAtMs.set(removal, nowMs)
+      // Any running request counts, because its response may begin a session.
+      const isInUse = Boolean(inUse.get(instanceId)) || service.loads.hasSessionRequests(instanceId)
+      const reportedMs = isInUse ? nowMs : (service.loads.lastSessionMs(instanceId) ?? -NEVER)
       // The leader cannot know when a session was last used under its predecessor, so it assumes the latest moment.
       const unknownUntilMs = record.startedAtMs < startedAtMs ? startedAtMs + settings.settleMs : -NEVER
-      const usedAtMs = Math.max(unknownUntilMs, this.#inUseAtMs.get(removal) ?? -NEVER, service.lastModifiedMs)
+      const usedAtMs = Math.max(unknownUntilMs, reportedMs)
       const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
-      const isBroken = record.state !== 'healthy' || failing.has(instanceId)
+      const isBroken = record.healthyAtMs === null || failing.has(instanceId)
       const sessions = isBroken ? undefined : this.#sessionsOf(usedAtMs, deadlineMs)
       const verdict = this.#note(instanceId, decideStay({ sessions, nowMs }))
       if (verdict.kind !== 'stop') continue

@@ -64,6 +64,8 @@ export class StayKeeper {
     const stays = this.#services.get(service)
     const record = service.instances.get(instanceId)
     if (stays === undefined || record === undefined || removal.isUnconditional) return removal.reason
+    // Routers also release an instance that fails a health check, but its sessions wait for it to recover.
+    if (removal.stay === 'sessions' && !removal.isHurried) return undefined
     const drainEndMs = removal.isHurried ? removal.sinceMs + this.#state.settings.drainTimeoutMs : NEVER
     const verdict = stays.judgeReleased(record, removal, removal.drainUntilMs ?? drainEndMs, nowMs)
     if (verdict.kind !== 'asking')

@@ -1,8 +1,8 @@
 import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
 import type { ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
-import { type ServiceDefinition, tokenEtag, type TokenRecord } from '@waiter/services'
+import { type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/services'
+import type { AssignedInstance, AttachResponse } from '../../../protocol/src/generated/waiter/v1/coordinator.ts'
 import type { Leader } from '../../src/leader/leader.ts'
-import type { AttachResponse } from '../../../protocol/src/generated/waiter/v1/coordinator.ts'
 import type { RouterSession } from '../../src/state/router-session.ts'
 
 const NO_TRAFFIC = { finished: 0, failed: 0, latencyCounts: [] }
@@ -22,6 +22,10 @@ interface ModelService {
   readonly definition: ServiceDefinition
   readonly leases: Map<InstanceId, number>
   readonly inUse: Map<InstanceId, number>
+  /** The instances that take only requests of their own sessions. */
+  readonly sessionsOnly: Set<InstanceId>
+  /** When a request of a session last ended on each instance. */
+  readonly sessionUsedAtMs: Map<InstanceId, number>
   /** Whom it may ask for slots; model routers do not. */
   lenders: readonly RouterId[]
   waiting: number
@@ -147,6 +151,16 @@ export class ModelRouter {
     this.#report(service)
   }
 
+  /** A session sends a quick request to its instance. @returns false if the router cannot reach the instance */
+  useSession(serviceId: ServiceId, instanceId: InstanceId): boolean {
+    const service = this.services.get(serviceId)
+    if (!service?.leases.has(instanceId)) return false
+    service.total += 1
+    service.sessionUsedAtMs.set(instanceId, this.#wallMs())
+    this.#report(service)
+    return true
+  }
+
   /** One request on this instance ends. */
   finish(serviceId: ServiceId, instanceId: InstanceId): void {
     const service = this.services.get(serviceId)
@@ -238,6 +252,8 @@ export class ModelRouter {
       definition,
       leases: new Map(),
       inUse: new Map(),
+      sessionsOnly: new Set<InstanceId>(),
+      sessionUsedAtMs: new Map(),
       lenders: [],
       waiting: 0,
       total: 0,
@@ -248,7 +264,9 @@ export class ModelRouter {
     return service
   }
 
-  #apply(service: ModelService, instances: readonly { instanceId: InstanceId; slots: number }[]): void {
+  #apply(service: ModelService, instances: readonly AssignedInstance[]): void {
+    service.sessionsOnly.clear()
+    for (const { instanceId, isSessionsOnly } of instances) if (isSessionsOnly) service.sessionsOnly.add(instanceId)
     const hadLeases = service.leases.size > 0
     service.leases.clear()
     for (const { instanceId, slots } of instances) service.leases.set(instanceId, slots)
@@ -266,7 +284,11 @@ export class ModelRouter {
 
   #serve(service: ModelService): void {
     for (const [instanceId, slots] of service.leases)
-      while (service.waiting > 0 && (service.inUse.get(instanceId) ?? 0) < slots) {
+      while (
+        service.waiting > 0 &&
+        !service.sessionsOnly.has(instanceId) &&
+        (service.inUse.get(instanceId) ?? 0) < slots
+      ) {
         service.waiting -= 1
         service.inUse.set(instanceId, (service.inUse.get(instanceId) ?? 0) + 1)
       }
@@ -286,14 +308,20 @@ export class ModelRouter {
       total: service.total,
       lastRequestMs: service.lastRequestMs,
       ...service.traffic,
-      instances: [...service.inUse].map(([instanceId, inUse]) => ({
+      instances: [...new Set([...service.inUse.keys(), ...service.sessionUsedAtMs.keys()])].map(instanceId => ({
         instanceId,
-        inUse,
+        inUse: service.inUse.get(instanceId) ?? 0,
+        sessionIdleMs: this.#sessionIdleMs(service, instanceId),
         unansweredMs: this.unansweredMs.get(instanceId),
         consecutiveFailures: this.failing.has(instanceId) ? 1 : 0,
       })),
     }
     this.#post(session => this.#leader.report(session, [row]))
+  }
+
+  #sessionIdleMs({ sessionUsedAtMs }: ModelService, instanceId: InstanceId): number | undefined {
+    const usedAtMs = sessionUsedAtMs.get(instanceId)
+    return usedAtMs === undefined ? undefined : Math.max(1, this.#wallMs() - usedAtMs)
   }
 
   #acknowledge(serviceIds: readonly ServiceId[]): void {

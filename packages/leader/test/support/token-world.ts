@@ -6,6 +6,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import type { Test } from 'tap'
+import type { LeaderSettings } from '../../src/state/leader-settings.ts'
 import { World } from './scaling-world.ts'
 
 const BASE = { cmd: 'serve', cpus: 0.1, mem: 64, 'run-as-user': 'alice', 'permitted-user': '*' }
@@ -77,9 +78,9 @@ function truncate(record: PreviousToken | undefined, length: number): object | u
     : { ...record, previous: truncate(record.previous, length - 1) }
 }
 
-export async function beginWithToken(t: Test): Promise<TokenWorld> {
+export async function beginWithToken(t: Test, settings: Partial<LeaderSettings> = {}): Promise<TokenWorld> {
   const w = new TokenWorld()
-  await w.start()
+  await w.start(settings)
   t.teardown(() => w.stop())
   w.front = w.router('r')
   await w.pass(5_000, 5_000)
