@@ -38,7 +38,7 @@ const FLOORS = {
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host|data', 'releases', 'decide|remote'],
-  drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download'],
+  drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download|images'],
   router: [
     'stop-serving',
     'pipeline',

@@ -7,7 +7,7 @@ import {
 } from '../../packages/drivers/src/kubernetes/output/last-output.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/read-container-log.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
-import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/kubernetes/write/pin-records.ts'
+import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/images/pins.ts'
 import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
 import { ANSWER_MS_MAX } from '../../packages/drivers/src/mesos/api/http-client.ts'

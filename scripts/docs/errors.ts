@@ -87,6 +87,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
     WTR_SECRETS_UNAVAILABLE:
       "The token's [secrets](../guides/secrets.md#the-key) were removed, cannot be decrypted, or cannot be written to Kubernetes.",
+    WTR_IMAGE_PULL_FAILED:
+      'A host [cannot get the image](../guides/images.md#when-a-pull-fails). The message says why.',
     WTR_LOGIN_REFUSED:
       'The [registry login](../guides/images.md#private-registries) belongs to another user (403), does not exist (404), or is being changed (409).',
     WTR_NO_HOST: 'No host could start the instance. The message has the reason for each.',

@@ -137,7 +137,7 @@ export class Launcher {
 
   #onLaunchFailed(service: ServiceState, cause: unknown): void {
     const error = cause instanceof WaiterError ? cause : schedulerError('WTR_START_FAILED', String(cause), cause)
-    const keyOf = ({ code, message }: WaiterError): string => (code === 'WTR_DATA_UNAVAILABLE' ? message : code)
+    const keyOf = ({ code, message, details }: WaiterError): string => ('problem' in details ? message : code)
     const isNews = service.problem === null || keyOf(service.problem) !== keyOf(error)
     service.problem = error
     if (this.#hooks.isClosed()) return

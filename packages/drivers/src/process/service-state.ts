@@ -131,14 +131,14 @@ export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'ins
   const { definition, requested, problem } = service
   const isBlocked = problem !== null && countActive(service) < requested
   const lacksPorts = isBlocked && problem.code === 'WTR_NO_FREE_PORT'
-  const lacksData = isBlocked && problem.code === 'WTR_DATA_UNAVAILABLE'
+  const explained = isBlocked ? (problem.details['problem'] as StartError | undefined) : undefined
   const lacksSecrets = isBlocked && problem.code === 'WTR_SECRETS_UNAVAILABLE'
   const stopping = countStopping(service)
   return {
     definition,
     requested,
     startTrouble: problem?.message ?? null,
-    ...(lacksData && { startError: problem.details['problem'] as StartError }),
+    ...(explained && { startError: explained }),
     ...(lacksSecrets && {
       startError: { code: 'secrets-unavailable', message: problem.message, advice: SECRETS_ADVICE },
     }),

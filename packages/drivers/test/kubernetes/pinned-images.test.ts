@@ -6,7 +6,8 @@ import { createService } from '../../src/kubernetes/state/kube-service.ts'
 import { runsOtherImage } from '../../src/kubernetes/state/pinning.ts'
 import { readPod } from '../../src/kubernetes/state/read-pod.ts'
 import type { SetFacts } from '../../src/kubernetes/state/read-replica-set.ts'
-import { PIN_UNUSED_MS_MAX, PinRecords } from '../../src/kubernetes/write/pin-records.ts'
+import { PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
+import { PinRecords } from '../../src/kubernetes/write/pin-records.ts'
 
 const [A, B] = ['a', 'b'].map(digit => `sha256:${digit.repeat(64)}`)
 

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { imageSettings } from './image-settings.ts'
 
 /** Linux limits the path of a Unix socket. */
 const SOCKET_CHARS_MAX = 107
@@ -26,6 +27,7 @@ export const containers = z
       .max(4_194_304)
       .default(4_096)
       .describe('The limit on processes and threads in one container.'),
+    ...imageSettings,
   })
   .optional()
   .describe(

@@ -113,10 +113,13 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     config: toServicesConfig(message.settings),
   })
   const engineSettings = message.settings['scheduler-config'].containers
+  const stopping = new AbortController()
+  const imageParts = { store, peek: (key: string) => member.store.peek(key), signal: stopping.signal, log }
   const containers =
-    engineSettings && (await import('./open-host-containers.ts')).openHostContainers(message, engineSettings)
+    engineSettings &&
+    (await import('./open-host-containers.ts')).openHostContainers(message, engineSettings, imageParts)
   const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, secrets.startStep]
-  const hostParts: HostParts = { forwarder, startSteps }
+  const hostParts: HostParts = { forwarder, startSteps, images: containers?.images }
   const keeper = new HostKeeper({
     hostId,
     capacity,
@@ -199,6 +202,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       const buildsEnded = runner.close()
       releases.stop()
       hostData.stop()
+      stopping.abort()
       if (stopsInstances && (await member.handOver())) leadership.set(undefined)
       const session = await leadership.freeze()
       const instanceGraceMs = Math.max(graceMs, STOP_GRACE_MS_MIN)

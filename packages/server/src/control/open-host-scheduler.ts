@@ -1,4 +1,5 @@
 import type { Logger } from '@waiter/base'
+import type { HostImages } from '@waiter/drivers/containers'
 import { createProcessScheduler, createRunAsUser, findAccount, type StartStep } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
@@ -13,6 +14,7 @@ const DAY_MS = 86_400_000
 export interface HostParts {
   readonly forwarder: OutputForwarder | undefined
   readonly startSteps: readonly StartStep[]
+  readonly images: HostImages | undefined
 }
 
 /** Creates the rule that chooses the account of a service's instances and builds. */
@@ -26,17 +28,17 @@ export function createFindIdentity({ settings }: ControlStart): ReturnType<typeo
 }
 
 /** Opens this host's scheduler as configured, and adopts the instances that are already running. */
-export function openHostScheduler(
+export async function openHostScheduler(
   message: ControlStart,
   log: Logger,
-  { forwarder, startSteps }: HostParts,
+  { forwarder, startSteps, images }: HostParts,
   fence?: Fence,
 ): Promise<HostScheduler> {
   const { settings } = message
   const processSettings = settings['scheduler-config'].process
   const [first, last] = processSettings['port-range']
   const logs = settings['instance-logs']
-  return createProcessScheduler({
+  const scheduler = await createProcessScheduler({
     dataDir: message.schedulerDirectory,
     ...(fence === undefined ? {} : { fence }),
     ...instanceNetworkOf(message.host),
@@ -65,4 +67,6 @@ export function openHostScheduler(
     openFiles: message.openFiles,
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),
   })
+  void images?.follow(scheduler)
+  return scheduler
 }

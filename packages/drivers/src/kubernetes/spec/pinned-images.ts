@@ -1,5 +1,4 @@
-/** For each container's name, its image with a digest, such as `nginx:stable@sha256:…`. */
-export type Pins = Readonly<Record<string, string>>
+import { isPinOf, type Pins } from '../../images/pins.ts'
 
 interface Container {
   readonly name: string
@@ -18,11 +17,6 @@ export function readPin({ image = '', imagePullPolicy }: Container, imageId = ''
   const [, repository, digest] = IMAGE_ID.exec(imageId) ?? []
   if (repository === undefined || imagePullPolicy === 'Never' || image.startsWith('localhost/')) return null
   return repositoryOf(repository) === repositoryOf(image) ? `${image}@${digest}` : null
-}
-
-/** Whether `pin` is this image with a digest added. */
-export function isPinOf(pin: string | null | undefined, image: string): pin is string {
-  return pin?.startsWith(`${image}@`) === true
 }
 
 /** Adds the digests to a pod's images. A pin of another image is ignored, as after a change of `default-image`. */

@@ -1,4 +1,5 @@
-import { findPin, isPinOf, type Pins } from '../spec/pinned-images.ts'
+import { isPinOf, type Pins } from '../../images/pins.ts'
+import { findPin } from '../spec/pinned-images.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
 import { type KubeService, stayingPods } from './kube-service.ts'
 import type { PodFacts } from './read-pod.ts'

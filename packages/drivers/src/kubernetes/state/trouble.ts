@@ -2,7 +2,7 @@ import type { StartError } from '@waiter/schedulers'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
 import { adviseOnLimits } from './limit-advice.ts'
-import { adviseOnPull } from './pull-advice.ts'
+import { adviseOnRegistry } from '../../images/pull-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 
@@ -117,4 +117,11 @@ function findWaiting(containers: readonly ContainerStatus[] = []) {
 function describe(reason: string, text = ''): Trouble {
   const message = text === '' ? reason : `${reason}: ${text.slice(0, MESSAGE_CHARS_MAX)}`
   return { message, code: CODE_OF_REASON.get(reason) ?? null }
+}
+
+/** Returns advice on a failed pull whose cause is not the image's name or tag. Returns undefined for any other. */
+function adviseOnPull(message: string): string | undefined {
+  const advice = adviseOnRegistry(message, 'node')
+  if (advice !== undefined || !message.includes('@sha256:')) return advice
+  return 'A version keeps the digest that it first ran. If the registry no longer has it, change version to run what the tag names now. A private registry needs imagePullSecrets in pod-template.'
 }

@@ -1,18 +1,6 @@
-import type { Clock, Millis, ServiceId } from '@waiter/base'
+import type { Clock, ServiceId } from '@waiter/base'
 import type { LeaderStore } from '@waiter/schedulers/driver'
-import type { Pins } from '../spec/pinned-images.ts'
-
-/** Above this number of records for one platform, those that have been unused for longest are deleted. */
-export const PIN_RECORDS_MAX = 10_000
-const DAY_MS = 86_400_000
-/** A record is deleted when its service has not existed for this long. */
-export const PIN_UNUSED_MS_MAX: number = 365 * DAY_MS
-
-interface PinRecord {
-  readonly images: Pins
-  /** When the service last existed, by the wall clock. It is renewed once a day. */
-  readonly 'used-at': Millis
-}
+import { listObsoletePins, needsRenewal, type PinRecord, pinPrefixOf, type Pins } from '../../images/pins.ts'
 
 export interface PinRecordsOptions {
   readonly store: LeaderStore
@@ -33,7 +21,7 @@ export class PinRecords {
 
   constructor(options: PinRecordsOptions) {
     this.#options = options
-    this.#prefix = `image-pins/${options.platform}/`
+    this.#prefix = pinPrefixOf(options.platform)
   }
 
   async load(): Promise<void> {
@@ -49,7 +37,7 @@ export class PinRecords {
 
   needsRenewal(id: ServiceId): boolean {
     const record = this.#records.get(id)
-    return record !== undefined && record['used-at'] < this.#options.clock.wallMs() - DAY_MS
+    return record !== undefined && needsRenewal(record, this.#options.clock.wallMs())
   }
 
   /** Adds pins to a service's record, and notes that the service exists. */
@@ -62,15 +50,8 @@ export class PinRecords {
 
   /** Returns up to `count` services whose records are to be deleted. Those that exist now keep theirs. */
   listObsolete(count: number, exists: (id: ServiceId) => boolean): readonly ServiceId[] {
-    const { clock, recordsMax = PIN_RECORDS_MAX } = this.#options
-    const found: ServiceId[] = []
-    for (const [id, record] of this.#records) {
-      const isKept =
-        this.#records.size - found.length <= recordsMax && record['used-at'] >= clock.wallMs() - PIN_UNUSED_MS_MAX
-      if (isKept || found.length === count) break
-      if (!exists(id)) found.push(id)
-    }
-    return found
+    const { clock, recordsMax } = this.#options
+    return listObsoletePins(this.#records, { count, exists, wallMs: clock.wallMs(), recordsMax })
   }
 
   async delete(id: ServiceId): Promise<void> {

@@ -1,0 +1,8 @@
+import type { LeaderStore, StoreEntry } from '@waiter/schedulers/driver'
+
+/** The cluster's store, as any host uses it. Only `peek` works while the cluster has no leader. */
+export interface ImageStore extends LeaderStore {
+  get(key: string): Promise<StoreEntry | undefined>
+  /** Reads a value from this node's copy, which may lag behind the leader's. */
+  peek(key: string): string | undefined
+}
