@@ -34,7 +34,7 @@ const FLOORS = {
     'background-writer|count-workers|own-user|secret-sealer|service-password|version',
   ],
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
-  leader: ['leader', 'routers|versions|scheduler|scaling|secrets|status', 'locks|stay', 'state', 'services'],
+  leader: ['leader', 'routers|versions|scheduler|scaling|secrets|status', 'locks|schedules|stay', 'state', 'services'],
   acme: ['leader|router', 'dns', 'client', 'decide'],
   protocol: ['link', 'journal|rpc'],
   cluster: ['group|leading|host|data', 'releases', 'decide|remote'],
@@ -43,7 +43,7 @@ const FLOORS = {
     'stop-serving',
     'pipeline',
     'router-options',
-    'cluster|callers',
+    'cluster|callers|schedules',
     'gates|request',
     'async|versions|gossip',
     'services',
@@ -93,10 +93,14 @@ module.exports = {
     ...everyFolderHasAFloor,
     {
       name: 'pure-knows-no-platform',
-      comment: 'Pure packages take time, chance and input as parameters: no Node API, and no npm package but re2js.',
+      comment:
+        'Pure packages take time, chance and input as parameters: no Node API, and no npm package but re2js and croner.',
       severity: 'error',
       from: { path: src(PURE), pathNot: '^packages/(base|raft-ts|gossip)/src/node/' },
-      to: { dependencyTypes: ['core', 'npm', 'npm-dev', 'npm-optional', 'npm-peer'], pathNot: 'node_modules/re2js/' },
+      to: {
+        dependencyTypes: ['core', 'npm', 'npm-dev', 'npm-optional', 'npm-peer'],
+        pathNot: 'node_modules/(re2js|croner)/',
+      },
     },
     {
       name: 'pure-writes-no-files',

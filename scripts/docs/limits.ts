@@ -45,6 +45,7 @@ import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { NAME_BYTES_MAX, PATH_BYTES_MAX } from '../../packages/releases/src/limits.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
+import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
 import { CHUNK_BYTES_MAX } from '../../packages/schedulers/src/output/split-lines.ts'
@@ -59,6 +60,8 @@ import { DATA_DIRECTORIES_PER_OWNER_MAX } from '../../packages/services/src/data
 import { LOGINS_PER_OWNER_MAX, PASSWORD_BYTES_MAX } from '../../packages/services/src/images/registry-logins.ts'
 import { TOKENS_PER_REQUEST_MAX } from '../../packages/services/src/request/discover-service.ts'
 import { HEADER_JSON_LIMITS } from '../../packages/services/src/request/header-parameters.ts'
+import { NO_WAKE_BODY_CHARS_MAX, NO_WAKE_RULES_MAX } from '../../packages/services/src/request/no-wake.ts'
+import { CALL_TIMEOUT_SECS_MAX, SCHEDULE_ENTRIES_MAX } from '../../packages/services/src/schedule/schedule-entry.ts'
 import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/services/src/secrets/change-secrets.ts'
 import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
@@ -202,6 +205,14 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['value in `metadata`', `${METADATA_VALUE_CHARS_MAX} characters`, '400', FIXED],
+      [
+        '`no-wake`',
+        `${NO_WAKE_RULES_MAX} rules, each with a body of ${count(NO_WAKE_BODY_CHARS_MAX)} characters`,
+        '400',
+        FIXED,
+      ],
+      ['`schedule`', `${SCHEDULE_ENTRIES_MAX} entries, calls of ${count(CALL_TIMEOUT_SECS_MAX)} s`, '400', FIXED],
+      ['running scheduled calls', `${count(RUNNING_CALLS_MAX)} for each router process`, 'the call waits', FIXED],
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],
   },

@@ -327,6 +327,26 @@ spec:
                   description: "A name for people. It is part of the names of the pods. Default: the name of the object."
                   type: string
                   maxLength: 256
+                no-wake:
+                  description: Rules for requests that neither start the service nor keep it running, such as those of monitors.
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      path:
+                        type: string
+                      methods:
+                        type: array
+                        items:
+                          type: string
+                      user-agent:
+                        type: string
+                      status:
+                        type: integer
+                      body:
+                        type: string
+                      content-type:
+                        type: string
                 node-selector:
                   description: Labels that a Kubernetes node must have to run the pods.
                   type: object
@@ -389,6 +409,28 @@ spec:
                   type: integer
                   minimum: 1
                   maximum: 100
+                schedule:
+                  description: The times at which instances are kept, or a path is called.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - cron
+                    properties:
+                      cron:
+                        type: string
+                      time-zone:
+                        type: string
+                      instances:
+                        type: integer
+                      duration-mins:
+                        type: integer
+                      call:
+                        type: string
+                      method:
+                        type: string
+                      timeout-secs:
+                        type: integer
                 secrets:
                   description: Secrets that pods get as variables or files.
                   type: array

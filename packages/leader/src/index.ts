@@ -9,6 +9,7 @@
  * - `scaling/`: runs the scaling policies, and shares a full cluster.
  * - `scheduler/`: sends commands about single instances to the scheduler.
  * - `stay/`: postpones stops for `keep-warm-secs`, sessions and busy instances.
+ * - `schedules/`: keeps instances and orders calls at the times that tokens name.
  * - `state/`: `LeaderState`, which these parts share: services, attached routers, and pending reviews.
  * - `services/`: the instances, load and problems of one service.
  *

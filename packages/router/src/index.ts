@@ -3,6 +3,7 @@
  *
  * - `pipeline/`: dispatches each request to the API or to a service. Start reading here.
  * - `cluster/`: draining, and the interface to the control nodes. `callers/`: which service has sent a queued request.
+ *   `schedules/`: makes scheduled calls.
  * - `gates/`: the admission checks. `request/`: forwards a request on a slot.
  * - `async/`: asynchronous requests. `versions/`: finds the service and version. `gossip/`: reports of other routers.
  * - `services/`: the state of each service.
@@ -59,6 +60,7 @@ export { BackendFields, WITHOUT_CLIENT } from './request/backend-fields.ts'
 export { createPeerTest, FORWARDED_FIELDS, ForwardedFields } from './request/forwarded-fields.ts'
 export type { Tracer } from './request/tracer.ts'
 export type { RouterOptions } from './router-options.ts'
+export { ScheduledCalls } from './schedules/scheduled-calls.ts'
 export { KnownDescriptions } from './services/known-descriptions.ts'
 export { ReferenceRecorder } from './services/reference-recorder.ts'
 export {
@@ -71,6 +73,7 @@ export {
 } from './services/request-errors.ts'
 export { ServiceRuntime } from './services/service-runtime.ts'
 export { ServiceTable } from './services/service-table.ts'
+export { SlotWaiter } from './services/slot-waiter.ts'
 export { stopServing } from './stop-serving.ts'
 export { logNameCollisions } from './tokens/log-name-collisions.ts'
 export { type KnownToken, TOKEN_PREFIX, TokenReplica } from './tokens/token-replica.ts'

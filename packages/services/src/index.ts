@@ -195,6 +195,12 @@ export {
   withBypass,
 } from './request/interstitial.ts'
 export {
+  compileNoWake,
+  type FixedAnswer,
+  NO_WAKE_MS_MAX,
+  type NoWakeMatcher,
+} from './request/no-wake.ts'
+export {
   computeRequestTimeouts,
   DEFAULT_REQUEST_TIMEOUT_LIMITS,
   parseGrpcTimeout,
@@ -237,6 +243,15 @@ export {
   PROBATION_MS,
   type RolloutRecord,
 } from './rollout/rollout-record.ts'
+export {
+  type CallEntry,
+  checkSchedule,
+  keyOfEntry,
+  methodOf,
+  type ScheduleEntry,
+  timeoutMsOf,
+} from './schedule/schedule-entry.ts'
+export { type CallOrder, type CallRecord, SCHEDULE_PREFIX, type ScheduleRecord } from './schedule/schedule-record.ts'
 export {
   changeSecrets,
   isReservedSecretName,

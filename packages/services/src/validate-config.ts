@@ -35,7 +35,7 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
 export const HISTORY_LENGTH_MAX = 10
 
 /** The keys that a profile cannot give. Private parameters must be part of the service id, which defaults are not. */
-const TOKEN_ONLY_KEYS = ['always-on', 'deploy-keys', 'hosts', 'profile', 'release', ...PRIVATE_PARAMETERS]
+const TOKEN_ONLY_KEYS = ['always-on', 'deploy-keys', 'hosts', 'profile', 'release', 'schedule', ...PRIVATE_PARAMETERS]
 
 function findDefaultsProblems(config: ServicesConfig): string[] {
   const tokenOnly = [...PRIVATE_PARAMETERS, 'release'].find(name => Object.hasOwn(config.defaults, name))

@@ -8,14 +8,15 @@ import {
   queueFullError,
   queueTimeoutError,
   responseTimeoutError,
-  serviceFailureError,
   type ServiceRuntime,
+  SlotWaiter,
+  serviceFailureError,
   suspendedError,
   WITHOUT_CLIENT,
 } from '@waiter/router'
 import { computeHealthCheckTarget, computeRequestTimeouts, type Descriptor, healthCheckHost } from '@waiter/services'
-import { QueuedRequest, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
-import { addHeaders, type ApiCall, type ApiParts } from '../api-context.ts'
+import type { QueueFailure, ReleaseStatus, Slot } from '@waiter/slots'
+import { type ApiCall, type ApiParts, addHeaders } from '../api-context.ts'
 import { pingHeaders } from './ping-headers.ts'
 
 const PING_TIMEOUT_MS = 300_000
@@ -42,7 +43,7 @@ export async function pingService(
     return { result: 'waiter-response', error: suspendedError(runtime, runtime.suspension) }
   const timeoutMs = pingTimeoutOf(call)
   const deadlineMs = performance.now() + timeoutMs
-  const waiter = new PingWaiter()
+  const waiter = new SlotWaiter()
   const { exchange, context, waiterHeaders } = call.env
   runtime.accept()
   exchange.onClientGone = () => {
@@ -172,25 +173,4 @@ async function askInstance(
  */
 function pageHosts(host: string): readonly string[] {
   return host.startsWith('127.') || host === '::1' ? [...new Set([host, '127.0.0.1', '::1'])] : [host]
-}
-
-/** A ping that waits in the service's request queue for a slot. */
-class PingWaiter extends QueuedRequest {
-  readonly outcome: Promise<{ slot: Slot } | { failure: QueueFailure }>
-  #resolve: (outcome: { slot: Slot } | { failure: QueueFailure }) => void = () => undefined
-
-  constructor() {
-    super()
-    this.outcome = new Promise(resolve => {
-      this.#resolve = resolve
-    })
-  }
-
-  granted(slot: Slot): void {
-    this.#resolve({ slot })
-  }
-
-  failed(failure: QueueFailure): void {
-    this.#resolve({ failure })
-  }
 }

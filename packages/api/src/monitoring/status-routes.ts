@@ -53,7 +53,11 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
           ? name !== undefined || overview.isOwn(call.env.requester, row)
           : owner === '*' || owner === row.owner
       const wanted = (await addPullsToRows(parts, named.filter(isWanted))).sort(compareRows)
-      return call.json({ services: withUrls(call, parts, wanted.slice(0, limit)), total: wanted.length, warnings })
+      return call.json({
+        services: await withUrls(call, parts, wanted.slice(0, limit)),
+        total: wanted.length,
+        warnings,
+      })
     },
   )
 
@@ -70,7 +74,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query }) => {
       const explanation = await (await parts.overview()).explain(requireName('name', query.name), call.env.requester)
-      const [status] = withUrls(call, parts, await addPullsToRows(parts, [explanation.status]))
+      const [status] = await withUrls(call, parts, await addPullsToRows(parts, [explanation.status]))
       return call.json({ ...explanation, status })
     },
   )
@@ -154,13 +158,19 @@ function requireName(parameter: string, value: string | undefined): string {
   throw badRequest(`The query parameter ${parameter} must name a token`)
 }
 
-function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
+async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
+  const schedules = await (await import('../status/read-schedules.ts')).readSchedules(parts, rows)
   const baseUrl = baseUrlOf(call)
   return rows.map(row => {
     if (row.kind !== 'token') return { ...row, url: null }
     const certificates = parts.options.acme?.describeToken(row.name)
     const secureUrl = certificates?.find(({ url }) => url !== null)?.url
-    return { ...row, url: secureUrl ?? urlOfToken(parts, row.name, baseUrl), certificates }
+    return {
+      ...row,
+      url: secureUrl ?? urlOfToken(parts, row.name, baseUrl),
+      certificates,
+      schedule: schedules.get(row.name),
+    }
   })
 }
 

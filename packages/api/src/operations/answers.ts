@@ -7,6 +7,7 @@ import {
   type Questions,
   type RouterGossip,
   type RouterOptions,
+  type ScheduledCalls,
   type ServiceTable,
   type UsageRow,
 } from '@waiter/router'
@@ -30,6 +31,7 @@ export interface QuestionParts {
   readonly findReferences: (serviceId: string) => TokenSets
   /** Undefined if gossip is disabled on this router. */
   readonly gossip?: Pick<RouterGossip, 'reaches'> | undefined
+  readonly scheduledCalls?: Pick<ScheduledCalls, 'begin'>
   readonly acme?: RouterOptions['acme']
 }
 
@@ -48,6 +50,7 @@ export function createAnswers({
   findReferences,
   gossip,
   acme,
+  scheduledCalls,
 }: QuestionParts): AnswerQuestion {
   const answers: Answers = {
     refresh: async ({ serviceId }) => {
@@ -77,6 +80,7 @@ export function createAnswers({
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),
     'hears-router': async ({ routerId }) => gossip?.reaches(routerId) ?? false,
     'acme-challenge': async ({ name, token }) => (await acme?.confirmChallenge(name, token)) ?? false,
+    'scheduled-call': async order => (await scheduledCalls?.begin(order)) ?? false,
     callers: async ({ serviceId, suspects }) => await findCallers(table.get(serviceId), suspects),
     drain: async argument => {
       if (argument.nodeId !== nodeId) return false

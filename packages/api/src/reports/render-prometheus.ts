@@ -72,6 +72,8 @@ function addRouterFigures(
   page.add('waiter_leader_connected', leader()?.leader.isConnected ? 1 : 0)
   for (const { name, outage } of leader()?.platforms ?? [])
     page.add('waiter_platform_up', outage === null ? 1 : 0, { platform: name })
+  for (const [outcome, count] of Object.entries(table.noWakeCounts))
+    page.add('waiter_no_wake_requests_total', count, { outcome })
   page.add('waiter_services', table.size)
   page.add('waiter_tokens', tokens.size)
   page.add('waiter_process_uptime_seconds', nowMs / 1_000)

@@ -27,6 +27,26 @@ const certificate = () =>
     url: maybeText(),
   })
 
+const scheduleEntry = () =>
+  z.strictObject({
+    cron: z.string(),
+    'time-zone': z.string(),
+    call: maybeText().meta({ description: 'The method and the path. Null for a window.' }),
+    instances: z.int().nullable(),
+    next: maybeText(),
+    until: maybeText().meta({ description: 'The end of the window, while it is open.' }),
+    last: z
+      .strictObject({
+        time: z.string(),
+        state: z.enum(['pending', 'running', 'answered', 'failed', 'unknown']),
+        status: z.int().nullable(),
+        'took-ms': z.int().nullable(),
+        reason: maybeText(),
+      })
+      .nullable(),
+    skipped: z.strictObject({ time: z.string(), reason: z.string() }).nullable(),
+  })
+
 const row = () =>
   z.strictObject({
     name: z.string(),
@@ -48,6 +68,7 @@ const row = () =>
     errors: z.int().nullable(),
     'median-latency-ms': z.number().nullable(),
     'last-request': maybeText(),
+    schedule: z.array(scheduleEntry()).optional().meta({ description: 'Only for a token with `schedule`.' }),
     certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 

@@ -10,9 +10,11 @@ import {
   withToken,
 } from '@waiter/router/tokens'
 import {
+  checkSchedule,
   decideTokenDelete,
   decideTokenPost,
   type Entitlements,
+  type ScheduleEntry,
   type ServicesConfig,
   STORE_PREFIXES,
   secretsIdOf,
@@ -87,6 +89,7 @@ export class TokenService {
       findNamed: (name: string) => replica.findNamed(name),
       findOverlaps: (name: string) => replica.findOverlaps(name),
     }
+    await checkCronTimes(input)
     const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
     return await this.#write({ name: input.token, planGates, confirm }, existing => {
       const decision = decideTokenPost({ ...input, ...known, existing })
@@ -211,6 +214,16 @@ export class TokenService {
         : { kind: 'conflict', current }
     }
   }
+}
+
+/** Refuses a bad expression or time zone. `decideTokenPost` checks only their form, because it cannot load `croner`. */
+async function checkCronTimes({ token, body: { schedule, deleted }, nowMs }: PostInput): Promise<void> {
+  if (schedule === undefined || deleted === true || checkSchedule(schedule, 'schedule') !== undefined) return
+  const { findCronProblems } = await import('@waiter/services/schedule')
+  const problems = findCronProblems(schedule as unknown as readonly ScheduleEntry[], nowMs).join('\n')
+  if (problems === '') return
+  const details = { token, 'friendly-error-message': problems }
+  throw tokenFailure({ status: 400, message: `Validation failed for token:\n${problems}`, details })
 }
 
 /** Creates the error for a write that has met too many conflicts. */

@@ -12,6 +12,7 @@ import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { renderAge } from '../output/format.ts'
 import { describeCertificate } from './certificates.ts'
+import { describeScheduleEntry } from './schedules.ts'
 import { ask, type ShownExplanation } from './status-api.ts'
 import { renderMs, renderTime, widthOf, wrap } from './text.ts'
 
@@ -67,6 +68,9 @@ function renderSummary(io: Io, { status, deployment, advice, output }: ShownExpl
     ['Advice', advice],
     ...output.map((line, index) => [index === 0 ? 'Output' : '', line] as const),
     ['Version', `${status['wanted-version'] ?? '-'}${outcome ? ` (${outcome})` : ''}${instead}`],
+    ...(status.schedule ?? []).map(
+      (one, index) => [index === 0 ? 'Schedule' : '', describeScheduleEntry(one, nowMs)] as const,
+    ),
     ['Instances', `${status.instances} healthy, ${status['wanted-instances']} wanted`],
     [
       'Requests',

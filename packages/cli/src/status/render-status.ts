@@ -2,6 +2,7 @@ import type { StatusState } from '@waiter/services/status'
 import type { Io, Style } from '../io.ts'
 import { renderAge } from '../output/format.ts'
 import { describeCertificate } from './certificates.ts'
+import { describeScheduleEntry } from './schedules.ts'
 import type { Overview, ShownRow } from './status-api.ts'
 import { clip, clipMiddle, renderMs, renderTime, widthOf, wrap } from './text.ts'
 
@@ -51,7 +52,10 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
       const [lead, style] = one.error === null ? ([GAP, 'dim'] as const) : ([`${GAP}! `, 'yellow'] as const)
       return wrap(lead, describeCertificate(one, screen.nowMs), width).map(text => screen.style(style, text))
     })
-    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details, ...certificates]
+    const schedule = (row.schedule ?? [])
+      .flatMap(one => wrap(GAP, describeScheduleEntry(one, screen.nowMs), width))
+      .map(text => screen.style('dim', text))
+    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details, ...certificates, ...schedule]
     if (lines.length + block.length >= screen.linesMax) break
     lines.push(...block)
     shown += 1

@@ -5,6 +5,7 @@ import type {
   Explanation,
   HistoryEntry,
   Restart,
+  ScheduleStatus,
   StatusRow,
   VersionWritten,
 } from '@waiter/services/status'
@@ -16,6 +17,7 @@ export type ShownRow = StatusRow & {
   readonly url: string | null
   /** Present only if the cluster has automatic certificates. */
   readonly certificates?: readonly CertificateStatus[]
+  readonly schedule?: readonly ScheduleStatus[]
 }
 export type ShownExplanation = Explanation & { readonly status: ShownRow }
 

@@ -18,7 +18,9 @@ export function scaleSpecFor(service: ManagedService, floor: number, clocks: Clo
   }
   const figures = { healthy: service.healthyCount, outstanding: service.usage().outstanding }
   const spec = service.hasFailingStarts ? limitFailingStarts(described, figures) : described
-  const least = mayBeZero(service, clocks) ? 0 : Math.max(1, spec.minInstances)
+  const least = mayBeZero(service, clocks)
+    ? 0
+    : Math.max(1, spec.minInstances, isStale ? 0 : service.scaler.scheduledInstances)
   const held = clocks.nowMs() < service.hold.untilMs ? service.hold.size : 0
   const left = floor === 0 && held === 0 ? countLeftAfterExit(service, clocks) : undefined
   if (left !== undefined) return { ...spec, minInstances: 0, maxInstances: Math.min(spec.maxInstances, left) }

@@ -26,8 +26,10 @@ export class ServiceScaler {
   isTakingOver = false
   /** A limit on instances that overrides every minimum. It is set for a version that a newer one has replaced. */
   ceiling: number | undefined
-  /** True if a token with `always-on` keeps the service from stopping for being idle. */
+  /** True if a token keeps the service from stopping for being idle, with `always-on` or a window of its schedule. */
   hasAlwaysOnToken = false
+  /** The instances that the open windows of its tokens' schedules keep. */
+  scheduledInstances = 0
   lastStartSeconds: number | undefined
   #choice: ScalingChoice | undefined
   #memory: unknown

@@ -10,8 +10,8 @@ import {
   type VersionLookup,
   type WantedService,
 } from '@waiter/services'
-import type { ManagedService } from '../services/managed-service.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
+import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { type ArchivedService, archivedOf, type ServiceArchive } from './service-archive.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
@@ -45,6 +45,8 @@ export class AlwaysOnServices {
   readonly #killed = new WeakMap<ManagedService, { writes: readonly SourceToken[]; isStored: boolean }>()
   /** The always-on tokens that keep each service alive. */
   readonly #keptBy = new WeakMap<ManagedService, Set<string>>()
+  /** For each token whose schedule has windows, the instances that they keep at present. */
+  readonly #scheduled = new Map<string, number>()
   readonly #queue = new Set<string>()
   #isStarted = false
   #isScheduled = false
@@ -65,8 +67,16 @@ export class AlwaysOnServices {
   start(): void {
     this.#isStarted = true
     for (const service of this.#state.services.values()) this.serviceChanged(service)
-    for (const name of [...this.#absent.keys(), ...this.#parts.knowledge.findMentioning('"always-on":true')])
-      this.tokenChanged(name)
+    const alwaysOn = this.#parts.knowledge.findMentioning('"always-on":true')
+    for (const name of [...this.#absent.keys(), ...this.#scheduled.keys(), ...alwaysOn]) this.tokenChanged(name)
+  }
+
+  /** Sets how many instances a token's schedule keeps: 0 between windows, and undefined if it has none. */
+  setScheduled(name: string, count: number | undefined): void {
+    if (count === this.#scheduled.get(name)) return
+    if (count === undefined) this.#scheduled.delete(name)
+    else this.#scheduled.set(name, count)
+    this.tokenChanged(name)
   }
 
   tokenChanged(name: string): void {
@@ -80,7 +90,8 @@ export class AlwaysOnServices {
     const isKept = keepsRunning(service.definition.effective)
     for (const name of service.references.tokenNames) {
       this.#absent.get(name)?.delete(service.id)
-      if (isKept || this.#parts.knowledge.mentions(name, '"always-on":true')) this.tokenChanged(name)
+      if (isKept || this.#scheduled.has(name) || this.#parts.knowledge.mentions(name, '"always-on":true'))
+        this.tokenChanged(name)
     }
   }
 
@@ -134,7 +145,7 @@ export class AlwaysOnServices {
 
   #reconcile(name: string): void {
     const { tracker } = this.#parts
-    const { wanted, kept } = planAlwaysOnToken(name, this.#input)
+    const { wanted, kept } = planAlwaysOnToken(name, this.#input, Boolean(this.#scheduled.get(name)))
     this.#need(wanted, name)
     for (const service of [...tracker.servicesOf(name)]) {
       this.#keep(service, name, kept.includes(service.id))
@@ -152,7 +163,9 @@ export class AlwaysOnServices {
     const { archive, findOverrides } = this.#parts
     const { core, 'killed-at': killedAt } = record
     if (killedAt !== undefined) {
-      if (isKillInForce(killedAt, this.#input)) return false
+      // A kill ends with the window of a schedule, so that the next window starts the service again.
+      const isBetweenWindows = this.#scheduled.get(name) === 0 && !this.#input.findLive(name)?.['always-on']
+      if (isKillInForce(killedAt, this.#input) && !isBetweenWindows) return false
       archive.remove(id)
       return true
     }
@@ -189,6 +202,7 @@ export class AlwaysOnServices {
     else names.delete(name)
     this.#keptBy.set(service, names)
     service.scaler.hasAlwaysOnToken = names.size > 0
+    service.scaler.scheduledInstances = Math.max(0, ...[...names].map(one => this.#scheduled.get(one) ?? 0))
     this.#state.touch(service)
   }
 }

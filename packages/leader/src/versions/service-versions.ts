@@ -11,6 +11,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import type { StoreMirror } from '@waiter/store/port'
+import { SCHEDULE_TEXT, TokenSchedules } from '../schedules/token-schedules.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { AlwaysOnServices } from './always-on-services.ts'
@@ -48,6 +49,7 @@ export class ServiceVersions {
   readonly #statusPages: StatusPages
   readonly #superseded: SupersededVersions
   readonly #alwaysOn: AlwaysOnServices
+  readonly #schedules: TokenSchedules
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
   readonly #tracker = new StalenessTracker()
@@ -74,6 +76,11 @@ export class ServiceVersions {
     void Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() =>
       this.#alwaysOn.start(),
     )
+    this.#schedules = new TokenSchedules(state, {
+      findLive: name => this.#knowledge.findLive(name),
+      keepInstances: (name, count) => this.#alwaysOn.setScheduled(name, count),
+    })
+    void this.#knowledge.ready.then(() => this.#schedules.start(this.#knowledge.findMentioning(SCHEDULE_TEXT)))
     this.successions = new SuccessionController(state, this.#knowledge)
     this.rollouts = new RolloutReconciler(state, {
       knowledge: this.#knowledge,
@@ -140,6 +147,7 @@ export class ServiceVersions {
   stop(): void {
     this.#knowledge.stop()
     this.#statusPages.stop()
+    this.#schedules.stop()
   }
 
   /** Records that a request has reached a service through these tokens, or on the fly. */
@@ -228,6 +236,7 @@ export class ServiceVersions {
     this.#statusPages.prune(token)
     this.onTokenChange(token)
     this.#alwaysOn.tokenChanged(token)
+    if (this.#knowledge.isLoaded) this.#schedules.tokenChanged(token, this.#knowledge.mentions(token, SCHEDULE_TEXT))
     this.rollouts.resume(token)
   }
 

@@ -1,3 +1,5 @@
+import type { CallOrder } from '@waiter/services'
+
 /** A service that has running requests, and may therefore be waiting for a response of another service. */
 export interface CallSuspect {
   readonly serviceId: string
@@ -15,6 +17,8 @@ export interface LeaderQuestions {
   'hears-router': { readonly argument: { readonly routerId: string }; readonly answer: boolean }
   /** Returns true once this router answers an HTTP-01 challenge. Routers of 0.2.0 return null. */
   'acme-challenge': { readonly argument: { readonly name: string; readonly token: string }; readonly answer: boolean }
+  /** Returns true if this router has begun the scheduled call. Routers of 0.2.0 return null. */
+  'scheduled-call': { readonly argument: CallOrder; readonly answer: boolean }
   /** Returns the ids of the suspects that have sent a request which waits for the service. Routers of 0.2.0 return null. */
   callers: {
     readonly argument: { readonly serviceId: string; readonly suspects: readonly CallSuspect[] }

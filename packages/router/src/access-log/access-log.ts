@@ -101,7 +101,7 @@ export class AccessLog {
   }
 
   /** Pre-renders the fields that all requests to one resolved service (a descriptor) share. */
-  servicePart(descriptor: Descriptor): ServiceLogPart {
+  servicePart(descriptor: Descriptor, noWake?: 'answered' | 'forwarded'): ServiceLogPart {
     const { effective, serviceId, tokens } = descriptor
     const redacted = new Set(this.#omitted)
     for (const name of (effective.env[REDACTION_VARIABLE] ?? '').split(','))
@@ -115,7 +115,7 @@ export class AccessLog {
       field('service-version', effective.version) +
       field('service-image', effective.image) +
       field('service-profile', effective.profile)
-    const json = this.#ifFull(details) + field('token', token === '' ? undefined : token)
+    const json = this.#ifFull(details) + field('token', token === '' ? undefined : token) + field('no-wake', noWake)
     return { json: ready(json), redacted, backendProto: effective['backend-proto'], instances: new Map() }
   }
 

@@ -8,7 +8,13 @@ import type {
 } from '@waiter/auth'
 import type { ServiceId } from '@waiter/base'
 import type { Exchange } from '@waiter/proxy'
-import { type Descriptor, type Discovery, redirectToHttps, type WaiterHeaders } from '@waiter/services'
+import {
+  type Descriptor,
+  type Discovery,
+  type FixedAnswer,
+  redirectToHttps,
+  type WaiterHeaders,
+} from '@waiter/services'
 import type { RequestContext } from '../client/request-context.ts'
 import { maintenanceError, requestErrorOf } from '../services/request-errors.ts'
 import type { Requester, Selection } from '../versions/descriptor-cache.ts'
@@ -45,6 +51,8 @@ export interface IncomingRequest {
   readonly context: RequestContext
   readonly headers: WaiterHeaders | undefined
   readonly selection: Selection
+  /** Set if the request matches a `no-wake` rule. */
+  readonly fixedAnswer?: FixedAnswer
 }
 
 export interface AdmissionOptions {
@@ -149,7 +157,7 @@ export class AdmissionGates {
     if (!resolution.ok) return refuse(requestErrorOf(resolution.error), identity, answerHeaders)
     const descriptor = resolution.value
     if (resolution.answerHeaders.length > 0) answerHeaders = [...answerHeaders, ...resolution.answerHeaders]
-    const interstitial = interstitials.check(exchange, descriptor)
+    const interstitial = request.fixedAnswer ? undefined : interstitials.check(exchange, descriptor)
     if (interstitial?.redirect !== undefined)
       return { ...refuse(interstitial.redirect, identity, answerHeaders), descriptor }
     const { fallbackFrom } = resolution

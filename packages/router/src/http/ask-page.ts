@@ -9,6 +9,8 @@ export interface PageRequest {
   readonly proto: 'http' | 'https' | 'h2' | 'h2c'
   readonly host: string
   readonly port: number
+  /** The default is GET. */
+  readonly method?: string
   readonly path: string
   /** The value of `Host` or `:authority`. It defaults to the address. */
   readonly authority?: string
@@ -44,12 +46,14 @@ export async function askPageAt(hosts: readonly string[], page: Omit<PageRequest
   }
 }
 
-async function askHttp1({ proto, host, port, path, authority, headers, timeoutMs }: PageRequest): Promise<Page> {
+async function askHttp1(page: PageRequest): Promise<Page> {
+  const { proto, host, port, method = 'GET', path, authority, headers, timeoutMs } = page
   const tls = { isSecure: proto === 'https', rejectUnauthorized: false }
   const response = await sendRequest({
     ...tls,
     host,
     port,
+    method,
     path,
     agent: false,
     headers: authority === undefined ? headers : { ...headers, host: authority },
@@ -69,10 +73,16 @@ async function askHttp2(page: PageRequest): Promise<Page> {
   }
 }
 
-function askOn(session: ClientHttp2Session, { path, authority, headers, timeoutMs }: PageRequest): Promise<Page> {
+function askOn(session: ClientHttp2Session, page: PageRequest): Promise<Page> {
+  const { method = 'GET', path, authority, headers, timeoutMs } = page
   return new Promise((resolve, reject) => {
     session.on('error', reject)
-    const fields = { ':path': path, ...(authority === undefined ? {} : { ':authority': authority }), ...headers }
+    const fields = {
+      ':method': method,
+      ':path': path,
+      ...(authority === undefined ? {} : { ':authority': authority }),
+      ...headers,
+    }
     const stream = session.request(fields, { signal: AbortSignal.timeout(Math.ceil(timeoutMs)) })
     let status = 0
     let received: Readonly<Record<string, string>> = {}

@@ -16,6 +16,10 @@ export const ROUTER_METRICS = {
     'gauge',
     'When the certificate of the host name expires. Needs a login.',
   ],
+  waiter_no_wake_requests_total: [
+    'counter',
+    'Requests that match `no-wake`, by `outcome`: `answered` by Waiter, or `forwarded` to the running service.',
+  ],
   waiter_services: ['gauge', 'Services that the router knows.'],
   waiter_tokens: ['gauge', 'Tokens that the router knows.'],
   waiter_process_uptime_seconds: ['gauge', 'Time since the process started.'],

@@ -33,8 +33,8 @@ import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { DescriptorCache, Selection } from '../versions/descriptor-cache.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
-import { WaitingRequests } from './waiting-requests.ts'
 import { classifyRequest } from './classify.ts'
+import { NoWakeRequests } from './no-wake-requests.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
 import { namesUnknownToken, type ServiceFinder } from './service-finder.ts'
 import {
@@ -46,6 +46,7 @@ import {
   readSharedPreflight,
   type SharedPathRequest,
 } from './shared-paths.ts'
+import { WaitingRequests } from './waiting-requests.ts'
 
 const NO_HEADERS: WaiterHeaders = new Map()
 type Admitted = Extract<Admission, { kind: 'admitted' }>
@@ -87,6 +88,7 @@ export interface PipelineOptions {
  */
 export class Pipeline {
   readonly waiting: WaitingRequests
+  readonly noWake: NoWakeRequests
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
   readonly #plans = new WeakMap<Descriptor, Plan>()
@@ -115,6 +117,13 @@ export class Pipeline {
       onRequeued: request => this.waiting.requeued(request),
       answerError: (request, error) => this.#answerProxied(request, error),
     }
+    this.noWake = new NoWakeRequests({
+      table,
+      ownAnswers: options.ownAnswers,
+      accessLog: options.accessLog,
+      environment: this.#environment,
+      createRequest: (parts, environment) => this.#createRequest(parts, environment),
+    })
   }
 
   handle(exchange: Exchange): void {
@@ -179,7 +188,8 @@ export class Pipeline {
     else this.#admit({ exchange, context, headers: waiterHeaders, selection })
   }
 
-  #admit(request: IncomingRequest): void {
+  #admit(given: IncomingRequest): void {
+    const request = given.selection.matchNoWake === undefined ? given : withNoWake(given)
     const admission = this.#options.admission.admit(request)
     if (admission instanceof Promise)
       void this.#settle(request, admission, settled => this.#onAdmission(request, settled))
@@ -192,7 +202,7 @@ export class Pipeline {
     const selection = await this.#options.finder.select(exchange, headers)
     if (exchange.isFinished) return
     if (own instanceof LoggedExchange) own.release()
-    const request = { exchange, context, headers, selection }
+    const request = withNoWake({ exchange, context, headers, selection })
     await this.#settle(request, this.#options.admission.admit(request), settled => this.#onAdmission(request, settled))
   }
 
@@ -304,7 +314,7 @@ export class Pipeline {
       return
     }
     if (fallbackFrom !== undefined) this.#options.table.countFallback(fallbackFrom, runtime)
-    this.#start({
+    const parts = {
       exchange,
       runtime,
       descriptor,
@@ -316,7 +326,9 @@ export class Pipeline {
       authorization,
       answerHeaders,
       requestTarget,
-    })
+    }
+    if (request.fixedAnswer === undefined) this.#start(parts)
+    else this.noWake.serve(parts, request.fixedAnswer)
   }
 
   #answerSuspended(
@@ -336,9 +348,12 @@ export class Pipeline {
   }
 
   #start(parts: ProxiedRequestParts): void {
+    this.#createRequest(parts, this.#environment).start()
+  }
+
+  #createRequest(parts: ProxiedRequestParts, environment: RequestEnvironment): ProxiedRequest {
     const { tracer } = this.#options
-    if (tracer === undefined) new ProxiedRequest(parts, this.#environment).start()
-    else new TracedRequest(parts, this.#environment, tracer).start()
+    return tracer === undefined ? new ProxiedRequest(parts, environment) : new TracedRequest(parts, environment, tracer)
   }
 
   #planOf(descriptor: Descriptor): Plan {
@@ -358,7 +373,7 @@ export class Pipeline {
     return principal !== null && mayInspect(principal, description, this.#options.entitlements)
   }
 
-  #answerProxied(request: ProxiedRequest, error: RequestError): void {
+  #answerProxied(request: Parameters<RequestEnvironment['answerError']>[0], error: RequestError): void {
     const { exchange, runtime, descriptor, identity } = request.parts
     const isInsider = this.#mayLookInside(identity, runtime.definition.effective)
     const shown = error.details === undefined ? error : { ...error, details: visibleDetails(error.details, isInsider) }
@@ -368,6 +383,13 @@ export class Pipeline {
       token: descriptor.tokens[0]?.token,
     })
   }
+}
+
+/** Marks a request that matches a `no-wake` rule. A WebSocket needs the application, so it matches none. */
+function withNoWake(request: IncomingRequest): IncomingRequest {
+  const { exchange, selection } = request
+  const fixedAnswer = exchange.head.isUpgrade ? undefined : selection.matchNoWake?.(exchange.head)
+  return fixedAnswer === undefined ? request : { ...request, selection: selection.observing, fixedAnswer }
 }
 
 const PING_PATH = '/waiter-ping'

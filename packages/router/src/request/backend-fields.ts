@@ -111,6 +111,11 @@ export class BackendFields {
     return shared + clientLines + this.#options.forwarded.linesOf(exchange)
   }
 
+  /** Renders the lines of a request that Waiter makes itself: its credentials, and no user's identity. */
+  ownLinesOf(runtime: ServiceRuntime, descriptor: Descriptor): string {
+    return this.#renderShared(runtime, undefined, this.modeOf(descriptor), this.#viaByVersion['1.1'])
+  }
+
   /** Renders the lines that all requests of one user to a service share. */
   #renderShared(runtime: ServiceRuntime, identity: Identity | undefined, mode: AuthorizationMode, via: string): string {
     const { passwordFor, renderHeader } = this.#options

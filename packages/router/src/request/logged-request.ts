@@ -2,6 +2,7 @@ import type { RequestError } from '@waiter/auth'
 import { QueuedRequest, type Slot } from '@waiter/slots'
 import type { RequestType, ResponseLogPart } from '../access-log/entries.ts'
 import { GRPC_HTTP_STATUS, grpcStatusOf, isGrpcRequest } from '../errors/grpc.ts'
+import type { RequestLoad } from '../services/unreported-requests.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
 
 /** The timestamp of an event that has not happened. */
@@ -14,6 +15,7 @@ export const NEVER = -1
 export abstract class LoggedRequest extends QueuedRequest {
   readonly parts: ProxiedRequestParts
   readonly environment: RequestEnvironment
+  protected readonly load: RequestLoad
   protected grantedAtMs: number = NEVER
   protected answeredAtMs: number = NEVER
   protected status: number | undefined
@@ -30,6 +32,7 @@ export abstract class LoggedRequest extends QueuedRequest {
     super()
     this.parts = parts
     this.environment = environment
+    this.load = parts.load ?? parts.runtime
   }
 
   protected recordError(error: RequestError): void {

@@ -3,9 +3,9 @@ import { type InstanceId, isEventStream } from '@waiter/base'
 import type { BackendProtocol, ForwardTarget, HeaderGetter, Outcome } from '@waiter/proxy'
 import { flowOf, type QueueFailure, type ReleaseStatus, type Slot } from '@waiter/slots'
 import type { AsyncWork } from '../async/async-requests.ts'
-import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import { debugHeadersOf } from '../client/request-context.ts'
 import { isBusyStatus } from '../errors/grpc.ts'
+import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
   isBrokenOff,
   isOwnProblem,
@@ -107,7 +107,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   start(): void {
     const { runtime, exchange } = this.parts
     const nowMs = this.environment.nowMs()
-    runtime.accept(nowMs)
+    this.load.accept(nowMs)
     runtime.metrics.onRequest(nowMs)
     // Use `bind` rather than an arrow function: V8 allocates a closure that is assigned to a property in the heap's old
     // generation, where it would keep the finished request in memory.
@@ -160,7 +160,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   failed(failure: QueueFailure): void {
     const { runtime } = this.parts
-    runtime.refused += 1
+    this.load.refused += 1
     switch (failure.kind) {
       case 'queue-timeout':
         runtime.metrics.queueTimeouts += 1
@@ -475,7 +475,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.#cancelTotalTimer?.()
     this.#endAllowedSilence()
     runtime.armTimer()
-    runtime.finish()
+    this.load.finish()
     return this.parts
   }
 
@@ -490,7 +490,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   /** Records the instance's success or failure, which is used to evaluate new versions. */
   #tally(isFailed: boolean, nowMs: number = this.environment.nowMs()): void {
-    this.parts.runtime.record(isFailed, nowMs - this.grantedAtMs)
+    this.load.record(isFailed, nowMs - this.grantedAtMs)
   }
 
   #endWithError(slot: Slot, status: ReleaseStatus, error: RequestError): void {
@@ -548,8 +548,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   #count(count: CountName, nowMs?: number): void {
     this.#endAllowedSilence()
-    this.parts.runtime.counts[count] += 1
-    this.parts.runtime.finish(nowMs)
+    this.load.counts[count] += 1
+    this.load.finish(nowMs)
   }
 
   #endAllowedSilence(): void {

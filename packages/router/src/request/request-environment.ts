@@ -6,6 +6,7 @@ import type { AccessLog } from '../access-log/access-log.ts'
 import type { ServiceLogPart } from '../access-log/entries.ts'
 import type { AsyncRequests } from '../async/async-requests.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
+import type { RequestLoad } from '../services/unreported-requests.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
 
@@ -29,7 +30,7 @@ export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
   needService(runtime: ServiceRuntime, descriptor: Descriptor): void
   /** Called when a request waits for an instance again after a failed attempt. */
   onRequeued(request: ProxiedRequest): void
-  answerError(request: ProxiedRequest, error: RequestError): void
+  answerError(request: Pick<ProxiedRequest, 'parts' | 'context' | 'instanceId'>, error: RequestError): void
 }
 
 /** The inputs of one proxied request. */
@@ -50,4 +51,6 @@ export interface ProxiedRequestParts {
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
   /** The path and query for the backend, if they differ from the client's. */
   readonly requestTarget?: string | undefined
+  /** Set for a `no-wake` request, which is counted here instead of in `runtime`. */
+  readonly load?: RequestLoad
 }

@@ -2,10 +2,10 @@ import type { Clock, InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
 import { LATENCY_BUCKETS, latencyBucket, type ServiceDefinition, type SuspensionRecord } from '@waiter/services'
 import {
-  type EjectionReport,
   type BorrowedInstance,
   BorrowedSlot,
   type EjectionConfig,
+  type EjectionReport,
   type ReleaseStatus,
   ReservationMachine,
   type ServiceFailure,
@@ -18,6 +18,7 @@ import { AsyncHolds } from './async-holds.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
+import { UnreportedRequests } from './unreported-requests.ts'
 
 /** The minimum time for which the duration of a service's slowest request is kept. */
 const SLOWEST_KEPT_MS = 3_600_000
@@ -115,6 +116,8 @@ export class ServiceRuntime implements SharedService {
   isRemoved = false
   /** True if other routers have slots of this service. */
   hasLenders = false
+  /** Undefined until the service gets a `no-wake` request. */
+  unreported: UnreportedRequests | undefined
   readonly #listener: RuntimeListener
   readonly #clock: Clock
   #cancelTimer: (() => void) | undefined
@@ -161,6 +164,16 @@ export class ServiceRuntime implements SharedService {
     this.#outstandingMs += this.counts.outstanding * (nowMs - this.#countedAtMs)
     this.#countedAtMs = nowMs
     this.counts.outstanding += change
+  }
+
+  openUnreported(): UnreportedRequests {
+    this.unreported ??= new UnreportedRequests(() => this.#listener.onLoadChange(this))
+    return this.unreported
+  }
+
+  /** The queued requests that ask for an instance. */
+  get #demanding(): number {
+    return this.machine.waiting - (this.unreported?.listWaiting().length ?? 0)
   }
 
   /** Marks the service as in use when a client polls an asynchronous request or uses a WebSocket. */
@@ -352,17 +365,17 @@ export class ServiceRuntime implements SharedService {
   }
 
   get isAskedFor(): boolean {
-    return this.counts.total > 0
+    return this.counts.total > 0 || this.unreported !== undefined
   }
 
   /** True while this router has requests, or other routers use slots that it has lent. */
   get isInUse(): boolean {
-    return this.counts.outstanding > 0 || this.machine.slotsInUse > 0
+    return this.counts.outstanding > 0 || this.machine.slotsInUse > 0 || Boolean(this.unreported?.size)
   }
 
   /** True if requests are queued and this router has no instance of the service. */
   get isNeeded(): boolean {
-    return this.machine.waiting > 0 && this.leases.size === 0
+    return this.leases.size === 0 && this.#demanding > 0
   }
 
   loadRow(): ServiceLoadRow {
@@ -383,7 +396,7 @@ export class ServiceRuntime implements SharedService {
       serviceId: this.id,
       outstanding: this.counts.outstanding,
       outstandingMs: this.#outstandingMs,
-      waiting: this.machine.waiting,
+      waiting: this.#demanding,
       total: this.counts.total,
       lastRequestMs: this.lastRequestMs,
       finished: this.#finished,

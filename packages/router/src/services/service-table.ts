@@ -12,7 +12,7 @@ import type {
   SourceToken,
 } from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
-import type { EjectionReport, BorrowedSlot, EjectionConfig, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
+import type { BorrowedSlot, EjectionConfig, EjectionReport, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
@@ -80,6 +80,11 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   readonly #followedAtMs = new BoundedMap<ServiceId, number>(ANNOUNCED_MAX)
   #link: TableLink | undefined
   #refusal: ServiceFailure | undefined
+
+  /** The `no-wake` requests that Waiter has answered itself, and those that it has forwarded. */
+  readonly noWakeCounts: { answered: number; forwarded: number } = { answered: 0, forwarded: 0 }
+  /** Counts the assignments that leaders have sent. */
+  assignments = 0
 
   /** Called after the leader has updated or removed a service. */
   onServiceChange: (serviceId: ServiceId) => void = () => undefined
@@ -176,13 +181,16 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /**
    * Subscribes to a service without a request for it. In a large cluster, routers do not get all services by default.
+   *
+   * @returns true if it has asked the leader
    */
-  follow(id: ServiceId): void {
+  follow(id: ServiceId): boolean {
     const nowMs = this.#clock.nowMs()
-    if (this.statusOf(id).exists) return
-    if (nowMs < (this.#followedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return
+    if (this.statusOf(id).exists) return false
+    if (nowMs < (this.#followedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) + NEED_REPEAT_MS) return false
     this.#followedAtMs.set(id, nowMs)
     this.#link?.followService(id)
+    return this.#link !== undefined
   }
 
   onLoadChange(runtime: ServiceRuntime): void {
@@ -215,6 +223,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   applyAssignment(change: AssignmentChange): void {
     this.#isInformed ||= change.isFull
+    this.assignments += 1
     // Apply the list of dead routers first, so that the slots lent to them can serve this router's requests. With a
     // full assignment, apply the list afterwards, because the assignment may take those slots away.
     if (!change.isFull) this.#applyPeers(change)

@@ -1,6 +1,7 @@
 import { BoundedMap, type Result, type ServiceId } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import {
+  compileNoWake,
   type Descriptor,
   type DescriptorError,
   type Discovery,
@@ -10,6 +11,7 @@ import {
   isCacheableSelection,
   isOwnHostName,
   matchRoute,
+  type NoWakeMatcher,
   type ResolveInput,
   resolveDiscovery,
   type ServiceDescription,
@@ -38,7 +40,7 @@ export interface DescriptorCacheOptions {
   readonly isOneUser: boolean
   readonly findServiceDescription: (serviceId: string) => ServiceDescription | undefined
   readonly findOverrides: (serviceId: string) => ServiceOverrides | undefined
-  readonly versions: Pick<VersionChooser, 'choose' | 'forgetAll'>
+  readonly versions: Pick<VersionChooser, 'choose' | 'observe' | 'forgetAll'>
 }
 
 /** The service that was selected to serve a request. */
@@ -65,6 +67,10 @@ export interface Requester {
    */
   readonly isIdOnly?: boolean
 }
+
+/** Which version is wanted: the one that should serve, the tokens' current one, or the one that serves without a start. */
+type Wanted = 'serving' | 'latest' | 'observed'
+type Resolve = (discovery: Discovery, requester: Requester, wanted: Wanted) => Choice
 
 /**
  * Finds the service that a request names. Results that depend only on a token are cached until any token changes, so
@@ -168,12 +174,8 @@ export class DescriptorCache {
       findServiceDescription,
     }
     const isRemembered = place !== undefined
-    const resolve = (
-      discovery: Discovery,
-      { principal, hasConsent = false, isIdOnly = false }: Requester,
-      isLatest: boolean,
-    ): Choice =>
-      this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, isLatest })
+    const resolve: Resolve = (discovery, { principal, hasConsent = false, isIdOnly = false }, wanted) =>
+      this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, wanted })
     // Failures are not cached, so that a client that tries random names cannot evict useful entries.
     const selection = new Selection(discoverService(input), resolve, () => {
       this.#entryCount += 1
@@ -185,11 +187,13 @@ export class DescriptorCache {
   #resolve(
     discovery: Discovery,
     input: ResolveInput,
-    wanted: { readonly isRemembered: boolean; readonly isLatest: boolean },
+    { isRemembered, wanted }: { readonly isRemembered: boolean; readonly wanted: Wanted },
   ): Choice {
     const descriptor = resolveDiscovery(discovery, input)
     if (!descriptor.ok) return { resolution: descriptor, splitter: undefined }
-    return this.#options.versions.choose(descriptor.value, input, wanted)
+    const { versions } = this.#options
+    if (wanted === 'observed') return versions.observe(descriptor.value, input)
+    return versions.choose(descriptor.value, input, { isRemembered, isLatest: wanted === 'latest' })
   }
 }
 
@@ -198,26 +202,37 @@ export class Selection {
   readonly discovery: Result<Discovery, DescriptorError>
   /** True if the result depends only on the requester: no maintenance, redirect or disabled authentication applies. */
   readonly isPlain: boolean
-  readonly #resolve: (discovery: Discovery, requester: Requester, isLatest: boolean) => Choice
+  /** Undefined unless the tokens have `no-wake` rules. */
+  readonly matchNoWake: NoWakeMatcher | undefined
+  readonly #resolve: Resolve
   readonly #onSuccess: () => void
   readonly #byPrincipal = new Map<string | undefined, Choice>()
   readonly #consentedByPrincipal = new Map<string | undefined, Choice>()
   #lastPrincipal: string | undefined
   #last: Choice | undefined
+  #observing: Selection | undefined
 
-  constructor(
-    discovery: Result<Discovery, DescriptorError>,
-    resolve: (discovery: Discovery, requester: Requester, isLatest: boolean) => Choice,
-    onSuccess: () => void,
-  ) {
+  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, onSuccess: () => void) {
     this.discovery = discovery
     this.#resolve = resolve
     this.#onSuccess = onSuccess
+    this.matchNoWake = discovery.ok ? compileNoWake(discovery.value.metadata['no-wake']) : undefined
     this.isPlain =
       discovery.ok &&
       discovery.value.maintenance === undefined &&
       !discovery.value.isHttpsRedirected &&
       !discovery.value.isAuthenticationDisabled
+  }
+
+  /** The same selection for `no-wake` requests. Resolving it starts no version. */
+  get observing(): Selection {
+    const resolve = this.#resolve
+    this.#observing ??= new Selection(
+      this.discovery,
+      (found, user) => resolve(found, user, 'observed'),
+      this.#onSuccess,
+    )
+    return this.#observing
   }
 
   /** Resolves the service if the requester may use it. @param head the headers that a traffic split may read */
@@ -228,7 +243,7 @@ export class Selection {
 
   /** Resolves the tokens' current service, ignoring fallback to older versions. */
   resolveLatestFor(requester: Requester): Resolution {
-    return this.discovery.ok ? this.#resolve(this.discovery.value, requester, true).resolution : this.discovery
+    return this.discovery.ok ? this.#resolve(this.discovery.value, requester, 'latest').resolution : this.discovery
   }
 
   #choiceFor(requester: Requester): Choice {
@@ -246,7 +261,7 @@ export class Selection {
 
   #resolveAnew(requester: Requester, byPrincipal: Map<string | undefined, Choice>): Choice {
     if (!this.discovery.ok) return { resolution: this.discovery, splitter: undefined }
-    const choice = this.#resolve(this.discovery.value, requester, false)
+    const choice = this.#resolve(this.discovery.value, requester, 'serving')
     if (choice.resolution.ok) {
       byPrincipal.set(requester.principal, choice)
       this.#onSuccess()

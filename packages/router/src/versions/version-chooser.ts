@@ -110,6 +110,21 @@ export class VersionChooser implements VersionFacts {
     return followed
   }
 
+  /** Chooses the version that serves at each moment, without asking the leader to start or to judge any. */
+  observe(latest: Descriptor, input: ResolveInput): Choice {
+    const { clocks, table } = this.#options
+    const resolution = this.#permit(latest, undefined, input.requester)
+    const rollout = resolution.ok ? Rollout.of(latest, input, this, clocks.wallMs()) : undefined
+    if (rollout === undefined) return { resolution, splitter: undefined }
+    const pick = (): Resolution => {
+      const { chosen } = rollout.choose(this, clocks.wallMs())
+      if (!this.isHealthy(chosen.serviceId))
+        for (const { serviceId } of rollout.versions) if (serviceId !== chosen.serviceId) table.follow(serviceId)
+      return this.#permit(chosen, undefined, input.requester)
+    }
+    return { resolution, splitter: { pick } }
+  }
+
   /**
    * Returns the version that should get a request which is queued for `from`, or undefined if it should stay there.
    * Returns `deleted` if it would wait in vain, because the leader starts nothing for a deleted token. Returns

@@ -23,6 +23,7 @@ import {
   RouterGossip,
   RouterMetrics,
   type RouterOptions,
+  ScheduledCalls,
   ServiceTable,
   type SlotExchange,
   stopServing,
@@ -155,11 +156,15 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
   const api = createApi(parts)
   const pipeline = createPipeline(options, requestParts, { table, versions, asyncRequests, api })
 
+  const { descriptors, backendFields } = requestParts
+  const scheduledCalls = new ScheduledCalls({ store, table, tokens, descriptors, backendFields, services, log })
+
   // Connect these callbacks last, because their targets are created after the components that call them.
   table.share(exchange)
   table.gossipThrough(gossip)
   table.onServiceChange = serviceId => {
     versions.serviceChanged(serviceId)
+    pipeline.noWake.serviceChanged(table.get(serviceId))
     pipeline.waiting.serviceChanged(serviceId)
   }
   table.onNewLeader = () => versions.leaderChanged()
@@ -192,6 +197,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
       gossip,
       asyncRequests,
       acme,
+      scheduledCalls,
       findDescription: id => descriptions.find(id),
       findReferences: id => references.history.find(id),
       refresh: id => refresh(store, { overrides, suspensions }, id),
@@ -207,7 +213,7 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     stop: async graceMs => {
       for (const part of [drain, gossip, overview, asyncRequests, authentication.identityProvider]) part?.stop()
       api.close()
-      await stopServing({ server, table, leader: link?.leader }, graceMs)
+      await Promise.all([stopServing({ server, table, leader: link?.leader }, graceMs), scheduledCalls.stop(graceMs)])
       for (const part of [exchange, link]) part?.close()
       for (const mirror of mirrors) mirror.stop()
       await Promise.all(following)

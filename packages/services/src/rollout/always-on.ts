@@ -28,13 +28,16 @@ export function keepsRunning(description: EffectiveDescription): boolean {
 /**
  * Returns the services of a token that says `always-on` (rules Z1 and Z2). `wanted` must run. `kept` must not stop for
  * being idle; it includes the fallback, which runs until its successor is ready.
+ *
+ * @param isScheduled true while a window of the token's schedule is open, which has the same effect
  */
 export function planAlwaysOnToken(
   name: string,
   input: VersionLookup,
+  isScheduled = false,
 ): { readonly wanted: readonly WantedService[]; readonly kept: readonly ServiceId[] } {
   const token = input.findLive(name)
-  if (token?.['always-on'] !== true) return { wanted: [], kept: [] }
+  if (token === undefined || (token['always-on'] !== true && !isScheduled)) return { wanted: [], kept: [] }
   const variant = { user: input.config.oneUser, params: [] }
   const writes = [token, input.findRollout(name)?.fallback?.token ?? token]
   return {

@@ -6,6 +6,7 @@ export type * from './certificate-status.ts'
 export { deploymentOf } from './deployment.ts'
 export { planSuccession } from './plan-succession.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken } from './rows.ts'
+export { describeSchedule, type ScheduleStatus } from './schedule-status.ts'
 export type * from './service-status.ts'
 export { computeStanding, type TokenStanding } from './token-standing.ts'
 export {

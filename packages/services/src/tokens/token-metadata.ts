@@ -1,10 +1,12 @@
 import type { ServicesConfig, TokenDefaults } from '../config.ts'
+import { checkNoWake } from '../request/no-wake.ts'
+import { checkSchedule } from '../schedule/schedule-entry.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
 import { compilePattern } from '../values/pattern.ts'
+import { booleanValue, integerBetween, nameText, oneOf, type ValueCheck } from '../values/value-checks.ts'
+import { checkTrafficSplit } from '../versions/traffic-split.ts'
 import { checkHosts } from './host-entry.ts'
 import type { PreviousToken, TokenSystemMetadata, TokenUserMetadata } from './token.ts'
-import { checkTrafficSplit } from '../versions/traffic-split.ts'
-import { booleanValue, integerBetween, nameText, oneOf, type ValueCheck } from '../values/value-checks.ts'
 
 const USER_CHARS_MAX = 256
 const TIMEOUT_MS_MAX = 3_600_000
@@ -25,9 +27,11 @@ export const USER_METADATA: Readonly<Record<keyof TokenUserMetadata, ValueCheck>
   hosts: checkHosts,
   'https-redirect': booleanValue,
   maintenance: checkMaintenance,
+  'no-wake': checkNoWake,
   owner: nameText(USER_CHARS_MAX),
   'own-paths': booleanValue,
   'queue-timeout-ms': integerBetween(0, TIMEOUT_MS_MAX),
+  schedule: checkSchedule,
   'service-mapping': oneOf(['default', 'exclusive', 'legacy']),
   'socket-timeout-ms': integerBetween(0, TIMEOUT_MS_MAX),
   'stale-timeout-mins': integerBetween(0, 240),

@@ -1,5 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
+import type { NoWakeRule } from '../request/no-wake.ts'
+import type { ScheduleEntry } from '../schedule/schedule-entry.ts'
 import type { TrafficSplit } from '../versions/traffic-split.ts'
 
 /** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
@@ -31,10 +33,14 @@ export interface TokenUserMetadata {
   readonly hosts?: readonly string[]
   readonly 'https-redirect'?: boolean
   readonly maintenance?: { readonly message: string }
+  /** The requests that neither start the service nor keep it running. */
+  readonly 'no-wake'?: readonly NoWakeRule[]
   readonly owner?: string
   /** If true, the application serves the paths on its host that Waiter otherwise handles, such as `/token`. */
   readonly 'own-paths'?: boolean
   readonly 'queue-timeout-ms'?: number
+  /** The times at which instances are kept, or paths are called. */
+  readonly schedule?: readonly ScheduleEntry[]
   readonly 'service-mapping'?: ServiceMapping
   readonly 'socket-timeout-ms'?: number
   readonly 'stale-timeout-mins'?: number

@@ -71,7 +71,10 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
       )
     }
   }
-  if (ownValue(body, 'always-on') === true) lines.push(...findAlwaysOnProblems(description, missing, config))
+  if (ownValue(body, 'always-on') === true) lines.push(...findUnattendedProblems('always-on', description, config))
+  const schedule = ownValue(body, 'schedule')
+  if (Array.isArray(schedule) && schedule.length > 0)
+    lines.push(...findUnattendedProblems('schedule', description, config))
   // `interstitial-secs` (the "service is starting" page) needs all required parameters except `run-as-user`. Without
   // that one, the service runs as the requester, who is known before the page is shown.
   const missingForPage = missing.filter(name => name !== 'run-as-user')
@@ -90,16 +93,13 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   return lines
 }
 
-function findAlwaysOnProblems(
-  description: ServiceDescription,
-  missing: readonly string[],
-  config: ServicesConfig,
-): string[] {
+/** Checks a token whose `key` starts its service without a request. */
+function findUnattendedProblems(key: string, description: ServiceDescription, config: ServicesConfig): string[] {
   const lines: string[] = []
   if ((description['run-as-user'] ?? '*') === '*' && config.oneUser === undefined)
-    lines.push('Tokens with always-on must specify a concrete run-as-user: there is no requester to run as.')
-  const others = missing.filter(name => name !== 'run-as-user')
-  if (others.length > 0) lines.push(`Tokens with always-on must specify all required parameters: ${sayMissing(others)}`)
+    lines.push(`Tokens with ${key} must specify a concrete run-as-user: there is no requester to run as.`)
+  const others = findMissingRequired(description, config).filter(name => name !== 'run-as-user')
+  if (others.length > 0) lines.push(`Tokens with ${key} must specify all required parameters: ${sayMissing(others)}`)
   return lines
 }
 

@@ -1,0 +1,24 @@
+import { SCHEDULE_PREFIX, type ScheduleRecord } from '@waiter/services'
+import { describeSchedule, type ScheduleStatus, type StatusRow } from '@waiter/services/status'
+import type { ApiParts } from '../api-context.ts'
+
+/** Describes the schedules of those rows that have one, by token. Without the store, it shows only their entries. */
+export async function readSchedules(
+  { options: { store }, tokens }: ApiParts,
+  rows: readonly StatusRow[],
+): Promise<ReadonlyMap<string, readonly ScheduleStatus[]>> {
+  const scheduled = rows.flatMap(({ name, kind }) => {
+    const schedule = kind === 'token' ? tokens.find(name)?.record.schedule : undefined
+    return schedule?.length ? { name, schedule } : []
+  })
+  if (scheduled.length === 0) return new Map()
+  const prefix = SCHEDULE_PREFIX + (scheduled.length === 1 ? scheduled[0]!.name : '')
+  const entries = await Array.fromAsync(store.list(prefix)).catch(() => [])
+  const texts = new Map(entries.map(({ key, value }) => [key, value]))
+  return new Map(
+    scheduled.map(({ name, schedule }) => {
+      const record = JSON.parse(texts.get(SCHEDULE_PREFIX + name) ?? '{}') as ScheduleRecord
+      return [name, describeSchedule(schedule, record)]
+    }),
+  )
+}

@@ -1,0 +1,23 @@
+import { countOf } from '@waiter/base'
+import type { ScheduleStatus } from '@waiter/services/status'
+import { renderMs, renderTime } from './text.ts'
+
+/** Describes one entry of a schedule, with its next time and its last result. */
+export function describeScheduleEntry(entry: ScheduleStatus, nowMs: number): string {
+  const { call, instances, next, until, last, skipped } = entry
+  const at = (time: string): string => renderTime(time, nowMs)
+  const action = call ?? countOf(instances ?? 0, 'instance')
+  const isSkipNews = skipped !== null && (last === null || skipped.time > last.time)
+  return [
+    `${action} at "${entry.cron}" (${entry['time-zone']}).`,
+    ...(until === null ? [] : [`Kept until ${at(until)}.`]),
+    ...(last === null ? [] : [`Last: ${at(last.time)}, ${describeResult(last)}`]),
+    ...(isSkipNews ? [`Skipped: ${at(skipped.time)}. ${skipped.reason}`] : []),
+    ...(next === null ? [] : [`Next: ${at(next)}.`]),
+  ].join(' ')
+}
+
+function describeResult({ state, status, reason, 'took-ms': tookMs }: NonNullable<ScheduleStatus['last']>): string {
+  if (state === 'answered') return `status ${status} after ${renderMs(tookMs ?? 0)}.`
+  return reason === null ? `${state}.` : `${state}. ${reason.replace(/\.?$/, '.')}`
+}

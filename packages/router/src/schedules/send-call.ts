@@ -1,0 +1,111 @@
+import {
+  type CallEntry,
+  type CallRecord,
+  type Descriptor,
+  healthCheckHost,
+  methodOf,
+  timeoutMsOf,
+} from '@waiter/services'
+import type { QueueFailure, Slot } from '@waiter/slots'
+import { askPage } from '../http/ask-page.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
+import type { ServiceTable } from '../services/service-table.ts'
+import { SlotWaiter } from '../services/slot-waiter.ts'
+
+/** A call whose connection is refused has reached no instance, so it may try this many. */
+const ATTEMPTS_MAX = 3
+
+export type CallResult = Omit<CallRecord, 'due' | 'deadline'>
+
+export interface OutgoingCall {
+  readonly entry: CallEntry
+  readonly descriptor: Descriptor
+  readonly runtime: ServiceRuntime
+  readonly headers: Readonly<Record<string, string>>
+  /** Returns false if the token no longer asks for the call. It is asked after the wait for an instance. */
+  readonly isWanted: () => boolean
+}
+
+/** Sends a scheduled call as a request of its service: it wakes the service, waits for a slot, and is counted. */
+export async function sendCall(table: ServiceTable, call: OutgoingCall): Promise<CallResult> {
+  const { runtime, entry } = call
+  const startedAtMs = performance.now()
+  const timeoutMs = timeoutMsOf(entry)
+  runtime.accept()
+  runtime.metrics.onRequest(startedAtMs)
+  // An instance that does one thing at a time fails its health checks during the call.
+  runtime.allowedSilences.add(timeoutMs)
+  try {
+    let result: CallResult | undefined
+    for (let attempt = 0; result === undefined && attempt < ATTEMPTS_MAX; attempt++) {
+      const outcome = await waitForSlot(table, call, startedAtMs + timeoutMs)
+      if ('slot' in outcome) result = await sendOn(outcome.slot, call, startedAtMs + timeoutMs)
+      else result = failed(describeFailure(outcome.failure))
+    }
+    result ??= failed('The instances refused the connection.')
+    runtime.counts[result.state === 'answered' ? 'successful' : 'generic-error'] += 1
+    return { ...result, 'took-ms': Math.round(performance.now() - startedAtMs) }
+  } finally {
+    runtime.allowedSilences.remove(timeoutMs)
+    runtime.metrics.onEnd(performance.now() - startedAtMs)
+    runtime.finish()
+  }
+}
+
+export function failed(reason: string): CallResult {
+  return { state: 'failed', reason }
+}
+
+function waitForSlot(table: ServiceTable, { runtime, descriptor }: OutgoingCall, deadlineMs: number) {
+  const waiter = new SlotWaiter()
+  const slot = runtime.machine.reserve(performance.now())
+  if (slot !== undefined) waiter.granted(slot)
+  else {
+    const refusal = runtime.machine.enqueue(waiter, deadlineMs, 0, performance.now())
+    if (refusal !== undefined) waiter.failed(refusal)
+    runtime.armTimer()
+    if (waiter.isWaiting && runtime.leases.size === 0) table.need(runtime, descriptor.reference)
+    else runtime.sourceTokens = descriptor.reference
+  }
+  return waiter.outcome
+}
+
+/** Sends the call and releases the slot. Returns undefined if the instance refused the connection. */
+async function sendOn(slot: Slot, call: OutgoingCall, deadlineMs: number): Promise<CallResult | undefined> {
+  const { runtime, entry, headers } = call
+  if (!call.isWanted()) {
+    runtime.release(slot, 'unused')
+    return failed('The token was changed while the call waited for an instance.')
+  }
+  const { effective } = runtime.definition
+  const sentAtMs = performance.now()
+  try {
+    const { status } = await askPage({
+      proto: effective['backend-proto'],
+      host: slot.host,
+      port: slot.port,
+      method: methodOf(entry),
+      path: entry.call,
+      authority: healthCheckHost(effective, slot.port),
+      headers,
+      timeoutMs: Math.max(1, deadlineMs - sentAtMs),
+    })
+    runtime.metrics.onStatus(status)
+    // A job's duration says nothing about a new version's latency, so only its failure counts for the version.
+    if (status >= 500) runtime.record(true, performance.now() - sentAtMs)
+    runtime.release(slot, status === 503 ? 'instance-busy' : 'success')
+    return { state: 'answered', status }
+  } catch (error) {
+    const isRefused = (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
+    runtime.release(slot, isRefused ? 'connect-failed' : 'instance-error')
+    if (isRefused) return undefined
+    runtime.record(true, performance.now() - sentAtMs)
+    const isLate = (error as Error).name === 'AbortError' || performance.now() >= deadlineMs
+    return failed(isLate ? 'The response did not end within timeout-secs.' : 'The connection to the instance failed.')
+  }
+}
+
+function describeFailure(failure: QueueFailure): string {
+  if (failure.kind === 'service-failure') return failure.failure.message
+  return failure.kind === 'queue-full' ? 'The queue was full.' : 'No instance was free within timeout-secs.'
+}

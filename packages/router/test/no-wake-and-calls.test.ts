@@ -1,0 +1,115 @@
+import { once } from 'node:events'
+import { createServer, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { ServiceSummary } from '@waiter/protocol'
+import { keyOfEntry, SCHEDULE_PREFIX } from '@waiter/services'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { exampleView, startTestRouter } from './support/started-router.ts'
+
+const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }
+const RULES = { 'no-wake': [{ path: '/robots.txt', body: '<script>1</script>' }] }
+const ENTRY = { cron: '0 * * * *', call: '/job' }
+const ORDER = { token: 'shop', key: keyOfEntry(ENTRY), due: 3_600_000 }
+
+/** Starts a router with the token `shop`, and a backend that answers when the test says so. */
+async function begin(t: Test, keys: object) {
+  const started = await startTestRouter(t)
+  const { router, call, store } = started
+  const held: ServerResponse[] = []
+  const backend = createServer((_, response) => void held.push(response)).listen(0, '127.0.0.1')
+  await once(backend, 'listening')
+  t.teardown(() => void backend.close().closeAllConnections())
+  const write = async (changes: object = {}): Promise<void> => {
+    const body = JSON.stringify({ ...SERVICE, ...keys, ...changes })
+    const headers = { 'content-type': 'application/json' }
+    const answer = await call({ method: 'POST', path: '/token?token=shop', headers, body })
+    if (answer.status !== 200) throw new Error(answer.text)
+  }
+  await write()
+  const runtime = () => [...router.table.values()][0]!
+  const assign = (count: number, changes: Partial<ServiceSummary> = {}): void => {
+    const { port } = backend.address() as AddressInfo
+    const lease = { instanceId: 'i', host: '127.0.0.1', port, slots: 1, startedAtMs: 0, expired: false }
+    const leases = count === 0 ? [] : [{ ...lease, extraPorts: [], logDirectory: null }]
+    const summary = { ...exampleView('x').summary, healthy: count, ...changes }
+    const upserts = [{ definition: runtime().definition, leases, summary }]
+    router.table.applyAssignment({ isFull: false, upserts, removals: [] })
+  }
+  const crawl = () => call({ path: '/robots.txt', headers: { host: 'shop', accept: 'text/html' } })
+  const storeCall = () =>
+    store.compareAndSet(
+      `${SCHEDULE_PREFIX}shop`,
+      0,
+      JSON.stringify({ [ORDER.key]: { last: { due: ORDER.due, state: 'pending' } } }),
+    )
+  const untilResult = () =>
+    eventually(async () => {
+      const { last } = JSON.parse((await store.get(`${SCHEDULE_PREFIX}shop`))!.value)[ORDER.key]
+      return last.state === 'running' ? undefined : last
+    }, 'the result')
+  return { ...started, held, write, runtime, assign, crawl, storeCall, untilResult }
+}
+
+t.test('the fixed answer is no page, comes after the access checks, and shows no waiting page', async t => {
+  const w = await begin(t, { ...RULES, 'interstitial-secs': 60 })
+  w.router.table.applyAssignment({ isFull: true, upserts: [], removals: [] })
+  t.match(await w.crawl(), {
+    status: 200,
+    text: '<script>1</script>',
+    headers: { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff', 'x-waiter-asleep': 'true' },
+  })
+  w.assign(0, {
+    problem: { key: 'bad-startup-command', message: 'It exits', details: {} } as ServiceSummary['problem'],
+  })
+  t.equal((await w.crawl()).status, 503, 'a service that cannot start is not asleep')
+  await w.write({ 'permitted-user': 'bob' })
+  t.equal((await w.crawl()).status, 403)
+  await w.write({ maintenance: { message: 'Soon' } })
+  t.equal((await w.crawl()).status, 503)
+  t.strictSame(w.link.needs, [])
+})
+
+t.test('forwarded requests are in no load report, and a queued one does not restart the service', async t => {
+  const w = await begin(t, RULES)
+  await w.crawl()
+  w.assign(1)
+  const forwarded = w.crawl()
+  const response = await eventually(() => w.held[0], 'the request at the instance')
+  const queued = w.crawl()
+  await eventually(() => w.runtime().machine.waiting === 1 || undefined, 'the second request to wait')
+  const expectNoLoad = (): void => {
+    const { outstanding, outstandingMs, waiting, total, finished, lastRequestMs } = w.runtime().loadRow()
+    t.strictSame([outstanding, outstandingMs, waiting, total, finished, lastRequestMs], [0, 0, 0, 0, 0, 0])
+  }
+  expectNoLoad()
+  w.assign(0)
+  t.equal((await queued).headers['x-waiter-asleep'], 'true')
+  response.end('real')
+  t.equal((await forwarded).text, 'real')
+  expectNoLoad()
+  t.strictSame([w.link.needs, w.runtime().isInUse], [[], false])
+})
+
+t.test('a call needs its record, is sent once however often it is ordered, and counts as a request', async t => {
+  const w = await begin(t, { schedule: [ENTRY] })
+  const order = () => w.router.answer('scheduled-call', ORDER)
+  t.equal(await order(), false)
+  await w.storeCall()
+  t.strictSame((await Promise.all([order(), order(), order()])).sort(), [false, false, true])
+  t.strictSame([w.link.needs.length, w.runtime().loadRow().outstanding], [1, 1])
+  w.assign(1)
+  ;(await eventually(() => w.held[0], 'the call')).destroy()
+  t.match(await w.untilResult(), { state: 'failed', reason: /connection/ })
+  t.strictSame([await order(), w.held.length, w.runtime().loadRow().outstanding], [false, 1, 0])
+})
+
+t.test('a call that waits for an instance is dropped when maintenance begins', async t => {
+  const w = await begin(t, { schedule: [ENTRY] })
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  await w.write({ maintenance: { message: 'Soon' } })
+  w.assign(1)
+  t.match(await w.untilResult(), { state: 'failed', reason: /token was changed/ })
+  t.strictSame(w.held, [])
+})

@@ -1,0 +1,107 @@
+import type { Millis } from '@waiter/base'
+import type { TokenRecord } from '../tokens/token.ts'
+import { type NextTime, timesOf } from './cron-times.ts'
+import { keyOfEntry, type WindowEntry } from './schedule-entry.ts'
+import type { CallRecord, EntryRecord, ScheduleRecord } from './schedule-record.ts'
+
+const MINUTE_MS = 60_000
+/** A call that would be later than this is skipped. */
+const CALL_LATE_MS_MAX = 60 * MINUTE_MS
+/** A clock that goes back by more than this has been corrected, so the schedule continues from the new time. */
+const CORRECTION_MS = 180 * MINUTE_MS
+/** A new entry's first call may be this far in the past, because the leader learns of a write a little later. */
+const NOTICE_MS = 10_000
+
+const SKIPPED = {
+  late: 'Waiter could not make the call in time.',
+  maintenance: 'The token was in maintenance.',
+  overlap: 'The previous call was still running.',
+}
+
+type ScheduledToken = Pick<TokenRecord, 'schedule' | 'maintenance' | 'last-update-time'>
+
+export interface SchedulePlan {
+  /** The record to store before any call is ordered. Undefined if the token has no schedule. */
+  readonly record: ScheduleRecord | undefined
+  /** The instances that open windows keep: 0 between windows, and undefined if the schedule has no windows. */
+  readonly instances: number | undefined
+  /** The calls that no router has begun. */
+  readonly pending: readonly { readonly key: string; readonly due: Millis }[]
+  /** When the plan changes through the passage of time alone. */
+  readonly changesAtMs: Millis
+}
+
+/** Decides what a token's schedule asks for at a time of the wall clock. The token is undefined if it is deleted. */
+export function planSchedule(
+  token: ScheduledToken | undefined,
+  stored: ScheduleRecord | undefined,
+  nowMs: Millis,
+): SchedulePlan {
+  const record: Record<string, EntryRecord> = {}
+  let instances: number | undefined
+  for (const entry of token?.schedule ?? []) {
+    const key = keyOfEntry(entry)
+    if ('call' in entry) {
+      record[key] = planCalls(timesOf(entry), token!, stored?.[key] ?? {}, nowMs)
+      continue
+    }
+    const window = planWindow(entry, token!, nowMs)
+    record[key] = window
+    instances = Math.max(instances ?? 0, window.until === undefined ? 0 : entry.instances)
+  }
+  const entries = Object.entries(record)
+  const changes = entries.flatMap(([, { next, until, last }]) => [next, until, last?.deadline])
+  return {
+    record: entries.length === 0 ? undefined : record,
+    instances,
+    pending: entries.flatMap(([key, { last }]) => (last?.state === 'pending' ? { key, due: last.due } : [])),
+    changesAtMs: Math.min(...changes.filter(atMs => atMs !== undefined)),
+  }
+}
+
+/** A window depends only on the clock, so it needs no history to survive an outage. */
+function planWindow(entry: WindowEntry, { maintenance }: ScheduledToken, nowMs: Millis): EntryRecord {
+  const nextTime = timesOf(entry)
+  const durationMs = entry['duration-mins'] * MINUTE_MS
+  const openedMs = nextTime(nowMs - durationMs)
+  const isOpen = openedMs <= nowMs && maintenance === undefined
+  return { next: finite(nextTime(nowMs)), until: isOpen ? openedMs + durationMs : undefined }
+}
+
+function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecord, nowMs: Millis): EntryRecord {
+  let { settled = Math.max(Math.min(token['last-update-time'], nowMs), nowMs - NOTICE_MS), last, skipped } = before
+  const isCorrected = settled > nowMs + CORRECTION_MS
+  if (isCorrected) settled = nowMs
+  if (last?.deadline !== undefined && (isCorrected || nowMs >= last.deadline)) last = withoutResult(last)
+  // A call that no router has begun is decided again, together with the times that have passed since.
+  const waitingMs = last?.state === 'pending' ? last.due : undefined
+  if (waitingMs !== undefined) last = undefined
+  const firstMs = waitingMs ?? nextTime(settled)
+  const dueMs = firstMs <= nowMs ? findLatest(nextTime, firstMs, nowMs) : undefined
+  if (firstMs <= nowMs && dueMs !== firstMs) skipped = { due: firstMs, reason: SKIPPED.late }
+  if (dueMs !== undefined) {
+    if (token.maintenance !== undefined) skipped = { due: dueMs, reason: SKIPPED.maintenance }
+    else if (last?.state === 'running') skipped = { due: dueMs, reason: SKIPPED.overlap }
+    else last = { due: dueMs, state: 'pending' }
+  } else if (waitingMs !== undefined && waitingMs > nowMs && !isCorrected) last = before.last
+  if (firstMs <= nowMs) settled = Math.max(settled, dueMs ?? nowMs)
+  return { next: finite(nextTime(Math.max(settled, nowMs))), settled, last, skipped }
+}
+
+/** Returns the latest time from `firstMs` up to now, unless even that one is too late for a call. */
+function findLatest(nextTime: NextTime, firstMs: Millis, nowMs: Millis): Millis | undefined {
+  const earliestMs = nowMs - CALL_LATE_MS_MAX
+  let latestMs: Millis | undefined
+  // The loop ends after 61 steps at most, because an expression names one time a minute at most.
+  for (let atMs = firstMs > earliestMs ? firstMs : nextTime(earliestMs); atMs <= nowMs; atMs = nextTime(atMs))
+    latestMs = atMs
+  return latestMs
+}
+
+function withoutResult({ due }: CallRecord): CallRecord {
+  return { due, state: 'unknown', reason: 'The router that made the call has not reported a result.' }
+}
+
+function finite(atMs: Millis): Millis | undefined {
+  return Number.isFinite(atMs) ? atMs : undefined
+}
