@@ -35,11 +35,11 @@ cat >/etc/docker/daemon.json <<END
 {
   "data-root": "/run/engines/$name/storage",
   "pidfile": "/run/docker/docker.pid",
-  "insecure-registries": ["registry.test:5000", "private.test:5001"]
+  "insecure-registries": ["registry.test:5000", "registry.test:5002", "private.test:5001"]
 }
 END
 echo '{ "default": [{ "type": "insecureAcceptAnything" }] }' >/etc/containers/policy.json
-printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' registry.test:5000 private.test:5001 >/etc/containers/registries.conf
+printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' registry.test:5000 registry.test:5002 private.test:5001 >/etc/containers/registries.conf
 cat >/etc/containers/storage.conf <<END
 [storage]
 driver = "overlay"

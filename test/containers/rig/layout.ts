@@ -16,6 +16,9 @@ export const PRIVATE_REGISTRY = {
   login: { username: 'tester', password: 'open-sesame' },
 } as const
 
+/** The engines also accept plain HTTP on this port of `registry.test`, where a test can listen itself. */
+export const RELAY_PORT = 5002
+
 export function socketOf(host: HostName): string {
   return `${STATE}/${host}/engine.sock`
 }
