@@ -27,6 +27,7 @@ export function addServerCommands(program: Command, io: Io): void {
     .description('install or upgrade Waiter as a service of systemd; without --yes it only prints its plan')
     .option('-y, --yes', 'carry out the plan')
     .option('--acme <domains>', "get certificates for these domains from Let's Encrypt, and agree to its terms")
+    .option('--containers [socket]', 'run images on Docker or Podman; access to their socket gives Waiter root')
     .option('--undo', 'remove the service and its programs; data, configuration and backups stay')
     .option('--root <dir>', 'work below this directory, for example in an image, and start nothing', '/')
     .action(async (options: SetupOptions) => {

@@ -1,10 +1,13 @@
 import { X509Certificate } from 'node:crypto'
 import t from 'tap'
 import { planAcmeSection } from '../src/setup/acme-section.ts'
+import { planContainers } from '../src/setup/containers.ts'
 import { planFirstFiles } from '../src/setup/first-files.ts'
 import { Machine } from '../src/setup/machine.ts'
 import { copyRelease } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
+
+const PODMAN = '/run/podman/podman.sock'
 
 const cli = createCommandLine('')
 t.teardown(() => cli.remove())
@@ -58,4 +61,34 @@ t.test('the self-signed placeholder outlasts the server, because nothing renews 
   await planFirstFiles(machine)[0]!.run()
   const { validToDate } = new X509Certificate(machine.read('/etc/waiter/tls/site.pem')!)
   t.ok(validToDate.getFullYear() > new Date().getFullYear() + 90)
+})
+
+t.test('only --containers grants the socket, and the plan says that it gives root', async t => {
+  const machine = new Machine(`${cli.directory}/podman`)
+  const plan = (...args: string[]) => cli.runHere(['setup', '--root', machine.locate('/'), ...args])
+  const { stdout: without } = await plan()
+  t.match(without, /add --containers\. It gives Waiter the powers of root/)
+  t.notMatch(without, /containers\.conf|podman\.socket/)
+  t.match(await plan('--containers'), { code: 1, stderr: /socket of Docker or Podman/ })
+  t.match(await plan('--containers', 'docker.sock'), { stderr: /is not an absolute path/ })
+  t.match(await plan('--containers', '/run/absent.sock'), { code: 1, stderr: /is not a socket/ })
+  const { stdout } = await plan('--containers', PODMAN)
+  t.match(stdout, /podman\.socket\.d\/waiter\.conf.*can become root.*Waiter will refuse them/s)
+})
+
+t.test('--containers adds its section once, and refuses commands only on a new server', async t => {
+  for (const hasRun of [false, true]) {
+    const machine = new Machine(`${cli.directory}/section-${hasRun}`)
+    machine.write('/etc/waiter/waiter.yaml', 'port: 80')
+    if (hasRun) machine.write('/var/lib/waiter/members.json', '')
+    for (const wanted of [PODMAN, true] as const)
+      for (const step of planContainers(machine, wanted).files) if (!step.text.includes('systemctl')) await step.run()
+    t.equal(
+      machine.read('/etc/waiter/waiter.yaml'),
+      `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n`,
+    )
+    t.throws(() => planContainers(machine, '/run/other.sock'), /already has a section scheduler-config/)
+    const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])
+    t.match(stdout, /remove .*\/containers\.conf\n.*remove .*podman\.socket\.d\/waiter\.conf/)
+  }
 })

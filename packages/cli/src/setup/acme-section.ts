@@ -1,4 +1,4 @@
-/** Plans the section `acme` of the server's configuration. It is the only change that setup makes to that file. */
+/** Plans the section `acme` of the server's configuration. */
 import { cliError } from '../errors.ts'
 import { SERVER_CONFIG } from './first-files.ts'
 import type { Machine, Step } from './machine.ts'

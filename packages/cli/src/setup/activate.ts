@@ -17,16 +17,17 @@ const LOOK_MS = 250
  * Switches to a release. If Waiter fails to start with it, the symlink is reverted, so that a reboot starts the working
  * release.
  */
-export function activationStep(machine: Machine, release: string): Step {
+export function activationStep(machine: Machine, release: string, { restarts }: { restarts: boolean }): Step {
+  const start = restarts ? 'start or restart Waiter, which stops all instances' : 'start or reload Waiter'
   const former = machine.readLink(CURRENT)
   const previous = machine.readLink(PREVIOUS)
   return {
-    text: `point ${CURRENT} to ${release}${machine.isBooted ? ', and start or reload Waiter' : ''}`,
+    text: `point ${CURRENT} to ${release}${machine.isBooted ? `, and ${start}` : ''}`,
     run: async () => {
       if (former !== undefined && former !== release) machine.link(PREVIOUS, former)
       machine.link(CURRENT, release)
       try {
-        if (machine.isBooted) await startOrReload()
+        if (machine.isBooted) await startOrReload(restarts)
       } catch (error) {
         if (former !== undefined) machine.link(CURRENT, former)
         if (previous !== undefined) machine.link(PREVIOUS, previous)
@@ -36,8 +37,8 @@ export function activationStep(machine: Machine, release: string): Step {
   }
 }
 
-async function startOrReload(): Promise<void> {
-  if (isActive()) {
+async function startOrReload(restarts: boolean): Promise<void> {
+  if (!restarts && isActive()) {
     execute('systemctl', 'reload', 'waiter.service')
     return
   }

@@ -19,6 +19,10 @@ import { replaceFile } from '@waiter/base/node'
  */
 const COMMAND_MS_MAX = 660_000
 
+export const UNITS = '/etc/systemd/system'
+/** Setup replaces or removes only files that begin with this marker. */
+export const MARK = '# Managed by `waiter setup`.'
+
 /** One step of a setup plan. Every step can safely be repeated after a crash. */
 export interface Step {
   readonly text: string

@@ -3,17 +3,15 @@ import { readdirSync, rmdirSync } from 'node:fs'
 import { cliError } from '../errors.ts'
 import { planAcmeSection } from './acme-section.ts'
 import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
+import { CONTAINER_FILES, type ContainersPlan } from './containers.ts'
 import { planFirstFiles } from './first-files.ts'
-import { commandStep, type Machine, removalStep, type Step } from './machine.ts'
+import { commandStep, MARK, type Machine, removalStep, type Step, UNITS } from './machine.ts'
 import { copyRelease, nameRelease, readTemplate } from './release.ts'
 
 const PROGRAMS = '/opt/waiter'
 const RELEASES = `${PROGRAMS}/releases`
-const UNITS = '/etc/systemd/system'
 const SYSCTL = '/etc/sysctl.d/60-waiter.conf'
 const ENABLED_UNITS = ['waiter.service', 'waiter-backup.timer']
-/** Setup replaces or removes only files that begin with this marker. */
-const MARK = '# Managed by `waiter setup`.'
 /** Maps the files in `deploy/systemd` to their installation paths. */
 const MANAGED_FILES = {
   'sysusers.conf': '/etc/sysusers.d/waiter.conf',
@@ -23,9 +21,14 @@ const MANAGED_FILES = {
   'waiter-backup.service': `${UNITS}/waiter-backup.service`,
   'waiter-backup.timer': `${UNITS}/waiter-backup.timer`,
 }
+const OWN_FILES = [...Object.values(MANAGED_FILES), ...CONTAINER_FILES]
 
 /** Plans an installation or an upgrade. Both use the same steps, and skip files that are already correct. */
-export function planSetup(machine: Machine, acmeDomains: string | undefined): readonly Step[] {
+export function planSetup(
+  machine: Machine,
+  acmeDomains: string | undefined,
+  containers: ContainersPlan | undefined,
+): readonly Step[] {
   refuseForeignFiles(machine)
   const { rootOption } = machine
   const release = `releases/${nameRelease()}`
@@ -38,13 +41,16 @@ export function planSetup(machine: Machine, acmeDomains: string | undefined): re
     commandStep('create missing directories', 'systemd-tmpfiles', ...rootOption, '--create', 'waiter.conf'),
     ...planFirstFiles(machine),
     ...planAcmeSection(machine, acmeDomains),
+    ...(containers?.files ?? []),
     commandStep('start at boot', 'systemctl', ...rootOption, 'enable', ...ENABLED_UNITS),
     ...ifBooted(
       machine,
       commandStep('set net.ipv4.tcp_migrate_req', 'sysctl', '--ignore', `--load=${SYSCTL}`),
       READ_UNITS,
+      ...(containers?.starts ?? []),
     ),
-    activationStep(machine, release),
+    // A process gets its groups only when it starts.
+    activationStep(machine, release, { restarts: containers !== undefined }),
     ...ifBooted(machine, commandStep('schedule backups', 'systemctl', 'start', 'waiter-backup.timer')),
     ...listOldReleases(machine, release).map(old => removalStep(machine, `${PROGRAMS}/${old}`)),
   ]
@@ -53,7 +59,7 @@ export function planSetup(machine: Machine, acmeDomains: string | undefined): re
 export function planUndo(machine: Machine): readonly Step[] {
   refuseForeignFiles(machine)
   const units = ENABLED_UNITS.filter(unit => machine.has(`${UNITS}/${unit}`))
-  const paths = [...Object.values(MANAGED_FILES), CURRENT, PREVIOUS, RELEASES].filter(path => machine.has(path))
+  const paths = [...OWN_FILES, CURRENT, PREVIOUS, RELEASES].filter(path => machine.has(path))
   if (paths.length === 0) return []
   const options = machine.isBooted ? ['--now'] : machine.rootOption
   return [
@@ -93,7 +99,7 @@ function listOldReleases(machine: Machine, release: string): readonly string[] {
 }
 
 function refuseForeignFiles(machine: Machine): void {
-  const foreign = Object.values(MANAGED_FILES).filter(path => machine.read(path)?.startsWith(MARK) === false)
+  const foreign = OWN_FILES.filter(path => machine.read(path)?.startsWith(MARK) === false)
   if (foreign.length > 0)
     throw cliError(
       'setup',

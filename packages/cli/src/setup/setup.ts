@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { hasAcmeSection } from './acme-section.ts'
+import { hasContainersSection, planContainers } from './containers.ts'
 import { ADMIN_CONFIG } from './first-files.ts'
 import { Machine, type Step } from './machine.ts'
 import { planSetup, planUndo } from './plan.ts'
@@ -10,6 +11,7 @@ export interface SetupOptions {
   readonly yes?: boolean
   readonly undo?: boolean
   readonly acme?: string
+  readonly containers?: string | true
   readonly root: string
 }
 
@@ -17,19 +19,22 @@ const AFTER_SETUP = `Try it: sudo waiter --config ${ADMIN_CONFIG} tokens
 Next, publish a site: /opt/waiter/current/waiter/docs/operations/one-server.md`
 const ACME_OFFER =
   "For automatic certificates from Let's Encrypt, add --acme and your domain, such as --acme example.com."
+const CONTAINERS_OFFER = 'To run images on Docker or Podman, add --containers. It gives Waiter the powers of root.'
 const AFTER_UNDO = `The user waiter, the configuration, the data and the backups are kept. To delete them, run on that system:
   rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter`
 
 /** `waiter setup`: prints a plan, and carries it out with `--yes`. */
-export async function setUp(io: Io, { yes = false, undo = false, acme, root }: SetupOptions): Promise<void> {
+export async function setUp(io: Io, options: SetupOptions): Promise<void> {
+  const { yes = false, undo = false, acme, containers, root } = options
   if (root === '') throw cliError('usage', '--root needs a directory')
   if (undo && acme !== undefined) throw cliError('usage', '--acme and --undo do not go together')
+  if (undo && containers !== undefined) throw cliError('usage', '--containers and --undo do not go together')
   const machine = new Machine(resolve(io.workingDirectory, root))
-  const steps = plan(machine, undo, acme)
+  const { steps, remarks } = plan(machine, options)
   if (steps.length === 0) return io.out('Waiter is not set up here. There is nothing to undo.')
   io.out(machine.rootOption.length === 0 ? 'Plan:' : `Plan, below ${machine.locate('/')}:`)
   for (const [index, { text }] of steps.entries()) io.out(`${String(index + 1).padStart(4)}. ${text}`)
-  if (!undo && acme === undefined && !hasAcmeSection(machine)) io.out(`\n${ACME_OFFER}`)
+  for (const remark of remarks) io.out(`\n${remark}`)
   if (!yes) return io.out('\nNothing was changed. To carry out the plan, repeat the command as root with --yes.')
   if (process.getuid?.() !== 0)
     throw cliError('setup', 'only root can carry out the plan: repeat the command with sudo')
@@ -42,9 +47,15 @@ export async function setUp(io: Io, { yes = false, undo = false, acme, root }: S
     io.err(`waiter: backups fail until you write ${ADMIN_CONFIG} with an administrator's key (docs/reference/cli.md)`)
 }
 
-function plan(machine: Machine, isUndo: boolean, acmeDomains: string | undefined): readonly Step[] {
+function plan(machine: Machine, options: SetupOptions): { steps: readonly Step[]; remarks: readonly string[] } {
   try {
-    return isUndo ? planUndo(machine) : planSetup(machine, acmeDomains)
+    if (options.undo) return { steps: planUndo(machine), remarks: [] }
+    const containers = options.containers === undefined ? undefined : planContainers(machine, options.containers)
+    const remarks = [
+      options.acme === undefined && !hasAcmeSection(machine) ? ACME_OFFER : undefined,
+      containers?.warning ?? (hasContainersSection(machine) ? undefined : CONTAINERS_OFFER),
+    ]
+    return { steps: planSetup(machine, options.acme, containers), remarks: remarks.filter(text => text !== undefined) }
   } catch (error) {
     const { syscall, code, message } = error as NodeJS.ErrnoException
     if (syscall === undefined) throw error

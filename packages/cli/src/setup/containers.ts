@@ -1,0 +1,115 @@
+/** Plans `--containers`: the section in the server's configuration, and the access to the engine's socket. */
+import { statSync } from 'node:fs'
+import { parse } from 'yaml'
+import { cliError } from '../errors.ts'
+import { SERVER_CONFIG } from './first-files.ts'
+import { commandStep, MARK, type Machine, type Step, UNITS } from './machine.ts'
+
+const WAITER_DROP_IN = `${UNITS}/waiter.service.d/containers.conf`
+const PODMAN_DROP_IN = `${UNITS}/podman.socket.d/waiter.conf`
+export const CONTAINER_FILES: readonly string[] = [WAITER_DROP_IN, PODMAN_DROP_IN]
+
+/** `podman.socket` creates this socket for root alone, in a folder that only root may enter. */
+const PODMAN_SOCKET = '/run/podman/podman.sock'
+const PODMAN_GRANT = `${MARK}
+[Socket]
+SocketGroup=waiter
+SocketMode=0660
+ExecStartPost=/bin/chmod o+x /run/podman
+`
+/** Waiter writes this file at its first start. */
+const SIGN_OF_USE = '/var/lib/waiter/members.json'
+const GROUP_READS_AND_WRITES = 0o060
+
+export interface ContainersPlan {
+  /** These steps come before systemd reads the units. */
+  readonly files: readonly Step[]
+  /** These steps come after that, if systemd runs. */
+  readonly starts: readonly Step[]
+  readonly warning: string
+}
+
+export function hasContainersSection(machine: Machine): boolean {
+  return readSchedulerConfig(machine)?.containers !== undefined
+}
+
+/** @param wanted the value of `--containers`, or true if it has none */
+export function planContainers(machine: Machine, wanted: string | true): ContainersPlan {
+  const scheduler = readSchedulerConfig(machine)
+  const socket = wanted === true ? (scheduler?.containers?.socket ?? findSocket(machine)) : wanted
+  if (!/^\/[\w./-]+$/.test(socket))
+    throw cliError('usage', `--containers: ${JSON.stringify(socket)} is not an absolute path such as /run/docker.sock`)
+  if (scheduler !== undefined && scheduler.containers?.socket !== socket)
+    throw cliError(
+      'setup',
+      `${SERVER_CONFIG} already has a section scheduler-config. Set "containers: { socket: ${socket} }" in it, and repeat the command.`,
+    )
+  // Commands could open the socket, too. But a server that is in use may already depend on them.
+  const allowsCommands =
+    scheduler === undefined ? machine.has(SIGN_OF_USE) : scheduler.containers?.['allow-commands'] !== false
+  const isPodman = socket === PODMAN_SOCKET || socket === `/var${PODMAN_SOCKET}`
+  return {
+    files: [
+      ...(isPodman ? planPodmanGrant(machine) : planGroupGrant(machine, socket)),
+      ...(scheduler === undefined ? [sectionStep(machine, socket, allowsCommands)] : []),
+    ],
+    starts: isPodman ? [commandStep('apply the access', 'systemctl', 'restart', 'podman.socket')] : [],
+    warning: `Whoever may open ${socket} can become root on this machine. This plan lets Waiter open it.\n${
+      allowsCommands
+        ? 'Services without an image can then open it, too. Set scheduler-config.containers.allow-commands to false to refuse them.'
+        : 'Services without an image could open it too, so Waiter will refuse them (allow-commands: false).'
+    }`,
+  }
+}
+
+function planPodmanGrant(machine: Machine): readonly Step[] {
+  return [
+    fileStep(machine, PODMAN_DROP_IN, 'the group waiter may open the socket', PODMAN_GRANT),
+    fileStep(
+      machine,
+      WAITER_DROP_IN,
+      'Waiter starts after Podman',
+      `${MARK}\n[Unit]\nAfter=podman.socket podman.service\n`,
+    ),
+    commandStep("open Podman's socket at boot", 'systemctl', ...machine.rootOption, 'enable', 'podman.socket'),
+  ]
+}
+
+/** Only the unit gets the group, not the user, so that an undo takes the access away. */
+function planGroupGrant(machine: Machine, socket: string): readonly Step[] {
+  const stats = statSync(machine.locate(socket), { throwIfNoEntry: false })
+  if (!stats?.isSocket())
+    throw cliError('setup', `${socket} is not a socket. Start the engine, and repeat the command.`)
+  if (stats.gid === 0 || (stats.mode & GROUP_READS_AND_WRITES) !== GROUP_READS_AND_WRITES)
+    throw cliError('setup', `${socket} needs a group other than root that may read and write it, such as docker.`)
+  const text = `${MARK}\n[Unit]\nAfter=docker.service\n\n[Service]\nSupplementaryGroups=${stats.gid}\n`
+  return [fileStep(machine, WAITER_DROP_IN, `Waiter gets the group of ${socket}`, text)]
+}
+
+function fileStep(machine: Machine, path: string, purpose: string, text: string): Step {
+  return { text: `write ${path}: ${purpose}`, run: () => machine.write(path, text) }
+}
+
+function sectionStep(machine: Machine, socket: string, allowsCommands: boolean): Step {
+  const section = `scheduler-config:\n  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n`
+  return {
+    text: `add scheduler-config.containers to ${SERVER_CONFIG}: images run on ${socket}`,
+    run: () => machine.append(SERVER_CONFIG, `\n${section}`),
+  }
+}
+
+function findSocket(machine: Machine): string {
+  const found = ['/run/docker.sock', PODMAN_SOCKET].find(path => machine.has(path))
+  if (found !== undefined) return found
+  throw cliError('setup', 'found no socket of Docker or Podman. Install and start one, or write --containers SOCKET.')
+}
+
+interface SchedulerConfig {
+  readonly containers?: { readonly socket?: string; readonly 'allow-commands'?: boolean }
+}
+
+/** Waiter itself reports mistakes in the file when it starts. */
+function readSchedulerConfig(machine: Machine): SchedulerConfig | undefined {
+  const section = parse(machine.read(SERVER_CONFIG) ?? '', { logLevel: 'silent' })?.['scheduler-config']
+  return section === null ? {} : section
+}
