@@ -20,7 +20,10 @@ export class ImageCache {
   readonly #repository: string
   /** The images by their tags, without the repository. */
   readonly #tags = new Map<string, Tagged>()
-  #listed: Promise<unknown> | undefined
+  /** Counts the calls of `doubt`. The tags are current if a listing has begun after the last one. */
+  #doubts = 1
+  #doubtsResolved = 0
+  #listing: Promise<unknown> | undefined
 
   constructor(engine: HostEngine, clock: Clock, log: Logger) {
     this.#engine = engine
@@ -31,11 +34,12 @@ export class ImageCache {
 
   /** Returns the id of an image if a registry has delivered it to this owner. Calls the engine only after `doubt`. */
   async find(owner: string, content: Content): Promise<string | undefined> {
-    this.#listed ??= this.list().catch(error => {
-      this.doubt()
-      throw error
-    })
-    await this.#listed
+    if (this.#doubtsResolved < this.#doubts) {
+      this.#listing ??= this.list().finally(() => {
+        this.#listing = undefined
+      })
+      await this.#listing
+    }
     const found = this.#tags.get(nameTag(owner, content, 'open')) ?? this.#tags.get(nameTag(owner, content, 'login'))
     if (found !== undefined) found.usedAtMs = this.#clock.nowMs()
     return found?.id
@@ -43,13 +47,14 @@ export class ImageCache {
 
   /** Makes the next `find` ask the engine, because somebody may have deleted an image. */
   doubt(): void {
-    this.#listed = undefined
+    this.#doubts += 1
   }
 
   /** Returns all images of the engine, and takes note of this Waiter's tags. */
   async list(): Promise<readonly ListedImage[]> {
     // A tag that is added during the call may be missing in the answer, and must not be forgotten.
     const missing = new Map(this.#tags)
+    const doubts = this.#doubts
     const images = await this.#engine.client.json<ListedImage[] | null>({ method: 'GET', path: '/images/json' })
     for (const { Id: id, RepoTags } of images ?? [])
       for (const name of RepoTags ?? []) {
@@ -59,13 +64,18 @@ export class ImageCache {
         if (!this.#tags.has(tag)) this.#tags.set(tag, { id, usedAtMs: this.#clock.nowMs() })
       }
     for (const [tag, tagged] of missing) if (this.#tags.get(tag) === tagged) this.#tags.delete(tag)
+    this.#doubtsResolved = doubts
     return images ?? []
   }
 
   /** Lets `owner` run an image that has just been pulled. */
   async grant(id: string, owner: string, content: Content, access: 'login' | 'open'): Promise<void> {
     const tag = nameTag(owner, content, access)
-    await this.#engine.client.json({ method: 'POST', path: `/images/${id}/tag`, query: { repo: this.#repository, tag } })
+    await this.#engine.client.json({
+      method: 'POST',
+      path: `/images/${id}/tag`,
+      query: { repo: this.#repository, tag },
+    })
     this.#tags.set(tag, { id, usedAtMs: this.#clock.nowMs() })
   }
 

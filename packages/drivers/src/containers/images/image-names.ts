@@ -70,15 +70,23 @@ export function isListedLocal({ repository }: ImageReference, entries: readonly 
 }
 
 /**
- * Whether a pull has yielded another user's private image although the registry may not have it. An engine downloads
- * nothing if a manifest names the id of a cached image, and anybody can serve such a manifest.
+ * Whether a pull has yielded somebody else's image although the registry may not have it. An engine downloads nothing
+ * if a manifest names the id of a cached image, and anybody can serve such a manifest.
+ *
+ * @param before the same image as the engine listed it before the pull, if it was there
  */
-export function belongsToOthers({ RepoTags, Config }: ListedImage, owner: string, repository: string): boolean {
-  const tags = (RepoTags ?? []).flatMap(name => readTag(name) ?? [])
-  const isShared = (tag: TagFacts): boolean =>
-    tag.access === 'open' || tag.owner === shorten(owner) || tag.repository === shorten(repository)
-  if (tags.some(isShared)) return false
-  return tags.length > 0 || Config?.Labels?.[BUILD_LABEL] !== undefined
+export function belongsToOthers(
+  { pulled, before }: { readonly pulled: ListedImage; readonly before: ListedImage | undefined },
+  owner: string,
+  repository: string,
+): boolean {
+  const names = [...(before?.RepoTags ?? []), ...(before?.RepoDigests ?? [])].filter(name => !name.includes('<none>'))
+  const isShared = (name: string): boolean => {
+    const tag = readTag(name)
+    if (tag === undefined) return parseImageReference(name)?.repository === repository
+    return tag.access === 'open' || tag.owner === shorten(owner) || tag.repository === shorten(repository)
+  }
+  return !names.some(isShared) && (names.length > 0 || pulled.Config?.Labels?.[BUILD_LABEL] !== undefined)
 }
 
 /** Lists the digests that the engine knows for an image in one repository. */
@@ -89,10 +97,31 @@ export function listDigests({ RepoDigests }: ListedImage, repository: string): r
   })
 }
 
-/** Whether the engine has an image under this name. */
-export function hasName(image: ListedImage, { repository, tag, digest }: ImageReference): boolean {
-  if (digest !== undefined) return listDigests(image, repository).includes(digest)
-  return (image.RepoTags ?? []).map(parseImageReference).some(one => one?.repository === repository && one.tag === tag)
+/** Says how to undo what a pull has done to the engine's names, so that only Waiter's tags keep its images. */
+export function planRestore(
+  reference: ImageReference,
+  { id, kind }: { readonly id: string; readonly kind: 'docker' | 'podman' },
+  before: readonly ListedImage[],
+): { readonly removesName: boolean; readonly tagsAgain?: string | undefined } {
+  const { repository, tag, digest } = reference
+  const old = before.find(({ Id }) => Id === id) ?? { Id: '' }
+  if (digest !== undefined) {
+    // Podman lists a name with a digest among the tags. Its digests say nothing about the names of an image.
+    if (kind === 'podman') return { removesName: !old.RepoTags?.includes(renderName(reference)) }
+    return { removesName: !listDigests(old, repository).includes(digest) }
+  }
+  const named = before.find(image => listTags(image, repository).includes(tag))
+  if (named === old) return { removesName: false }
+  // Docker removes an image's digests with its last tag in a repository. The operator may need those that were there.
+  const hadOnlyDigests = listDigests(old, repository).length > 0 && listTags(old, repository).length === 0
+  return { removesName: !hadOnlyDigests, tagsAgain: named?.Id }
+}
+
+function listTags({ RepoTags }: ListedImage, repository: string): readonly string[] {
+  return (RepoTags ?? []).flatMap(name => {
+    const parsed = parseImageReference(name)
+    return parsed?.repository === repository && parsed.digest === undefined ? [parsed.tag] : []
+  })
 }
 
 /** Returns the complete name, so that Podman does not search its own list of registries. */

@@ -7,7 +7,14 @@ import { Lanes } from '../../process/releases/lanes.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { EngineError, unlessGone } from '../api/engine-error.ts'
 import type { ImageCache } from './image-cache.ts'
-import { belongsToOthers, hasName, type ListedImage, listDigests, namesLocalSource, renderName } from './image-names.ts'
+import {
+  belongsToOthers,
+  type ListedImage,
+  listDigests,
+  namesLocalSource,
+  planRestore,
+  renderName,
+} from './image-names.ts'
 import { explainPull, pullFailed } from './pull-errors.ts'
 import { type PullLine, PullProgress } from './pull-progress.ts'
 
@@ -112,9 +119,9 @@ export class ImagePuller {
         const digest = reference.digest ?? reported ?? listDigests(pulled, repository)[0]
         if (digest === undefined) throw explainPull({ image, registry, owner, login }, 'the engine reports no digest')
         if (Number(pulled.Size) > imageBytesMax) throw this.#tooLarge(image)
-        if (belongsToOthers(pulled, owner, repository))
+        if (belongsToOthers({ pulled, before: before.find(({ Id }) => Id === pulled.Id) }, owner, repository))
           throw pullFailed(
-            `${image} is identical to an image that was built on this host, or that another user has pulled with a login.`,
+            `${image} is identical to an image of the operator or of another user that this host has under another name.`,
             'Pull it from its original repository, or build an image of your own.',
           )
         await cache.grant(pulled.Id, owner, { repository, digest }, login === undefined ? 'open' : 'login')
@@ -175,15 +182,14 @@ export class ImagePuller {
     const { client, pullMsMax, imageBytesMax } = this.#options
     const progress = new PullProgress()
     onProgress?.(progress.describe(image))
-    const lines = client.lines<PullLine>({
-      method: 'POST',
-      path: '/images/create',
-      query: { fromImage: repository, tag: digest ?? tag },
-      headers: login === undefined ? {} : { 'x-registry-auth': encodeLogin(registry, login) },
-      // The signal has the real limit. This one is later, because reaching it would count as an outage of the engine.
-      timeoutMs: pullMsMax * 2,
-      signal,
-    })
+    const headers = login === undefined ? {} : { 'x-registry-auth': encodeLogin(registry, login) }
+    // The signal has the real limit. This one is later, because reaching it would count as an outage of the engine.
+    const common = { headers, timeoutMs: pullMsMax * 2, signal }
+    // Docker pulls a digest that it has cached without asking the registry, and so without checking the login.
+    if (digest !== undefined && (await client.version()).kind === 'docker')
+      await client.json({ ...common, method: 'GET', path: `/distribution/${repository}@${digest}/json` })
+    const query = { fromImage: repository, tag: digest ?? tag }
+    const lines = client.lines<PullLine>({ ...common, method: 'POST', path: '/images/create', query })
     for await (const line of lines) {
       // Podman reports all errors in this way, and Docker those after the manifest.
       if (line.error !== undefined) throw explainPull({ image, registry, owner, login }, line.error)
@@ -194,17 +200,13 @@ export class ImagePuller {
     return progress.digest
   }
 
-  /** Undoes what a pull has done to the engine's names, so that the operator's tags stay, and only Waiter's keep the image. */
   async #restoreName(reference: ImageReference, id: string, before: readonly ListedImage[]): Promise<void> {
     const { client } = this.#options
-    const { repository, tag, digest } = reference
-    const named = before.find(image => hasName(image, reference))
-    if (named?.Id === id) return
-    // Docker removes an image's digests with its last tag in a repository. The operator may need those that were there.
-    const wasThere = before.some(image => image.Id === id && listDigests(image, repository).length > 0)
-    if (!wasThere) await unlessGone(client.json({ method: 'DELETE', path: `/images/${renderName(reference)}` }))
-    if (named !== undefined && digest === undefined)
-      await client.json({ method: 'POST', path: `/images/${named.Id}/tag`, query: { repo: repository, tag } })
+    const { kind } = await client.version()
+    const { removesName, tagsAgain } = planRestore(reference, { id, kind }, before)
+    const query = { repo: reference.repository, tag: reference.tag }
+    if (removesName) await unlessGone(client.json({ method: 'DELETE', path: `/images/${renderName(reference)}` }))
+    if (tagsAgain !== undefined) await client.json({ method: 'POST', path: `/images/${tagsAgain}/tag`, query })
   }
 
   #tooLarge(image: string): Error {
