@@ -3,6 +3,7 @@ import { type AddCommand, collect, wholeNumber, withFormats } from './add-comman
 
 const SECONDS_MAX = 3_600
 const SPREAD_MAX = 2
+const MIB_MAX = 100_000_000
 const SEED_MAX = 1_000_000
 
 export function addSimulate(add: AddCommand): void {
@@ -39,6 +40,16 @@ export function addSimulate(add: AddCommand): void {
         '--duration-seconds <seconds>',
         'mean duration of a request if the trace has none (default: 0.5)',
         numberUpTo(SECONDS_MAX),
+      )
+      .option(
+        '--standby-mem <mib>',
+        'memory budget for standby, shared by all services (default: none)',
+        wholeNumber(0, MIB_MAX),
+      )
+      .option(
+        '--mem <mib>',
+        'with --standby-mem: memory that an idle instance uses (default: 128)',
+        wholeNumber(1, MIB_MAX),
       )
       .option('--seed <number>', 'seed of the random numbers', wholeNumber(0, SEED_MAX), 1)
       .option('--out <file>', 'also write an HTML report with plots'),

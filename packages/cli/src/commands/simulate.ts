@@ -12,6 +12,7 @@ import { renderText, toData } from '../simulate/render-summary.ts'
 import { parseVariants, type VariantOptions } from '../simulate/variants.ts'
 
 const DEFAULT_START_SECONDS = 2
+const DEFAULT_MEM_MB = 128
 
 export interface SimulateOptions extends FormatOptions, VariantOptions {
   readonly trace?: string
@@ -20,6 +21,8 @@ export interface SimulateOptions extends FormatOptions, VariantOptions {
   readonly startSeconds?: number
   readonly startSpread?: number
   readonly durationSeconds?: number
+  readonly standbyMem?: number
+  readonly mem?: number
   readonly seed: number
   readonly out?: string
 }
@@ -29,11 +32,15 @@ export async function simulatePolicies(context: CommandContext, options: Simulat
   const { io } = context
   const format = formatOf(options)
   const variants = parseVariants(options)
+  const { standbyMem: budgetMb, mem } = options
+  if (mem !== undefined && budgetMb === undefined)
+    throw cliError('usage', '--mem has an effect only with --standby-mem')
   const source = await readSource(context, options)
   const comparison = compare(source, variants, {
     startSeconds: options.startSeconds ?? source.startSeconds ?? DEFAULT_START_SECONDS,
     startSpread: options.startSpread ?? DEFAULT_START_SPREAD,
     seed: options.seed,
+    standby: budgetMb === undefined ? undefined : { budgetMb, memMbOf: () => mem ?? DEFAULT_MEM_MB },
   })
   if (format === 'text') io.out(renderText(comparison))
   else await print(io, toData(comparison), format)

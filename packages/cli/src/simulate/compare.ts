@@ -22,7 +22,7 @@ export interface Source extends Trace {
   readonly startSeconds?: number | undefined
 }
 
-type Conditions = Pick<Setup, 'startSeconds' | 'startSpread' | 'seed'>
+type Conditions = Pick<Setup, 'startSeconds' | 'startSpread' | 'seed' | 'standby'>
 
 export interface Outcome extends Variant, Omit<Run, 'waits'> {
   /** The total running time of this policy's instances, relative to that of the baseline policy. */
@@ -58,6 +58,8 @@ export function compare(source: Source, variants: readonly Variant[], conditions
     const run = simulate(workload, {
       ...setups[index]!,
       ...conditions,
+      // As in a cluster, a service that sets an idle timeout does not go on standby.
+      ...(variant.parameters['idle-timeout-mins'] !== undefined && { standby: undefined }),
       onChange(seconds, decision) {
         if (decision.scaleTo >= maxInstances) reachedMaximum = maxInstances
         if (workload.services.length === 1 && reasons.length < REASONS_MAX)

@@ -47,6 +47,7 @@ export function notesOf({ baseline, source, outcomes }: Comparison): readonly st
   const own = Object.entries(source.parameters ?? {}).map(parameter => parameter.join('='))
   return [
     `Cost 1.00 is ${renderSeconds(baseline.instanceSeconds)}: the least instance time with which no request waits, if the future is known.`,
+    ...outcomes.flatMap(outcome => describeStandby(outcome, source.workload.seconds)),
     ...source.assumptions,
     ...outcomes
       .filter(({ reachedMaximum }) => reachedMaximum !== undefined)
@@ -55,6 +56,15 @@ export function notesOf({ baseline, source, outcomes }: Comparison): readonly st
           `${label} reached max-instances (${reachedMaximum}). Raise it with --set, or use more --slots.`,
       ),
     ...(own.length > 0 ? [`Unless an option changes them, the token's settings apply: ${own.join(', ')}.`] : []),
+  ]
+}
+
+function describeStandby({ label, standby }: Outcome, seconds: number): readonly string[] {
+  if (standby === undefined || standby.instanceSeconds === 0) return []
+  const meanMb = Math.round(standby.memMbSeconds / Math.max(1, seconds))
+  return [
+    `With ${label}, standby saved ${countOf(standby.savedStarts, 'start')}. It took ${renderSeconds(standby.instanceSeconds)} ` +
+      `of instance time beyond the cost, in ${meanMb} MiB on average and ${standby.memMbMax} MiB at most.`,
   ]
 }
 
@@ -92,6 +102,14 @@ export function toData({ source, slots, startSeconds, seed, baseline, outcomes }
       'instance-starts': outcome.starts,
       'reached-max-instances': outcome.reachedMaximum !== undefined,
       'changes-per-hour': round(outcome.changesPerHour),
+      ...(outcome.standby && {
+        standby: {
+          'instance-seconds': round(outcome.standby.instanceSeconds),
+          'mean-mem': round(outcome.standby.memMbSeconds / Math.max(1, source.workload.seconds)),
+          'max-mem': outcome.standby.memMbMax,
+          'saved-starts': outcome.standby.savedStarts,
+        },
+      }),
     })),
   }
 }

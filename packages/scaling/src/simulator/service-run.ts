@@ -1,6 +1,7 @@
 import type { Prng } from '@waiter/base'
 import type { ScaleDecision, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
 import type { Series } from './series.ts'
+import type { StandbyPool, StandbySetup } from './standby-pool.ts'
 import { TimeHeap } from './time-heap.ts'
 import { drawLogNormal, type Requests } from './workload.ts'
 
@@ -13,6 +14,8 @@ export interface Setup {
   /** A service that is unused for this long is deleted with its instances. It may be `Infinity`. */
   readonly idleTimeoutSeconds: number
   readonly seed: number
+  /** If absent, the last instance of an idle service stops. */
+  readonly standby?: StandbySetup | undefined
   /** Called for each decision that starts or stops instances. */
   readonly onChange?: (seconds: number, decision: ScaleDecision) => void
 }
@@ -32,6 +35,8 @@ export interface Totals {
 interface Instance {
   readonly requestedAt: number
   readonly readyAt: number
+  /** How long its start took. For an instance that returns from standby, that was before `requestedAt`. */
+  readonly startSeconds: number
   /** The instance's index in the list of instances, which is ordered oldest first. */
   index: number
   state: 'starting' | 'ready' | 'stopped'
@@ -49,6 +54,7 @@ export class ServiceRun {
   readonly #setup: Setup
   readonly #totals: Totals
   readonly #prng: Prng
+  readonly #standby: StandbyPool | undefined
   /** The pending events. Each is the end of a start or of a request, depending on the instance's state. */
   readonly #events = new TimeHeap<Instance>()
   #instances: Instance[] = []
@@ -70,16 +76,29 @@ export class ServiceRun {
   #startSecondsSum = 0
 
   /** @param waits receives the waiting time of each request */
-  constructor(requests: Requests, waits: Float64Array, setup: Setup, totals: Totals, prng: Prng) {
+  constructor(
+    requests: Requests,
+    waits: Float64Array,
+    setup: Setup,
+    totals: Totals,
+    prng: Prng,
+    standby?: StandbyPool,
+  ) {
     this.#requests = requests
     this.#waits = waits
     this.#setup = setup
     this.#totals = totals
     this.#prng = prng
+    this.#standby = standby
   }
 
-  /** Runs the simulation until `end`, and then until all requests have finished. */
-  run(end: number): void {
+  /**
+   * Runs the simulation until `end`, and then until all requests have finished.
+   *
+   * @param pauseAt the run pauses before the first event after this time
+   * @returns the time of that event, or undefined if the run is complete
+   */
+  run(end: number, pauseAt: number): number | undefined {
     const { starts } = this.#requests
     for (;;) {
       const arrivalAt = this.#arrived < starts.length ? starts[this.#arrived]! : NEVER
@@ -87,6 +106,7 @@ export class ServiceRun {
       const next = Math.min(arrivalAt, eventAt, this.#decideAt, this.#deleteAt)
       if (next > end && this.#answered === starts.length) break
       if (next === NEVER) throw new Error(`the policy ${this.#setup.policy.name} lets requests wait for ever`)
+      if (next > pauseAt) return next
       this.#traffic.requestSeconds += (this.#arrived - this.#answered) * (next - this.#now)
       this.#now = next
       if (next === eventAt) this.#finish(this.#events.pop())
@@ -96,12 +116,14 @@ export class ServiceRun {
     }
     this.#now = Math.max(this.#now, end)
     this.#stopIdle(this.#instances.length)
+    return undefined
   }
 
   #arrive(): void {
     this.#arrived += 1
     this.#traffic.arrivals += 1
     this.#deleteAt = NEVER
+    this.#wake()
     this.#assign()
     if (this.#instances.length > 0) return
     // A new service starts with its minimum number of instances, at least one, before the scaling policy first runs.
@@ -119,7 +141,7 @@ export class ServiceRun {
       instance.freeSlots = this.#setup.spec.concurrencyLevel
       this.#healthy += 1
       this.#startCount += 1
-      this.#startSecondsSum += instance.readyAt - instance.requestedAt
+      this.#startSecondsSum += instance.startSeconds
     } else {
       instance.freeSlots += 1
       this.#answered += 1
@@ -173,8 +195,11 @@ export class ServiceRun {
     this.#startSecondsSum = 0
     this.#decidedAt = this.#now
     this.#decideAt = this.#now + Math.max(DECISION_FLOOR_SECONDS, nextSeconds)
-    if (decision.amount > 0) this.#start(decision.amount)
+    const [oldest] = this.#instances
+    if (decision.amount > 0) this.#start(decision.amount - Number(this.#wake()))
     if (decision.amount < 0) this.#stopIdle(-decision.amount)
+    if (this.#instances.length === 0 && oldest !== undefined && oldest.readyAt <= this.#now)
+      this.#standby?.offer(this.#requests.name, oldest.startSeconds, this.#now)
     if (this.#instances.length === requested) return
     this.#totals.changes += 1
     onChange?.(this.#now, decision)
@@ -188,6 +213,23 @@ export class ServiceRun {
     this.#deleteAt = NEVER
   }
 
+  /** Takes the service's instance from standby. Returns false if none is there. */
+  #wake(): boolean {
+    const startSeconds = this.#standby?.wake(this.#requests.name, this.#now)
+    if (startSeconds === undefined) return false
+    const freeSlots = this.#setup.spec.concurrencyLevel
+    this.#instances.push({
+      requestedAt: this.#now,
+      readyAt: this.#now,
+      startSeconds,
+      index: 0,
+      state: 'ready',
+      freeSlots,
+    })
+    this.#healthy += 1
+    return true
+  }
+
   #start(count: number): void {
     const { startSeconds, startSpread } = this.#setup
     for (let started = 0; started < count; started++) {
@@ -195,6 +237,7 @@ export class ServiceRun {
       const instance: Instance = {
         requestedAt: this.#now,
         readyAt,
+        startSeconds: readyAt - this.#now,
         index: this.#instances.length,
         state: 'starting',
         freeSlots: 0,

@@ -1,6 +1,8 @@
 import { createPrng } from '@waiter/base'
 import { Series } from './series.ts'
 import { ServiceRun, type Setup, type Totals } from './service-run.ts'
+import { StandbyPool, type StandbyTotals } from './standby-pool.ts'
+import { TimeHeap } from './time-heap.ts'
 import type { Workload } from './workload.ts'
 
 /** The default spread of start times: two out of three starts are within 20 % of the mean. */
@@ -9,9 +11,11 @@ export const DEFAULT_START_SPREAD = 0.2
 export interface Run extends Readonly<Totals> {
   /** The wait of each request in seconds, in the order of the workload. */
   readonly waits: Float64Array
+  /** Absent unless the setup has a budget for standby. `instanceSeconds` does not include this time. */
+  readonly standby?: Readonly<StandbyTotals>
 }
 
-/** Simulates all services of a workload. The cluster's capacity is unlimited, so they do not compete. */
+/** Simulates all services of a workload. The cluster's capacity is unlimited, so they compete only for standby. */
 export function simulate(workload: Workload, setup: Setup): Run {
   const run = {
     instanceSeconds: 0,
@@ -24,11 +28,23 @@ export function simulate(workload: Workload, setup: Setup): Run {
   }
   // Each service has a generator of its own, so its nth start takes the same time with every policy.
   const seeds = createPrng(setup.seed)
+  const standby = setup.standby && new StandbyPool(setup.standby)
+  const paused = new TimeHeap<ServiceRun>()
   let offset = 0
   for (const requests of workload.services) {
     const prng = createPrng(seeds.below(2 ** 32))
-    new ServiceRun(requests, run.waits.subarray(offset), setup, run, prng).run(workload.seconds)
+    const service = new ServiceRun(requests, run.waits.subarray(offset), setup, run, prng, standby)
+    if (standby === undefined) service.run(workload.seconds, Number.POSITIVE_INFINITY)
+    else paused.push(0, service)
     offset += requests.starts.length
   }
-  return run
+  if (standby === undefined) return run
+  // The services share the budget, so they advance together.
+  while (paused.nextAt < Number.POSITIVE_INFINITY) {
+    const service = paused.pop()
+    const nextAt = service.run(workload.seconds, paused.nextAt)
+    if (nextAt !== undefined) paused.push(nextAt, service)
+  }
+  standby.close(workload.seconds)
+  return { ...run, standby: standby.totals }
 }

@@ -2,6 +2,7 @@ import type { Prng } from '@waiter/base'
 
 /** The requests of one service in the order of their arrival, in seconds. */
 export interface Requests {
+  readonly name: string
   readonly starts: Float64Array
   readonly durations: Float64Array
 }
@@ -55,11 +56,12 @@ export class WorkloadBuilder {
   }
 
   build(): Workload {
-    const services = [...this.#services.values()].map(({ starts, durations }) => {
+    const services = [...this.#services].map(([name, { starts, durations }]) => {
       const order = new Uint32Array(starts.length).map((_, index) => index)
       if (starts.some((start, index) => index > 0 && start < starts[index - 1]!))
         order.sort((a, b) => starts[a]! - starts[b]!)
       return {
+        name,
         starts: new Float64Array(order).map(index => starts[index]! - this.#first),
         durations: new Float64Array(order).map(index => durations[index]!),
       }
