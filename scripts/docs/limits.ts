@@ -33,6 +33,7 @@ import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/out
 import { COUNTED_SERVICES_MAX } from '../../packages/leader/src/leader/instance-counters.ts'
 import { DEMAND_LIMITS } from '../../packages/leader/src/scaling/demand-recorder.ts'
 import { HISTORIES_MAX } from '../../packages/leader/src/scaling/scaling-history.ts'
+import { SLEEP_LOGS_MAX } from '../../packages/leader/src/scaling/sleep-log.ts'
 import { DECISIONS_MAX } from '../../packages/leader/src/services/decision-log.ts'
 import { CALM_ROWS_PER_SECOND, FIGURE_ROWS_PER_SECOND } from '../../packages/leader/src/status/status-feed.ts'
 import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/leader/src/status/status-reporter.ts'
@@ -293,6 +294,7 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['spans or lines that wait for the collector', count(BATCHING.maxQueueSize), 'dropped', FIXED],
+      ['services with a history for standby', count(SLEEP_LOGS_MAX), 'the oldest are forgotten', FIXED],
       ['services with metrics of starts', count(COUNTED_SERVICES_MAX), 'the oldest count from zero again', FIXED],
       [
         'age of a WebSocket',

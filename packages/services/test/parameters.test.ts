@@ -69,6 +69,7 @@ const valid: Readonly<Record<string, readonly unknown[]>> = {
   'scale-up-factor': [0.0001, 0.9999],
   scheduler: ['kubernetes'],
   'single-instance': [true, false],
+  standby: [true, false],
   'termination-grace-period-secs': [0, 300],
   version: ['1'],
   'config-maps': [[], [{ name: 'a', path: '/etc/a' }]],
@@ -166,6 +167,7 @@ const invalid: Readonly<Record<string, readonly unknown[]>> = {
   'scale-up-factor': [0, 1],
   scheduler: [''],
   'single-instance': ['true', 1],
+  standby: ['false', 0],
   'termination-grace-period-secs': [-1, 301],
   version: ['', 1],
   'config-maps': ['a', ['a'], [{ name: 'a', path: 'relative' }]],
@@ -236,6 +238,7 @@ const PHRASES: Readonly<Record<string, string>> = {
   affinity: 'cookie, or header: and the name of a header, such as header:mcp-session-id.',
   'data-directory': 'true or false.',
   'single-instance': 'true or false.',
+  standby: 'true or false.',
   'busy-check': 'a path such as /busy, or a map with path and max-secs.',
   cpus: 'a positive number.',
   mem: 'a positive number.',
@@ -316,7 +319,7 @@ t.test('P1 every parameter refuses everything else, in a sentence that names it'
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
-      if (['single-instance', 'data-directory'].includes(name) && value === true) continue
+      if (['single-instance', 'standby', 'data-directory'].includes(name) && value === true) continue
       if (['env', 'metadata', 'node-selector', 'pod-template'].includes(name) && show(value) === '{}') continue
       const lines = problemsOf({ ...complete, [name]: value })
       t.ok(lines.length >= 1, `${name}: ${show(value)}`)
@@ -359,7 +362,7 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
       ...['max-instances', 'max-queue-length', 'min-instances', 'price', 'restart-backoff-factor', 'scale-down-factor'],
       ...['scale-factor', 'scale-up-factor', 'scaling-policy', 'scaling-priority'],
       ...['keep-warm-secs', 'session-idle-secs'],
-      ...['termination-grace-period-secs', 'wear'],
+      ...['standby', 'termination-grace-period-secs', 'wear'],
     ],
   )
 })

@@ -469,6 +469,9 @@ spec:
                   type: integer
                   minimum: 0
                   maximum: 240
+                standby:
+                  description: "false: the last instance stops even if its host has room for standby."
+                  type: boolean
                 stream-close-secs:
                   description: How long streams stay open on an instance that must end before the next one starts.
                   type: integer

@@ -5,6 +5,7 @@ import { Page } from './prometheus-page.ts'
 
 /** How many services are rendered before yielding to the event loop. */
 const SERVICES_PER_PIECE = 16
+const BYTES_PER_MIB = 1024 * 1024
 
 /**
  * Yields the metrics of this node's control process. Only the leader reports cluster-wide metrics, so no series appears
@@ -57,11 +58,15 @@ function addClusterFigures(page: Page, { members, hosts, commitIndex }: ControlR
 }
 
 function addInstanceFigures(page: Page, counts: ControlReport['services'][number]): void {
-  const { serviceId: service, starts, failures, startTimes } = counts
+  const { serviceId: service, starts, failures, startTimes, standby } = counts
   for (const [reason, count] of Object.entries(starts))
     page.add('waiter_instance_starts_total', count, { service, reason })
   for (const [reason, count] of Object.entries(failures))
     page.add('waiter_instance_failures_total', count, { service, reason })
   page.add('waiter_instance_memory_kills_total', failures.memory ?? 0, { service })
   page.addDurations('waiter_instance_start_seconds', startTimes, { service })
+  if (standby === undefined) return
+  page.add('waiter_standby_memory_bytes', standby.memMb * BYTES_PER_MIB, { service })
+  page.add('waiter_standby_seconds_total', standby.seconds, { service })
+  page.add('waiter_standby_saved_starts_total', standby.savedStarts, { service })
 }

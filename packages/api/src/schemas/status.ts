@@ -69,6 +69,10 @@ const row = () =>
     'median-latency-ms': z.number().nullable(),
     'last-request': maybeText(),
     schedule: z.array(scheduleEntry()).optional().meta({ description: 'Only for a token with `schedule`.' }),
+    standby: z
+      .strictObject({ since: z.string(), place: z.string(), mem: z.number(), cpus: z.number().nullable() })
+      .optional()
+      .meta({ description: 'Only while the instance is on standby: the MiB and the cores that it uses.' }),
     certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 

@@ -5,6 +5,7 @@ import type {
   ExplainedEvent,
   ExplainedFailedPlace,
   Occurrence,
+  StatusRow,
 } from '@waiter/services/status'
 import { findDestination } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
@@ -26,6 +27,8 @@ const HAPPENINGS: Readonly<Record<EventKind, string>> = {
   'instance-stays': 'stayed',
   'instance-stopped': 'stopped',
   'instance-failed': 'failed',
+  'standby-began': 'went on standby',
+  'standby-ended': 'left standby',
   'took-over': 'took over',
   withdrawn: 'was withdrawn',
 }
@@ -72,6 +75,7 @@ function renderSummary(io: Io, { status, deployment, advice, output }: ShownExpl
       (one, index) => [index === 0 ? 'Schedule' : '', describeScheduleEntry(one, nowMs)] as const,
     ),
     ['Instances', `${status.instances} healthy, ${status['wanted-instances']} wanted`],
+    ['Standby', status.standby === undefined ? null : describeStandby(status.standby, nowMs)],
     [
       'Requests',
       `${status['running-requests']} running, ${status['waiting-requests']} waiting${last ? `; the last came ${renderAge(last, nowMs)}` : ''}`,
@@ -79,6 +83,11 @@ function renderSummary(io: Io, { status, deployment, advice, output }: ShownExpl
     ['', requests ? `${requests} in the last minute, ${countOf(status.errors ?? 0, 'error')}${median}` : null],
   ]
   return fields.flatMap(([label, text]) => (text === null ? [] : wrap(label.padEnd(LABEL_WIDTH), text, widthOf(io))))
+}
+
+function describeStandby({ since, place, mem, cpus }: NonNullable<StatusRow['standby']>, nowMs: number): string {
+  const cpu = cpus === null ? '' : ` and ${Math.round(cpus * 100)} % of a core`
+  return `${mem} MiB${cpu} on ${place}, since ${renderTime(since, nowMs)}`
 }
 
 function renderLists(

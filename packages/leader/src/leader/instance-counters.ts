@@ -1,5 +1,5 @@
 import { BoundedMap, createDurations, recordDuration, type ServiceId } from '@waiter/base'
-import type { FailureReason, InstanceCounts, StartReason } from '@waiter/protocol'
+import type { FailureReason, InstanceCounts, StandbyCounts, StartReason } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 
 /**
@@ -14,6 +14,7 @@ type Known = ReadonlyMap<string, InstanceRecord>
 interface Counted extends InstanceCounts {
   /** The number of failed instances that have not been replaced yet. */
   unreplaced: number
+  standby?: StandbyCounts
 }
 
 /** Counts starts and failures of instances, for metrics. */
@@ -31,10 +32,12 @@ export class InstanceCounters {
     if (record.state !== 'failed') return
     const reason = failureReasonOf(record)
     counted.failures[reason] = (counted.failures[reason] ?? 0) + 1
-    counted.unreplaced += 1
+    if (record.standby === undefined) counted.unreplaced += 1
   }
 
-  list(): readonly InstanceCounts[] {
+  /** @param standby the present figures of the services that have been on standby */
+  list(standby: Iterable<readonly [ServiceId, StandbyCounts]> = []): readonly InstanceCounts[] {
+    for (const [id, counts] of standby) (this.#services.get(id) ?? this.#open(id)).standby = counts
     return [...this.#services.values()]
   }
 

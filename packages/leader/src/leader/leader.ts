@@ -273,7 +273,7 @@ export class Leader {
   }
 
   countInstances(): readonly InstanceCounts[] {
-    return this.#feed.counters.list()
+    return this.#feed.counters.list(this.#lifecycle.autoscaler.standby.sleeps.count(this.#state.clock.nowMs()))
   }
 
   async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {

@@ -306,6 +306,7 @@ export class ServiceLifecycle implements ServiceCommands {
       this.#versions.review(service, nowMs),
       this.#locks.review(service, nowMs),
       this.#secrets.review(service, nowMs),
+      this.autoscaler.standby.review(service, nowMs),
       this.reviewer.review(service, nowMs),
     )
     this.status.reviewed(service, nowMs)

@@ -247,12 +247,13 @@ export class ServiceReviewer {
         graceMs: removal.isHard ? 0 : graceMs,
         reason,
       }
+      const isOnStandby = service.instances.get(instanceId)?.standby !== undefined
       scheduler.kill(request, fence).then(
         result => {
           if (result.kind === 'no-such-instance') {
             // The instance had already exited or is unknown, so the scheduler did not lower its requested instance
-            // count. Undo the decrement in the leader's copy of that count.
-            service.requested += 1
+            // count. Undo the decrement in the leader's copy of that count. An exit on standby lowers the count, too.
+            if (!isOnStandby) service.requested += 1
             service.endRemoval(instanceId)
           }
           this.#state.touch(service)
@@ -282,10 +283,12 @@ export class ServiceReviewer {
     const { effective } = service.definition
     const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
+    const { scaler, standby } = service
+    const outlastsTimeout = scaler.hasPlan || scaler.hasAlwaysOnToken || standby !== undefined
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },
-        idleTimeoutMins: service.scaler.hasPlan || service.scaler.hasAlwaysOnToken ? 0 : effective['idle-timeout-mins'],
+        idleTimeoutMins: outlastsTimeout ? 0 : effective['idle-timeout-mins'],
         ...(service.staleness === undefined
           ? {}
           : {

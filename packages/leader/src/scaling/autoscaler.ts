@@ -16,6 +16,7 @@ import { carryOut } from './scale-actions.ts'
 import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
 import { ScalingHistory } from './scaling-history.ts'
 import { snapshotOf } from './snapshot-of.ts'
+import { StandbyKeeper } from './standby-keeper.ts'
 
 /**
  * How long a newly started instance is kept for a request that has not arrived yet, such as that of a browser which is
@@ -26,6 +27,7 @@ const EXPECT_REQUEST_MS = 30_000
 /** Runs each service's scaling policy, limits the result to the service's fair share, and applies it. */
 export class Autoscaler {
   readonly demand: DemandRecorder
+  readonly standby: StandbyKeeper
   readonly #history: ScalingHistory
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
@@ -41,8 +43,9 @@ export class Autoscaler {
     this.#stays = stays
     this.demand = new DemandRecorder(state.clock)
     this.#history = new ScalingHistory(state)
-    this.#shares = capacity && new FairShares(state, capacity)
-    this.#platformShares = new PlatformShares(state)
+    this.standby = new StandbyKeeper(state)
+    this.#shares = capacity && new FairShares(state, capacity, this.standby)
+    this.#platformShares = new PlatformShares(state, this.standby)
     this.#limit = new InstanceLimit(state)
   }
 
@@ -62,7 +65,9 @@ export class Autoscaler {
   /** Starts autoscaling a service that the scheduler has listed as running. */
   adopt(service: ManagedService): void {
     this.#limit.refuseOversize(service)
-    this.#report(service, this.#shares?.grant(service, service.requested).shortage ?? null)
+    this.standby.adopt(service)
+    const wanted = service.standby === undefined ? service.requested : 0
+    this.#report(service, this.#shares?.grant(service, wanted).shortage ?? null)
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
@@ -76,6 +81,7 @@ export class Autoscaler {
   }
 
   forget(service: ManagedService): void {
+    this.standby.forget(service)
     this.#shares?.forget(service)
     this.#platformShares.forget(service)
   }
@@ -111,14 +117,23 @@ export class Autoscaler {
     const spec = scaleSpecFor(service, floor, clock)
     // After a leader change, a policy without history would mistake a scaled-to-zero service for a new one and start
     // it.
-    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null)
+    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null) {
+      // An instance that this leader has found on standby holds its room until it has ended.
+      this.#shares?.grant(service, 0)
       return Number.POSITIVE_INFINITY
+    }
     const wish = this.#stays.keepLast(service, scaler.decide(spec, snapshot, traffic, nowMs), nowMs)
+    if (service.standby !== undefined) {
+      if (wish.scaleTo > 0) this.standby.resume(service, nowMs)
+      const nextMs = wish.scaleTo > 0 ? nowMs : Math.min(scaler.nextDecisionMs, boundsChangeMs)
+      return Math.max(nowMs + settings.decisionFloorMs, nextMs)
+    }
     const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
     const limit = this.#limit.limitOf(service)
     service.instanceLimit = limit
     const allowed = withinLimit(service, isColdStart ? COLD_START : wish, limit)
-    const decision = this.#withinShare(service, allowed.decision, expired.size > 0, allowed.shortage)
+    const granted = this.#withinShare(service, allowed.decision, expired.size > 0, allowed.shortage)
+    const decision = this.standby.filter(service, granted, nowMs)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
     const retryMs = nowMs + settings.decisionIntervalMs

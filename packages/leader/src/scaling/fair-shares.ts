@@ -5,6 +5,8 @@ import type { LeaderState } from '../state/leader-state.ts'
 import { CallFinder } from './call-finder.ts'
 import { ShareAccount } from './share-account.ts'
 import { countRunning, type Grant, rebalanceMsFor, urgentRebalanceMsFor } from './share-inputs.ts'
+import type { StandbyKeeper } from './standby-keeper.ts'
+import { takeCapacityFromStandby } from './standby-room.ts'
 
 /** WebSockets do not end by themselves, so they are closed when a service's last instance has drained for this long. */
 const CLOSE_STREAMS_AFTER_MS = 10_000
@@ -18,14 +20,16 @@ export class FairShares {
   readonly #config: CapacityConfig
   readonly #usage: CapacityUsage
   readonly #calls: CallFinder
+  readonly #standby: StandbyKeeper
   readonly #accounts = new Map<ManagedService, ShareAccount>()
   #rebalancedAtMs: Millis = Number.NEGATIVE_INFINITY
   /** When the shares are computed next, or `Infinity` while there is no shortage. */
   #rebalanceAtMs: Millis = Number.POSITIVE_INFINITY
   #isAnyWaiting = false
 
-  constructor(state: LeaderState, config: CapacityConfig) {
+  constructor(state: LeaderState, config: CapacityConfig, standby: StandbyKeeper) {
     this.#state = state
+    this.#standby = standby
     this.#config = config
     this.#usage = new CapacityUsage(config)
     this.#calls = new CallFinder(state, () => this.#rebalanceSoon())
@@ -53,6 +57,9 @@ export class FairShares {
     const fitting = Math.max(service.requested + Math.max(0, room), account.borrows ? 1 : 0)
     const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, fitting))
     this.#usage.set(account, Math.max(count, granted))
+    const missing = Math.min(wanted, share) - Math.max(count, granted)
+    if (missing > 0 && !this.#standby.isEmpty)
+      takeCapacityFromStandby(this.#standby, { usage: this.#usage, accounts: this.#accounts }, account, missing)
     const isNews = waitingSinceMs === undefined || (wantedBefore === 0 && wanted > 0)
     const isNewlyWaiting = granted === 0 && activity.waitingSinceMs !== undefined && isNews
     const hasMadeWay = count < countBefore || (hadWork && !activity.hasWork)

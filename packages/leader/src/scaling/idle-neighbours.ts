@@ -19,7 +19,7 @@ export function hasDemand(service: ManagedService, nowMs: Millis): boolean {
 export function mayGiveWay(service: ManagedService, nowMs: Millis): boolean {
   const { scaler, healthyCount, lastModifiedMs } = service
   const scalesToZero = scaler.isChosen && scaler.choice.scalesToZero
-  if (!scalesToZero || healthyCount === 0 || hasDemand(service, nowMs)) return false
+  if (!scalesToZero || healthyCount === 0 || service.standby !== undefined || hasDemand(service, nowMs)) return false
   const { lastStartSeconds } = scaler
   const startMs = lastStartSeconds === undefined ? TURN_TIMES.unknownStartMs : lastStartSeconds * MS_PER_SECOND
   const isTurnOver = service.staying().some(({ healthyAtMs }) => nowMs >= (healthyAtMs ?? nowMs) + turnMsOf(startMs))
@@ -42,7 +42,7 @@ export function findIdleNeighbours(
     .slice(0, NEIGHBOURS_MAX)
 }
 
-function placeOf({ definition: { effective } }: ManagedService): string {
+export function placeOf({ definition: { effective } }: ManagedService): string {
   const labels = Object.entries(effective['node-selector'] ?? {}).map(pair => pair.join('='))
   return JSON.stringify([effective.scheduler, effective.image === undefined, effective.namespace, labels.sort()])
 }

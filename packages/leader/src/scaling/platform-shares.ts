@@ -6,6 +6,8 @@ import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { findIdleNeighbours, hasDemand, mayGiveWay } from './idle-neighbours.ts'
 import { countPlaced, type Grant, isIdle, noRoomOf, priorityOf, rebalanceMsFor } from './share-inputs.ts'
+import type { StandbyKeeper } from './standby-keeper.ts'
+import { PlatformStandbyRoom } from './standby-room.ts'
 
 /** The timeout for freeing capacity for a service on a full platform is the drain timeout plus this long. */
 const ROUND_MS_AFTER_DRAIN = 300_000
@@ -25,6 +27,7 @@ type Place = FullPlatform<ManagedService, PlatformResource>
 /** Shares a full platform fairly among the services whose instances it rejects. No configured capacity is needed. */
 export class PlatformShares {
   readonly #state: LeaderState
+  readonly #standby: PlatformStandbyRoom
   readonly #places = new Map<string, Place>()
   /** The number of instances that each service on a full platform wants. */
   readonly #wanted = new Map<ManagedService, number>()
@@ -32,8 +35,9 @@ export class PlatformShares {
   readonly #gaveWay = new Set<ManagedService>()
   #isUpdateDue = false
 
-  constructor(state: LeaderState) {
+  constructor(state: LeaderState, standby: StandbyKeeper) {
     this.#state = state
+    this.#standby = new PlatformStandbyRoom(standby)
   }
 
   /** Limits a service to its share of full platforms. @returns undefined if no platform limits the service */
@@ -46,6 +50,7 @@ export class PlatformShares {
     if (noRoom === undefined && !this.#wanted.has(service)) return undefined
     this.#wanted.set(service, wanted)
     if (noRoom !== undefined) this.#join(service, noRoom.place)
+    if (noRoom !== undefined) this.#standby.makeRoom(service, this.#state.clock.nowMs())
     this.#updateLater()
     let grant: Grant | undefined
     for (const place of this.#places.values()) {
@@ -100,20 +105,10 @@ export class PlatformShares {
     const members = new Set<ManagedService>()
     const gettingRoom = new Set<ManagedService>()
     for (const [name, place] of this.#places) {
-      const idle = this.#enlistIdle(name, place, nowMs)
-      const sharesBefore = new Map(Array.from(place.members, service => [service, place.shareOf(service)]))
-      place.update(service => {
-        const contender = this.#describe(service, name, nowMs)
-        return idle.has(service) ? { ...contender, isIdle: true } : contender
-      }, nowMs)
-      for (const [service, before] of sharesBefore) {
-        if (place.has(service)) members.add(service)
-        if (place.isGettingRoom(service)) gettingRoom.add(service)
-        if (idle.has(service) && place.shareOf(service) === 0) this.#gaveWay.add(service)
-        if (place.shareOf(service) === before) continue
-        for (const removal of service.removals.values()) removal.isPatient = false
-        this.#state.touch(service)
-      }
+      // Other services give up nothing while instances on standby can still make room.
+      const takers = [...place.members].filter(service => this.#standby.makeRoom(service, nowMs))
+      for (const service of takers.length > 0 ? takers : this.#share(name, place, nowMs)) gettingRoom.add(service)
+      for (const service of place.members) members.add(service)
       if (place.isEmpty) this.#places.delete(name)
     }
     for (const service of this.#wanted.keys()) {
@@ -121,6 +116,23 @@ export class PlatformShares {
       if (!members.has(service)) this.#wanted.delete(service)
     }
     if (this.#places.size > 0) this.#updateLater()
+  }
+
+  /** Computes the shares of one place again. Returns the services for which others are making room. */
+  #share(name: string, place: Place, nowMs: Millis): readonly ManagedService[] {
+    const idle = this.#enlistIdle(name, place, nowMs)
+    const sharesBefore = new Map(Array.from(place.members, service => [service, place.shareOf(service)]))
+    place.update(service => {
+      const contender = this.#describe(service, name, nowMs)
+      return idle.has(service) ? { ...contender, isIdle: true } : contender
+    }, nowMs)
+    for (const [service, before] of sharesBefore) {
+      if (idle.has(service) && place.shareOf(service) === 0) this.#gaveWay.add(service)
+      if (place.shareOf(service) === before) continue
+      for (const removal of service.removals.values()) removal.isPatient = false
+      this.#state.touch(service)
+    }
+    return [...sharesBefore.keys()].filter(service => place.isGettingRoom(service))
   }
 
   /** Makes idle services share their room while requests wait for a service that has no instance. Returns them. */

@@ -42,7 +42,7 @@ function mayBeZero(service: ManagedService, clocks: Clocks): boolean {
   if (service.loads.outstanding > 0 || clocks.nowMs() < scaler.expectsRequestUntilMs) return false
   // A service that has no instances, or is removing all of them, may stay at zero. The checks below only prevent the
   // removal of a last instance; they must not start one.
-  if (service.requested <= service.pendingRemovals) return true
+  if (service.requested <= service.pendingRemovals || service.standby !== undefined) return true
   // Let a start continue after its client disconnects. Otherwise a slow or failing service would never become healthy.
   return service.healthyCount > 0 && mayLoseLast(service, clocks)
 }

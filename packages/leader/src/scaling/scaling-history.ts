@@ -62,7 +62,8 @@ export class ScalingHistory {
     const record = parseRecord(this.#stored.get(service.id)?.value)
     if (record === undefined) return undefined
     // A running instance may have served requests since the last write.
-    const idleMs = service.healthyCount > 0 ? 0 : this.#state.clock.wallMs() - record['used-at']
+    const idleMs =
+      service.healthyCount > 0 && service.standby === undefined ? 0 : this.#state.clock.wallMs() - record['used-at']
     return { learned: record.learned, idleSeconds: Math.max(0, idleMs) / 1_000 }
   }
 

@@ -3,8 +3,11 @@ import type { ScaleSnapshot } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 
-/** Builds the scaling policy's input for a service. Instances on hosts that were declared dead are excluded. */
+const NO_INSTANCES = { healthy: 0, requested: 0, scheduled: 0, expiredHealthy: 0, expiredUnhealthy: 0 }
+
+/** Builds the scaling policy's input for a service. Instances on standby or on hosts that were declared dead are excluded. */
 export function snapshotOf(service: ManagedService, expired: ReadonlySet<InstanceId>): ScaleSnapshot {
+  if (service.standby !== undefined) return { ...NO_INSTANCES, outstanding: service.usage().outstanding }
   const all = service.staying()
   const isAnyAway = service.reachable().length < all.length
   const staying = isAnyAway ? all.filter(record => record.hostContact !== 'given-up') : all

@@ -33,6 +33,7 @@ import type { Deletion, Removal, StartWait } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
+import type { Standby } from './standby.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
@@ -114,6 +115,8 @@ export class ManagedService {
   succeededAtMs: Millis = 0
   #requested = 0
   readonly scaler: ServiceScaler
+  /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
+  standby: Standby | undefined
   readonly decisions: DecisionLog = new DecisionLog()
   #shortage: string | null = null
   #lockWait: StartWait | null = null

@@ -1,5 +1,6 @@
 import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { ServiceView } from '@waiter/protocol'
+import type { StandbyStatus } from '@waiter/services/status'
 import type { ManagedService } from './managed-service.ts'
 import { recordOf } from './tracked-instance.ts'
 
@@ -41,4 +42,12 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
       }),
     },
   }
+}
+
+/** Describes what the service's instance on standby costs. Returns undefined until its platform has reported that. */
+export function describeStandby({ standby, instances }: ManagedService): StandbyStatus | undefined {
+  const report = standby && instances.get(standby.instanceId)?.standby
+  return (
+    report && { sinceMs: standby.note.sinceMs, place: report.place, memMb: report.memMb, cpus: report.cpus ?? null }
+  )
 }

@@ -1,5 +1,5 @@
-import type { ServiceDefinition } from '@waiter/services'
 import type { BrokenServiceConfig, CapacityConfig, DeploymentErrorConfig, ScaleLimits } from '@waiter/scaling'
+import type { ServiceDefinition } from '@waiter/services'
 
 import type { SuccessionSettings } from '../services/succession.ts'
 
@@ -24,6 +24,8 @@ export interface LeaderSettings {
   readonly limits: ScaleLimits
   /** The cluster's capacity and quotas. If absent, the leader starts as many instances as the policies request. */
   readonly capacity?: CapacityConfig | undefined
+  /** The memory that instances on standby may use on each host. If it is absent or 0, idle instances stop. */
+  readonly standbyMemMb?: number
   readonly succession: SuccessionSettings
 }
 

@@ -3,7 +3,7 @@ import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { viewOf } from '../services/service-view.ts'
+import { describeStandby, viewOf } from '../services/service-view.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { StatusFeed } from './status-feed.ts'
 
@@ -88,6 +88,7 @@ export class StatusReporter {
       waiting: 0,
       recent: { requests: 0, errors: 0, refused: 0, medianMs: null },
       successions: [],
+      standby: undefined,
     }
     this.#histories.setNewest(service.id, this.#historyOf(service))
     const dropped = this.#stopped.setNewest(service.id, status)
@@ -119,6 +120,7 @@ export class StatusReporter {
     // routers started. So traffic is known only from the end of the settling period.
     const knownSinceMs = journal.isComplete ? Number.NEGATIVE_INFINITY : startedAtMs + settings.settleMs
     return describeStatus({
+      standby: describeStandby(service),
       definition,
       summary: service.summary(),
       wanted: Math.max(0, service.requested - service.pendingRemovals),

@@ -46,7 +46,8 @@ export class SupersededVersions {
       nowMs,
     })
     // The limit must not start an instance of a version that has none.
-    const isAtZero = service.requested <= service.pendingRemovals && !isAskedFor(service, nowMs)
+    const hasNone = service.requested <= service.pendingRemovals || service.standby !== undefined
+    const isAtZero = hasNone && !isAskedFor(service, nowMs)
     scaler.ceiling = isAtZero ? 0 : instancesMax
     return untilMs
   }

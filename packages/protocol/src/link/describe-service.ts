@@ -2,10 +2,10 @@ import { excerptOutput, type InstanceId, type Millis } from '@waiter/base'
 import { explainStart } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import type { RecentTraffic, ServiceDetails, ServiceStatus, StatusState } from '@waiter/services/status'
+import type { RecentTraffic, ServiceDetails, ServiceStatus, StandbyStatus, StatusState } from '@waiter/services/status'
+import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 import type { ServiceView } from './leader-api.ts'
 import type { ServiceSummary } from './leader-link.ts'
-import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 
 /** The fewest failed requests per minute that count towards a service's error rate. Fewer are treated as noise. */
 const ERRORS_MIN = 3
@@ -28,6 +28,7 @@ export interface ServiceFacts {
   readonly recent: RecentTraffic | null
   /** The time since which most of the service's requests have been failing. */
   readonly errorsSinceMs: Millis | null
+  readonly standby?: StandbyStatus | undefined
 }
 
 export function stateOf(healthy: number, requested: number, hasProblem: boolean): StatusState {
@@ -37,13 +38,16 @@ export function stateOf(healthy: number, requested: number, hasProblem: boolean)
 }
 
 export function describeStatus(facts: ServiceFacts): ServiceStatus {
-  const { definition, summary, recent, waiting } = facts
+  const { definition, summary, recent, waiting, standby } = facts
   const { healthy, requested, problem } = summary
   // Leave out requests that got no slot, because they say nothing about the instances that are healthy now.
   const isErring = healthy > 0 && errorShareOf(recent, recent?.refused) >= ERROR_SHARE_FAILING
   const state = isErring ? 'failing' : stateOf(healthy, requested + Number(waitsForRoom(facts)), problem !== null)
   const trouble = findTrouble(facts)
-  const usual = (state === 'starting' && summary.startProgress) || USUAL_REASONS[state] || facts.scalingReason
+  const scaling = standby
+    ? `It is on standby in ${standby.memMb} MiB, so the next request needs no start.`
+    : facts.scalingReason
+  const usual = (state === 'starting' && summary.startProgress) || USUAL_REASONS[state] || scaling
   return {
     id: definition.id,
     version: definition.effective.version,
@@ -60,6 +64,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     waiting,
     recent,
     lastRequestMs: summary.lastRequestMs,
+    ...(standby && { standby }),
     successions: summary.successions.map(({ version, kind, reason }) => ({ version, kind, reason })),
   }
 }

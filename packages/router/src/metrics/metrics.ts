@@ -127,6 +127,9 @@ export const LEADER_METRICS = {
     'counter',
     'Failed instances, by `service` and `reason`: `start-failed`, `start-timeout`, `exited`, `memory` or `other`.',
   ],
+  waiter_standby_memory_bytes: ['gauge', 'Memory that a `service` uses on [standby](../operations/standby.md).'],
+  waiter_standby_seconds_total: ['counter', 'Time that a `service` has spent on standby.'],
+  waiter_standby_saved_starts_total: ['counter', 'How often a `service` needed an instance and had one on standby.'],
   waiter_instance_memory_kills_total: ['counter', 'Instances of a `service` that were killed for exceeding `mem`.'],
   waiter_instance_start_seconds: ['histogram', 'Time from the start of an instance until it is healthy, by `service`.'],
 } as const

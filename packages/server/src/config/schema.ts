@@ -237,6 +237,13 @@ const scaling = section('When services are scaled, and by how much.', {
     .describe(
       'For each `run-as-user`: limits of `cpus` and `mem`, and a `weight` in a full cluster. `*` applies to each user without an entry.',
     ),
+  'standby-mem': z
+    .int()
+    .min(0)
+    .default(0)
+    .describe(
+      'MiB of memory on each host in which idle instances stay on [standby](../operations/standby.md). 0: none.',
+    ),
   'router-dead-after-ms': positive(
     10_000,
     'A router that is silent for this long is declared dead. If other routers still reach it by gossip, the leader waits six times as long.',

@@ -2,10 +2,10 @@ import type { LeaderSettings, SuccessionSettings } from '@waiter/leader'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
 import { DEFAULT_JUDGE, PROBATION_MS } from '@waiter/services'
-import type { HostContext } from '../process/messages.ts'
-import { toCapacity } from '../config/services-config.ts'
 import type { Settings } from '../config/schema.ts'
+import { toCapacity } from '../config/services-config.ts'
 import { instanceNetworkOf } from '../host.ts'
+import type { HostContext } from '../process/messages.ts'
 
 /**
  * How long a new leader waits before it treats any instance as surplus. The wait lets the routers reconnect to the new
@@ -49,6 +49,7 @@ export function toLeaderSettings(settings: Settings, host: HostContext): LeaderS
     },
     brokenService: { ...DEFAULT_BROKEN_SERVICE, ...(minHosts === undefined ? {} : { minHosts }) },
     capacity: toCapacity(scaling),
+    standbyMemMb: scaling['standby-mem'],
     succession: SUCCESSION,
     limits: {
       ...DEFAULT_SCALE_LIMITS,

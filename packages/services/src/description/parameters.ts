@@ -107,6 +107,7 @@ export interface OptionalParameters extends PodParameters, KpaParameters, StayPa
   readonly 'scaling-priority': number
   readonly scheduler: string
   readonly 'single-instance': boolean
+  readonly standby: boolean
   readonly wear: number
 }
 
@@ -432,6 +433,11 @@ const DECLARATIONS: Declarations = {
       '[At most one instance](../guides/versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
   },
   ...STAY_DECLARATIONS,
+  standby: {
+    ...OVERRIDABLE,
+    check: booleanValue,
+    about: '`false`: the last instance stops even if its host has room for [standby](../operations/standby.md).',
+  },
   'termination-grace-period-secs': {
     ...OVERRIDABLE,
     check: integerBetween(0, 300),

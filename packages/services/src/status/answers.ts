@@ -34,6 +34,16 @@ export interface StatusRow {
   readonly errors: number | null
   readonly 'median-latency-ms': number | null
   readonly 'last-request': string | null
+  /** Present while the only instance is on standby. The state is `running` then. */
+  readonly standby?: {
+    readonly since: string
+    /** The host or node whose budget the instance uses. */
+    readonly place: string
+    /** The memory in use, in MiB. */
+    readonly mem: number
+    /** The cores in use, or null until they have been measured. */
+    readonly cpus: number | null
+  }
 }
 
 export type EventKind =
@@ -45,6 +55,8 @@ export type EventKind =
   | 'instance-stays'
   | 'instance-stopped'
   | 'instance-failed'
+  | 'standby-began'
+  | 'standby-ended'
   | 'took-over'
   | 'withdrawn'
 

@@ -2,7 +2,7 @@ import { countOf, type Millis } from '@waiter/base'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
 import { deploymentOf } from './deployment.ts'
-import type { ServiceStatus } from './service-status.ts'
+import type { ServiceStatus, StandbyStatus } from './service-status.ts'
 import type { TokenStanding, VersionStanding } from './token-standing.ts'
 import { changesOf } from './token-versions.ts'
 
@@ -83,7 +83,12 @@ function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStat
     errors: isMeasured ? sum(({ recent }) => recent?.errors) : null,
     'median-latency-ms': serving?.recent?.medianMs ?? null,
     'last-request': timeOf(Math.max(0, ...all.map(({ lastRequestMs }) => lastRequestMs))),
+    ...(serving?.standby && { standby: standbyOf(serving.standby) }),
   }
+}
+
+function standbyOf({ sinceMs, place, memMb, cpus }: StandbyStatus): NonNullable<StatusRow['standby']> {
+  return { since: formatIsoTime(Math.round(sinceMs)), place, mem: memMb, cpus }
 }
 
 /** The token's writes with their outcomes, newest first. */

@@ -22,6 +22,14 @@ export interface RecentTraffic {
   readonly medianMs: number | null
 }
 
+/** The idle instance that a service keeps on standby. */
+export interface StandbyStatus {
+  readonly sinceMs: Millis
+  readonly place: string
+  readonly memMb: number
+  readonly cpus: number | null
+}
+
 /** The status of a service that is running or has stopped recently. */
 export interface ServiceStatus {
   readonly id: ServiceId
@@ -42,6 +50,7 @@ export interface ServiceStatus {
   readonly recent: RecentTraffic | null
   /** The time of the last request, or 0 if there was none. */
   readonly lastRequestMs: Millis
+  readonly standby?: StandbyStatus | undefined
   /**
    * The rollouts from one token version to the next in which this service takes part. `version` is the etag of the
    * newer token version.

@@ -19,6 +19,7 @@ const NEW_KEYS = [
   'secrets-id',
   'session-idle-secs',
   'single-instance',
+  'standby',
 ]
 
 /** Lists the keys of a token that are in effect, and that nodes of `EARLIER_RELEASES` would ignore. */
@@ -26,6 +27,8 @@ export function findNewKeys(token: JsonObject | undefined): readonly string[] {
   if (token === undefined || token['deleted'] === true) return []
   return NEW_KEYS.filter(name => {
     const value = ownValue(token, name)
+    // `standby: false` is part of the service id, so nodes that ignored it would run a second service for the token.
+    if (name === 'standby') return value !== undefined
     return Array.isArray(value) ? value.length > 0 : Boolean(value)
   })
 }

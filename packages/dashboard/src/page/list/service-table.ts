@@ -48,9 +48,10 @@ function versionCell({ 'serving-version': serving, 'wanted-version': wanted }: S
   return [clipped(serving ?? wanted ?? NONE), differs && h('small', { class: 'warn' }, clipped(`wanted: ${wanted}`))]
 }
 
-function instancesCell({ instances, 'wanted-instances': wanted }: StatusRow): ComponentChild {
+function instancesCell({ instances, 'wanted-instances': wanted, standby }: StatusRow): ComponentChild {
   return [
     h('span', { class: instances === 0 ? 'muted' : '' }, count(instances)),
     instances !== wanted && h('small', null, `${count(wanted)} wanted`),
+    standby && h('small', null, `standby, ${count(standby.mem)} MiB`),
   ]
 }

@@ -57,7 +57,7 @@ function reason(status: StatusRow, { advice, output }: Explanation): ComponentCh
 function facts(status: StatusRow, nowMs: number): ComponentChild {
   const fact = (name: string, value: ComponentChild) =>
     h('div', null, h('dt', null, name), h('dd', null, value || NONE))
-  const id = status['service-id']
+  const { standby, 'service-id': id } = status
   return h(
     'dl',
     { class: 'facts' },
@@ -65,6 +65,7 @@ function facts(status: StatusRow, nowMs: number): ComponentChild {
     fact('Serving version', clipped(status['serving-version'] ?? NONE)),
     fact('Wanted version', clipped(status['wanted-version'] ?? NONE)),
     fact('Last request', ago(status['last-request'], nowMs)),
+    standby && fact('On standby', clipped(`${standby.mem} MiB on ${standby.place}, for ${age(standby.since, nowMs)}`)),
     fact('Owner', clipped(status.owner)),
     fact('Service', id && h('a', { href: `/apps/${encodeURIComponent(id)}` }, clipped(id))),
   )

@@ -17,6 +17,8 @@ const EVENTS: Record<EventKind, readonly [title: string, tone: Tone]> = {
   'instance-stays': ['Instance stays', 'quiet'],
   'instance-stopped': ['Instance stopped', 'quiet'],
   'instance-failed': ['Instance failed', 'bad'],
+  'standby-began': ['Went on standby', 'quiet'],
+  'standby-ended': ['Left standby', 'good'],
   'took-over': ['Version took over', 'good'],
   withdrawn: ['Version was withdrawn', 'bad'],
 }
