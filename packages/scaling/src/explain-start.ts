@@ -1,4 +1,9 @@
-import { computeHealthCheckTarget, type HealthCheckFinding, type ServiceDefinition } from '@waiter/services'
+import {
+  computeHealthCheckTarget,
+  type HealthCheckFinding,
+  type ServiceDefinition,
+  type StartFindings,
+} from '@waiter/services'
 import { hasExited, type InstanceFacts, isOverMemory, signalOf } from './instance-facts.ts'
 
 /** A command that exits within this time has failed immediately, without waiting for a dependency. */
@@ -162,7 +167,14 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   // refusal on the service port means that the health check page works.
   const { portIndex } = computeHealthCheckTarget(definition.effective)
   const hasPageAnswered = portIndex !== 0 && check.port === instance.port
-  const wanted = { port: check.port, variable: `$PORT${hasPageAnswered ? 0 : portIndex}` }
+  const index = hasPageAnswered ? 0 : portIndex
+  const wanted = { port: check.port, variable: `$PORT${index}` }
+  if (findings?.container !== undefined && !flags.includes('has-responded')) {
+    const inside = { ...wanted, port: findings.container.port + index }
+    // The address that Waiter connects to means nothing inside the container, and loopback is left out of the text.
+    const unnamed = { ...instance, host: 'localhost' }
+    return explainContainerPort(findings, inside) ?? explainNothingListens(unnamed, inside, definition)
+  }
   if (!flags.includes('has-connected'))
     return otherPorts.length > 0
       ? explainOtherPort(otherPorts, wanted, definition)
@@ -181,6 +193,30 @@ interface NamedPort {
   readonly variable: string
 }
 
+/** Explains a container that listens, but not where Waiter connects. The port of an image is often fixed. */
+function explainContainerPort(
+  { container, otherPorts = [] }: StartFindings,
+  wanted: NamedPort,
+): StartCause | undefined {
+  if (container?.isLoopbackOnly)
+    return {
+      text: `The container listens on port ${container.port} of its own loopback address, which nothing outside it can reach.`,
+      advice: 'Make the service listen on 0.0.0.0.',
+      isCertain: true,
+    }
+  if (otherPorts.length === 0) return undefined
+  const choice = otherPorts.length === 1 ? otherPorts[0] : 'the right one'
+  return {
+    text: `The container listens on ${listPorts(otherPorts)}, not on ${wanted.variable} (${wanted.port}).`,
+    advice: `Set env.PORT to ${choice}, or make the service listen on the port in ${wanted.variable.slice(1)}.`,
+    isCertain: true,
+  }
+}
+
+function listPorts(ports: readonly number[]): string {
+  return `port${ports.length > 1 ? 's' : ''} ${new Intl.ListFormat('en').format(ports.map(String))}`
+}
+
 function explainOtherPort(
   ports: readonly number[],
   { port, variable }: NamedPort,
@@ -189,9 +225,8 @@ function explainOtherPort(
   // The manual and most frameworks use PORT, which equals PORT0 unless the service sets it.
   const alias =
     variable === '$PORT0' && definition.effective.env['PORT'] === undefined ? ' PORT has the same value.' : ''
-  const list = new Intl.ListFormat('en').format(ports.map(String))
   return {
-    text: `The process listens on port${ports.length > 1 ? 's' : ''} ${list}, not on ${variable} (${port}).`,
+    text: `The process listens on ${listPorts(ports)}, not on ${variable} (${port}).`,
     advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.${alias}`,
     isCertain: true,
   }
@@ -209,7 +244,7 @@ function explainNothingListens(
   const listening =
     definition.effective.image === undefined
       ? asProcess
-      : `listen on ${host.includes(':') ? '::' : '0.0.0.0'}, port ${port}. In Kubernetes, env.PORT chooses another port`
+      : `listen on ${host.includes(':') ? '::' : '0.0.0.0'}, port ${port}. In a container, env.PORT chooses another port`
   if (endedAtMs === null)
     return {
       text: `Nothing listens on ${where} yet.`,

@@ -1,10 +1,16 @@
 import { schedulerError } from './errors.ts'
-import type { SchedulerEvent, ServiceRecord } from './scheduler.ts'
+import type { EngineStatus, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 /** The queue limit per watcher. When it is exceeded, the events are dropped and replaced by a full listing. */
 const WATCH_QUEUE_EVENTS_MAX = 32_768
 /** The limit on concurrent watchers, so that leaked watchers cannot exhaust memory. */
 const WATCHERS_MAX = 128
+
+interface EventHubOptions {
+  /** If false, watchers wait for `setReady` before they get their first listing. */
+  readonly isReady?: boolean
+  readonly describeEngine?: () => EngineStatus | undefined
+}
 
 /**
  * Fans events out to watchers, each with a bounded queue.
@@ -14,14 +20,16 @@ const WATCHERS_MAX = 128
  * reads it, so there is no gap between the listing and the following events.
  */
 export class EventHub {
-  readonly #listing: () => readonly ServiceRecord[]
+  readonly #listing: () => SchedulerEvent
   readonly #watchers = new Set<Watcher>()
   #closed = false
   #isReady: boolean
 
-  /** With `isReady: false`, watchers wait for `setReady` before they get their first listing. */
-  constructor(listing: () => readonly ServiceRecord[], { isReady = true }: { isReady?: boolean } = {}) {
-    this.#listing = listing
+  constructor(list: () => readonly ServiceRecord[], { isReady = true, describeEngine }: EventHubOptions = {}) {
+    this.#listing = () => {
+      const engine = describeEngine?.()
+      return { kind: 'listing', services: list(), ...(engine && { engine }) }
+    }
     this.#isReady = isReady
   }
 
@@ -73,7 +81,7 @@ export class EventHub {
 }
 
 class Watcher implements AsyncIterableIterator<SchedulerEvent> {
-  readonly #listing: () => readonly ServiceRecord[]
+  readonly #listing: () => SchedulerEvent
   readonly #remove: () => void
   #queue: SchedulerEvent[] = []
   /** The events being read, in reverse order so that `pop` works. `shift` would copy a long queue for each event. */
@@ -83,7 +91,7 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
   #waiting: ((result: IteratorResult<SchedulerEvent>) => void)[] = []
   onEnd: () => void = () => undefined
 
-  constructor(listing: () => readonly ServiceRecord[], remove: () => void) {
+  constructor(listing: () => SchedulerEvent, remove: () => void) {
     this.#listing = listing
     this.#remove = remove
   }
@@ -108,14 +116,14 @@ class Watcher implements AsyncIterableIterator<SchedulerEvent> {
     this.#queue = []
     this.#reading = []
     this.#needsListing = waiter === undefined
-    waiter?.({ done: false, value: { kind: 'listing', services: this.#listing() } })
+    waiter?.({ done: false, value: this.#listing() })
   }
 
   next(): Promise<IteratorResult<SchedulerEvent>> {
     if (this.#ended) return Promise.resolve({ done: true, value: undefined })
     if (this.#needsListing) {
       this.#needsListing = false
-      return Promise.resolve({ done: false, value: { kind: 'listing', services: this.#listing() } })
+      return Promise.resolve({ done: false, value: this.#listing() })
     }
     if (this.#reading.length === 0) this.#reading = this.#queue.splice(0).reverse()
     const event = this.#reading.pop()

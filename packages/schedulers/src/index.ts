@@ -19,6 +19,7 @@ export type { FleetHost, HostReport } from './fleet/host-follower.ts'
 export { type CallInstance, callInstance } from './health/call-instance.ts'
 export type { OutputAnswer, OutputChunk, OutputPage, OutputQuery } from './output/output.ts'
 export type {
+  EngineStatus,
   FailedPlace,
   Fence,
   HostScheduler,

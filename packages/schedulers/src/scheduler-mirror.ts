@@ -1,7 +1,7 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { keepNewestEnded } from './ended-records.ts'
-import type { InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
+import type { EngineStatus, InstanceRecord, InstanceRef, SchedulerEvent, ServiceRecord } from './scheduler.ts'
 
 interface MirroredService extends Omit<ServiceRecord, 'instances'> {
   /** The running instances. */
@@ -14,6 +14,8 @@ interface MirroredService extends Omit<ServiceRecord, 'instances'> {
 
 /** The services and instances that the watch of one scheduler has reported. */
 export class SchedulerMirror {
+  /** The host's container engine. Undefined if it has none, or runs an earlier release. */
+  engine: EngineStatus | undefined
   readonly #services = new Map<ServiceId, MirroredService>()
   #cpus = 0
   #memMb = 0
@@ -78,6 +80,7 @@ export class SchedulerMirror {
   apply(event: SchedulerEvent): void {
     switch (event.kind) {
       case 'listing':
+        this.engine = event.engine
         this.#services.clear()
         this.#cpus = 0
         this.#memMb = 0

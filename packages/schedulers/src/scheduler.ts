@@ -91,7 +91,8 @@ export interface Scheduler {
   /** Returns the current outage, or null if the platform is reachable. Absent if the scheduler uses no remote API. */
   outage?(): PlatformOutage | null
   /**
-   * Reports the state of all platforms to one listener, immediately and after each change. Absent for local processes.
+   * Reports the state of all platforms to one listener, immediately and after each change. Absent for a single host's
+   * scheduler.
    */
   watchPlatforms?(listener: (platforms: readonly PlatformStatus[]) => void): void
   /** Lists files of an instance's working directory; `path` is relative to it and cannot leave it. */
@@ -165,6 +166,12 @@ export interface PlatformOutage {
   readonly reason: string
 }
 
+/** The state of a host's Docker or Podman. */
+export interface EngineStatus {
+  /** Null while the engine is reachable. */
+  readonly outage: PlatformOutage | null
+}
+
 export interface PlatformStatus {
   readonly name: string
   readonly kind: string
@@ -212,7 +219,8 @@ export interface KillRequest extends InstanceRef {
 export type KillResult = { readonly kind: 'killed' } | { readonly kind: 'no-such-instance' }
 
 export type SchedulerEvent =
-  | { readonly kind: 'listing'; readonly services: readonly ServiceRecord[] }
+  /** A host that has a container engine describes it in `engine`, and lists again when that changes. */
+  | { readonly kind: 'listing'; readonly services: readonly ServiceRecord[]; readonly engine?: EngineStatus }
   /** A service was added, or its requested count or start problem changed. The event omits `instances`. */
   | ({ readonly kind: 'service' } & Omit<ServiceRecord, 'instances'>)
   | { readonly kind: 'service-removed'; readonly serviceId: ServiceId }

@@ -7,6 +7,7 @@
  * - `config/`: the schema of the configuration, and its translation into the options of other packages.
  * - `tls/`: reads certificates from files.
  */
+export { findEngineSocket } from './config/engine-socket.ts'
 export { type Settings, settingsSchema } from './config/schema.ts'
 export { SETTINGS_SHAPE, type SettingShape } from './config/settings-shape.ts'
 export { type LaunchOptions, launch } from './launch.ts'

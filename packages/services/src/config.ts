@@ -46,6 +46,8 @@ export interface ServicesConfig extends PodFieldsConfig {
   readonly remotePlatforms?: readonly string[]
   /** The platform of a service that has an image and names no platform. */
   readonly imagePlatform?: string | undefined
+  /** Set if Waiter's own hosts run images. */
+  readonly containers?: { readonly allowsCommands: boolean } | undefined
   /** The remote platforms that have a `release-url`, from which their pods or tasks download releases. */
   readonly platformsWithReleases?: readonly string[]
   /** The platforms that cannot keep secrets. */

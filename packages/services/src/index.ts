@@ -94,6 +94,7 @@ export {
 } from './data/data-record.ts'
 export { type DataClaim, dataClaimOf, decideDataClaim, findDataProblem, usesDataOf } from './data/decide-data-claim.ts'
 export { plannedSlotsOf, SESSION_COOKIE_PREFIX, sessionHeaderOf, slotsForNewSessions } from './description/affinity.ts'
+export { containerPortsOf } from './description/container-ports.ts'
 export { DEPLOYMENT_MESSAGES } from './description/deployment-messages.ts'
 export type { EffectiveDescription, ServiceDefinition, ServiceDescription } from './description/description.ts'
 export {
@@ -109,7 +110,7 @@ export {
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { describeOversize } from './description/oversize.ts'
-export { explainNoBuild, explainNoDownload, explainOwnHostsOnly } from './description/own-hosts.ts'
+export { explainNoBuild, explainNoDownload, explainOwnHostsOnly, HOW_TO_RUN_IMAGES } from './description/own-hosts.ts'
 export {
   type BackendProto,
   findParameter,

@@ -4,8 +4,8 @@ import { dataUnavailable, schedulerError } from '@waiter/schedulers'
 import {
   DATA_PROBLEMS,
   type DataClaim,
-  dataClaimOf,
   type DataRecord,
+  dataClaimOf,
   findDataProblem,
   type ServiceDefinition,
 } from '@waiter/services'
@@ -55,7 +55,7 @@ export class HostData {
   async prepare(start: {
     readonly definition: ServiceDefinition
     readonly identity: Account | null
-  }): Promise<{ readonly environment: Readonly<Record<string, string>> }> {
+  }): Promise<{ readonly environment: Readonly<Record<string, string>>; readonly dataDirectory: string }> {
     const { definition, identity: account } = start
     const claim = dataClaimOf(definition)
     if (claim === undefined) throw notAssigned(definition.id)
@@ -70,7 +70,7 @@ export class HostData {
       throw schedulerError('WTR_START_FAILED', `${problem} Check the free space and permissions of that disk.`, error)
     }
     if (record.state === 'planned' || record.path !== path) await this.#confirm(record, claim, path)
-    return { environment: { WAITER_DATA: path } }
+    return { environment: { WAITER_DATA: path }, dataDirectory: path }
   }
 
   /** Falls back to the cache without a quorum, so that a crashed instance restarts while the cluster has no leader. */

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { momentOf, type ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { Cgroup } from './cgroup.ts'
+import type { ContainerRuntime } from './container-runtime.ts'
 import { endOrphans } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import { readLastWords } from './log-files.ts'
@@ -9,9 +10,16 @@ import { isAlive } from './process-table.ts'
 import { ProcessWorkload } from './process-workload.ts'
 import { applyEnded, createServiceState, type ServiceState } from './service-state.ts'
 import { readChangeMs, type StoredInstance } from './state-files.ts'
+import type { Workload } from './workload.ts'
 
 /** How many services are adopted at startup before yielding to the event loop. One batch takes about 2 ms. */
 const SERVICES_PER_TURN_MAX = 25
+
+/** `containers` is null on a host without an engine. */
+interface Adopter {
+  readonly context: InstanceContext
+  readonly containers: ContainerRuntime | null
+}
 
 /** The state adopted from an earlier Waiter. */
 export interface Adoption {
@@ -19,13 +27,15 @@ export interface Adoption {
   readonly adopted: readonly Instance[]
   /** Instances that ended while no scheduler watched them. */
   readonly lost: readonly InstanceRecord[]
+  /** Whether the engine may run containers that no service has any more. */
+  readonly hasStrayContainers: boolean
 }
 
 /**
  * Adopts the state that an earlier Waiter left in the data directory. Running instances keep running, ended ones are
  * recorded, and instance processes that have no state file are killed. An unreadable file does not abort the adoption.
  */
-export async function adoptServices(context: InstanceContext): Promise<Adoption> {
+export async function adoptServices(context: InstanceContext, containers: ContainerRuntime | null): Promise<Adoption> {
   const services = new Map<ServiceId, ServiceState>()
   const adopted: Instance[] = []
   const others: StoredInstance[] = []
@@ -35,7 +45,7 @@ export async function adoptServices(context: InstanceContext): Promise<Adoption>
     const service = isKnown ? createServiceState(stored.definition, stored.requested, context.clock.nowMs()) : null
     if (service !== null) services.set(id, service)
     for (const instance of context.files.readInstances(id)) {
-      const taken = service === null ? null : adoptInstance(context, service, instance)
+      const taken = service === null ? null : adoptInstance({ context, containers }, service, instance)
       if (taken !== null) adopted.push(taken)
       else others.push(instance)
     }
@@ -43,43 +53,53 @@ export async function adoptServices(context: InstanceContext): Promise<Adoption>
   await endOrphans(context, adopted, others)
   const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
   const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
-  return { services, adopted, lost }
+  const hasStrayContainers = others.some(({ container, hasEnded }) => container !== undefined && !hasEnded)
+  return { services, adopted, lost, hasStrayContainers }
 }
 
-function adoptInstance(context: InstanceContext, service: ServiceState, stored: StoredInstance): Instance | null {
-  const { pid, startTicks, record } = stored
-  const ports = [record.port, ...record.extraPorts]
+function adoptInstance(adopter: Adopter, service: ServiceState, stored: StoredInstance): Instance | null {
+  const { context } = adopter
+  const { record } = stored
   if (stored.hasEnded) {
-    recordEnded(context, service, record)
+    recordEnded(adopter, service, stored)
     return null
   }
-  const isRunning = pid !== null && startTicks !== null && stored.bootId === context.bootId && isAlive(pid, startTicks)
-  if (!isRunning) {
+  const { definition } = service
+  const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
+  const workload = stored.bootId === context.bootId ? findWorkload(adopter, { ...stored, definition }, sandbox) : null
+  if (workload === null) {
     const ended = describeLost(context, stored)
     context.files.writeInstance({ ...stored, hasEnded: true, record: ended })
-    recordEnded(context, service, ended)
+    recordEnded(adopter, service, { ...stored, record: ended })
     if (record.standby !== undefined) {
       // An instance that ends on standby is not replaced.
       service.requested = Math.max(0, service.requested - 1)
-      context.files.writeService({ format: 1, definition: service.definition, requested: service.requested })
+      context.files.writeService({ definition: service.definition, requested: service.requested })
     }
     return null
   }
-  context.ports.adopt(ports)
-  const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
-  const { definition } = service
-  const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
-  const memMb = definition.effective.mem
-  const workload = new ProcessWorkload(context, { pid, startTicks, sandbox, child: null, cgroup, memMb })
   const instance = new Instance(context, { definition, record, sandbox, workload, streak: 0 })
   service.running.set(record.instanceId, instance)
   return instance
 }
 
-function recordEnded(context: InstanceContext, service: ServiceState, record: InstanceRecord): void {
+/** Returns null if the process has ended. Whether a container runs is asked later, because its engine may be down. */
+function findWorkload({ context, containers }: Adopter, stored: StoredInstance, sandbox: string): Workload | null {
+  const { pid, startTicks, container, definition, record } = stored
+  if (container !== undefined) return containers?.adopt(container, record, definition, sandbox) ?? null
+  if (pid === null || startTicks === null || !isAlive(pid, startTicks)) return null
+  context.ports.adopt([record.port, ...record.extraPorts])
+  const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
+  const memMb = definition.effective.mem
+  return new ProcessWorkload(context, { pid, startTicks, sandbox, child: null, cgroup, memMb })
+}
+
+function recordEnded({ context, containers }: Adopter, service: ServiceState, stored: StoredInstance): void {
+  const { record, container } = stored
   if (record.healthyAtMs !== null) {
     const endedAtMs = momentOf(record.endedAtMs ?? 0, context.clock)
-    context.ports.release([record.port, ...record.extraPorts], endedAtMs)
+    if (container === undefined) context.ports.release([record.port, ...record.extraPorts], endedAtMs)
+    else containers?.rest(container, record, endedAtMs)
   }
   for (const dropped of applyEnded(service, record)) {
     context.files.removeInstance(dropped.serviceId, dropped.instanceId)
@@ -89,7 +109,7 @@ function recordEnded(context: InstanceContext, service: ServiceState, record: In
 /** Describes an instance whose exit was not observed. */
 function describeLost(context: InstanceContext, stored: StoredInstance): InstanceRecord {
   const sandbox = context.files.sandboxes.find(stored.record.serviceId, stored.record.instanceId)
-  const isIntent = stored.pid === null
+  const isIntent = stored.pid === null && stored.container === undefined
   const { stderrTail, ...findings } = isIntent ? { stderrTail: '' } : readLastWords(sandbox)
   return {
     ...stored.record,
@@ -98,11 +118,16 @@ function describeLost(context: InstanceContext, stored: StoredInstance): Instanc
     message: isIntent
       ? 'Waiter stopped while starting it'
       : stored.bootId === context.bootId
-        ? 'Ended while Waiter was not running'
+        ? describeLoss(stored)
         : 'Ended when the machine was restarted',
     stderrTail,
     findings: { ...stored.record.findings, ...findings },
   }
+}
+
+function describeLoss({ container }: StoredInstance): string {
+  if (container === undefined) return 'Ended while Waiter was not running'
+  return `This host no longer has a container engine, so Waiter cannot stop the container ${container.name}`
 }
 
 /** Removes the files and working directories of untracked instances that were last modified before `beforeMs`. */

@@ -1,26 +1,37 @@
 import { schedulerError } from '@waiter/schedulers'
-import { listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { HOW_TO_RUN_IMAGES, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import type { ResolvedProcessOptions } from './process-options.ts'
 
 /** Service ids are used in file names, which must stay below 255 bytes including the instance suffix and `.json`. */
 const SERVICE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
 
 /**
- * Refuses services that cannot run as local processes.
+ * Refuses services that this host can run neither as processes nor as containers.
  *
- * @throws WaiterError `WTR_UNSUPPORTED_SERVICE`
+ * @throws WaiterError `WTR_UNSUPPORTED_SERVICE`, or `WTR_UNFIT_HOST` if another host may be configured differently
  */
-export function assertRunnable(definition: ServiceDefinition): void {
+export function assertRunnable(
+  definition: ServiceDefinition,
+  { openContainers, allowsCommands }: Pick<ResolvedProcessOptions, 'openContainers' | 'allowsCommands'>,
+): void {
   const { effective, id } = definition
-  if (effective.image !== undefined) {
+  const { image } = effective
+  if (image !== undefined && openContainers === null) {
     throw unsupported(
-      `The process scheduler runs no container images: remove image (${effective.image}) or use another scheduler.`,
+      `The process scheduler runs no container images: remove image (${image}) or use another scheduler. ${HOW_TO_RUN_IMAGES}`,
+    )
+  }
+  if (image === undefined && !allowsCommands) {
+    throw schedulerError(
+      'WTR_UNFIT_HOST',
+      'This host runs only services with an image, because scheduler-config.containers.allow-commands is false.',
     )
   }
   const podParameters = listPodParameters(effective)
   if (podParameters.length > 0)
     throw unsupported(`The process scheduler runs no pods: remove ${podParameters.join(', ')} or use Kubernetes.`)
   const cmdType = effective['cmd-type'] ?? 'shell'
-  if (cmdType !== 'shell') {
+  if (cmdType !== 'shell' && image === undefined) {
     throw unsupported(
       `The process scheduler runs shell commands only: cmd-type is ${cmdType}, use shell or leave it out.`,
     )

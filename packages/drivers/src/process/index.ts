@@ -1,7 +1,7 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
 export { findAccount, type UserIdentity } from './accounts.ts'
 export { readMachineSize } from './machine-size.ts'
-export type { InstanceNetwork } from './process-options.ts'
+export type { InstanceNetwork, OpenContainers } from './process-options.ts'
 export { createProcessScheduler } from './process-scheduler.ts'
 export { openReleaseRunner, type ReleaseRunner } from './releases/open-release-runner.ts'
 export { createRunAsUser } from './run-as-user.ts'

@@ -195,6 +195,7 @@ export class Instance {
         rules: () => this.setup.definition,
         hosts: hosts.service,
         port: record.port,
+        isProxied: hosts.isProxied,
         page: pagePort === record.port ? undefined : { hosts: hosts.page, port: pagePort },
         password: this.#context.password(id),
         startedAtMs: momentOf(record.startedAtMs, this.#context.clock),
@@ -217,7 +218,8 @@ export class Instance {
       return
     }
     const { advertise } = this.#context
-    const isUnheard = advertise !== undefined && !this.record.flags.includes('has-connected')
+    const isProcess = effective.image === undefined
+    const isUnheard = isProcess && advertise !== undefined && !this.record.flags.includes('has-connected')
     const hint = isUnheard ? `; nothing accepts connections at ${advertise}: does it listen on $HOST?` : ''
     const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds${hint}`
     const { serviceId, instanceId } = this.record

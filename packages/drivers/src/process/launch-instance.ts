@@ -71,7 +71,8 @@ export async function launchInstance(launch: Launch): Promise<Instance | null> {
   }
 }
 
-function allocate(launch: Launch, ports: readonly number[]): InstanceAllocation {
+/** Chooses the id and the directory of an instance. */
+export function allocate(launch: Launch, ports: readonly number[]): InstanceAllocation {
   const { context, options, definition } = launch
   const { prng, clock } = options
   const unique = `${Math.floor(clock.nowMs()).toString(36)}-${prng.below(ID_CHANCE).toString(36).padStart(6, '0')}`
@@ -168,7 +169,7 @@ function createCgroup(
   }
 }
 
-function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceRecord {
+export function createRecord(launch: Launch, allocation: InstanceAllocation): InstanceRecord {
   const [port = 0, ...extraPorts] = allocation.ports
   return {
     serviceId: launch.definition.id,

@@ -1,7 +1,10 @@
 import { WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
+import { assertRunnable } from './assert-runnable.ts'
+import type { ContainerRuntime } from './container-runtime.ts'
 import type { Instance, InstanceContext } from './instance.ts'
-import { launchInstance } from './launch-instance.ts'
+import { launchContainer } from './launch-container.ts'
+import { type Launch, launchInstance } from './launch-instance.ts'
 import type { ResolvedProcessOptions } from './process-options.ts'
 import { countActive, countMissing, type ServiceState, staysDown } from './service-state.ts'
 import { runStartSteps, type StartAdditions, type StartStep } from './start-steps.ts'
@@ -10,6 +13,8 @@ import { runStartSteps, type StartAdditions, type StartStep } from './start-step
 const LAUNCH_RETRY_MS = 1000
 
 export interface LauncherHooks {
+  /** Null on a host without an engine. */
+  readonly containers: ContainerRuntime | null
   /** Whether the scheduler has stopped. */
   isClosed(): boolean
   /** Whether the scheduler still owns the data directory. */
@@ -104,7 +109,9 @@ export class Launcher {
       isPending = false
     }
     try {
-      const instance = await launchInstance({
+      // The configuration may have changed since the service was stored.
+      assertRunnable(service.definition, this.#options)
+      const launch: Launch = {
         context: this.#context,
         options: this.#options,
         definition: service.definition,
@@ -116,7 +123,10 @@ export class Launcher {
           if (!this.#isStillWanted(service)) settle()
           return isPending
         },
-      })
+      }
+      const { containers } = this.#hooks
+      const isContainer = containers !== null && service.definition.effective.image !== undefined
+      const instance = await (isContainer ? launchContainer(launch, containers) : launchInstance(launch))
       settle()
       if (instance === null) return
       const wasInTrouble = service.problem !== null

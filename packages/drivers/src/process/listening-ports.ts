@@ -8,6 +8,8 @@ const TABLE_CHUNK_BYTES = 16 * 1024
 const SOCKET_LINK = /^socket:\[(\d+)\]$/
 /** `TCP_LISTEN` in the column `st`. */
 const LISTEN = '0A'
+/** Matches 127.0.0.0/8, also mapped to IPv6, and ::1, as a little-endian machine writes them. */
+const LOOPBACK = /^(?:(?:0{16}FFFF0000)?[\dA-F]{6}7F|0{24}01000000)$/
 /** Matches if the last line describes a listening socket, in which case more may follow. */
 const LISTENING_LAST = /: \S+ \S+ 0A [^\n]*\n$/
 
@@ -30,6 +32,18 @@ export function findListeningPorts(pids: Iterable<number>): readonly number[] {
   return [...ports].sort((a, b) => a - b)
 }
 
+/** A listening TCP socket. `address` is in the hexadecimal form of `/proc/net/tcp`. */
+export interface Listener {
+  readonly address: string
+  readonly port: number
+  readonly isLoopback: boolean
+}
+
+/** Lists all TCP listeners in the network namespace of a process. Unlike its open files, any user may read these. */
+export function readListeners(pid: number): readonly Listener[] {
+  return ['tcp', 'tcp6'].flatMap(table => parseTable(readHead(`/proc/${pid}/net/${table}`)))
+}
+
 function readTable(path: string): ReadonlyMap<string, number> {
   return parseListeners(readHead(path))
 }
@@ -39,13 +53,18 @@ function readTable(path: string): ReadonlyMap<string, number> {
  * listening sockets first, so parsing stops at the first line with another state.
  */
 export function parseListeners(text: string): ReadonlyMap<string, number> {
-  const portBySocket = new Map<string, number>()
+  return new Map(parseTable(text).map(({ inode, port }) => [inode, port]))
+}
+
+function parseTable(text: string): readonly (Listener & { readonly inode: string })[] {
+  const listeners = []
   for (const line of text.split('\n').slice(1)) {
     const [, local, , state, , , , , , inode] = line.trim().split(/\s+/)
     if (local === undefined || inode === undefined || state !== LISTEN) break
-    portBySocket.set(inode, Number.parseInt(local.slice(local.lastIndexOf(':') + 1), 16))
+    const [address = '', port = ''] = local.split(':')
+    listeners.push({ inode, address, port: Number.parseInt(port, 16), isLoopback: LOOPBACK.test(address) })
   }
-  return portBySocket
+  return listeners
 }
 
 /** Yields the targets of the symlinks in a directory. Links that vanish or are unreadable are skipped. */

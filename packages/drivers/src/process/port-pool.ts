@@ -14,16 +14,18 @@ export interface PortPoolOptions {
   readonly quarantineMs: number
   readonly prng: Prng
   nowMs(): Millis
+  /** Whether no other program uses a number. Default: a test that binds the port. */
+  readonly isFree?: (port: number) => Promise<boolean>
 }
 
 /**
- * Assigns local ports, each to one instance at a time.
+ * Assigns local ports, each to one instance at a time. The addresses of containers have a pool too, as numbers.
  *
  * Each port is test-bound on all addresses first, so ports that other programs use are skipped. The search starts at a
  * random port, so that several Waiters on one machine rarely collide.
  */
 export class PortPool {
-  readonly #options: PortPoolOptions
+  #options: PortPoolOptions
   readonly #used = new Set<number>()
   readonly #restsUntilMs = new Map<number, number>()
   #next: number
@@ -31,6 +33,12 @@ export class PortPool {
   constructor(options: PortPoolOptions) {
     this.#options = options
     this.#next = options.range.first + options.prng.below(this.#size())
+  }
+
+  /** Changes the range. Numbers outside of it may still be released, but are not assigned again. */
+  moveTo(range: PortRange): void {
+    this.#options = { ...this.#options, range }
+    if (!this.#isInRange(this.#next)) this.#next = range.first + this.#options.prng.below(this.#size())
   }
 
   /**
@@ -63,7 +71,7 @@ export class PortPool {
 
   async #tryPort(port: number): Promise<boolean> {
     this.#used.add(port) // before the await, so that no other call tries this port
-    if (await canBind(port)) return true
+    if (this.#isInRange(port) && (await (this.#options.isFree ?? canBind)(port))) return true
     this.#used.delete(port)
     return false
   }
@@ -97,6 +105,10 @@ export class PortPool {
     if (restsUntilMs > nowMs()) return null
     this.#restsUntilMs.delete(port)
     return port
+  }
+
+  #isInRange(port: number): boolean {
+    return port >= this.#options.range.first && port <= this.#options.range.last
   }
 
   #size(): number {

@@ -11,7 +11,9 @@ import {
 import { type Fence, schedulerClock } from '@waiter/schedulers'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
+import type { ContainerRuntime } from './container-runtime.ts'
 import { type HostMemory, readHostMemory } from './host-memory.ts'
+import type { InstanceContext } from './instance.ts'
 import { findShell } from './machine-needs.ts'
 import type { OutputSettings } from './output/output-collector.ts'
 import type { PortRange } from './port-pool.ts'
@@ -39,6 +41,13 @@ export interface InstanceNetwork {
   /** The address that an instance should listen on (`$HOST`). It differs behind NAT, or if a name is advertised. */
   readonly listen: string
 }
+
+/** Creates the part of a scheduler that runs containers. It calls `onOutageChange` when the engine goes or returns. */
+export type OpenContainers = (
+  context: InstanceContext,
+  options: ResolvedProcessOptions,
+  onOutageChange: () => void,
+) => ContainerRuntime
 
 /** The options of the process scheduler. All but `dataDir` have defaults. */
 export interface ProcessSchedulerOptions {
@@ -82,6 +91,10 @@ export interface ProcessSchedulerOptions {
   readonly findIdentity?: FindIdentity
   /** Work to do before instances are spawned. Default: none. */
   readonly startSteps?: readonly StartStep[]
+  /** Runs services with an `image`. Default: they are refused. */
+  readonly openContainers?: OpenContainers | null
+  /** Whether services without an `image` may run. Default: they may. */
+  readonly allowsCommands?: boolean
   /** The ports that instances may get. Default 10000–10999. */
   readonly portRange?: PortRange
   /** How long a released port stays unused. Default 120 s. */
@@ -124,6 +137,8 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     passwordFor: () => '',
     findIdentity: async () => null,
     startSteps: [],
+    openContainers: null,
+    allowsCommands: true,
     portRange: { first: 10_000, last: 10_999 },
     portQuarantineMs: 120_000,
     memoryCheckIntervalMs: 1000,

@@ -23,6 +23,7 @@ import { type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
 import { openCgroups } from './cgroups.ts'
+import type { ContainerRuntime } from './container-runtime.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
 import { HostStandby } from './host-standby.ts'
 import type { Instance, InstanceContext } from './instance.ts'
@@ -70,7 +71,7 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
  */
 const LAUNCHES_PER_TURN = 4
 
-/** The scheduler that runs services as processes of this machine; made by {@link createProcessScheduler}. */
+/** The scheduler that runs services as processes or containers of this machine; made by {@link createProcessScheduler}. */
 export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly name: string
   readonly #options: ResolvedProcessOptions
@@ -80,6 +81,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #ownership: DirectoryOwnership
   readonly #spawner: Spawner
   readonly #context: InstanceContext
+  readonly #containers: ContainerRuntime | null
   readonly #launcher: Launcher
   readonly #standby: HostStandby
   readonly #adoptedIds = new Set<InstanceId>()
@@ -92,13 +94,15 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.name = options.name
     this.#options = options
     this.#log = options.log
-    this.#hub = new EventHub(() => this.#list())
+    this.#hub = new EventHub(() => this.#list(), { describeEngine: () => this.#containers?.status })
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
     this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
+    this.#containers = options.openContainers?.(this.#context, options, () => this.#hub.relist()) ?? null
     this.#launcher = new Launcher(this.#context, options, {
+      containers: this.#containers,
       isClosed: () => this.#isClosed,
       isOwner: () => this.#checkOwner(),
       onLaunched: (service, instance) => this.#onLaunched(service, instance),
@@ -108,12 +112,13 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
-    const { services, adopted, lost } = await adoptServices(this.#context)
+    const { services, adopted, lost, hasStrayContainers } = await adoptServices(this.#context, this.#containers)
     this.#services = services
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
+    await this.#containers?.open(hasStrayContainers)
     this.#cancelPeriodicChecks = startPeriodicChecks({
       context: this.#context,
       options: this.#options,
@@ -149,7 +154,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     this.#begin(fence)
-    assertRunnable(definition)
+    assertRunnable(definition, this.#options)
     await this.#options.findIdentity(definition.effective['run-as-user'])
     for (const step of this.#options.startSteps) if (step.appliesTo(definition)) await step.checkHost?.(definition)
     this.#begin(fence)
@@ -297,6 +302,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       }
       this.#hub.close()
     }
+    await this.#containers?.close()
     await this.#launcher.settled()
     this.#spawner.close()
   }
@@ -304,6 +310,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async stopAll(graceMs: number, announce: (graceMsMax: number) => void = () => undefined): Promise<void> {
     const removals: Promise<void>[] = []
     let graceMsMax = graceMs
+    this.#containers?.beginShutdown()
     for (const service of this.#services.values()) {
       const ownGraceMs = Math.max(graceMs, service.definition.effective['termination-grace-period-secs'] * 1000)
       if (service.running.size > 0) graceMsMax = Math.max(graceMsMax, ownGraceMs)
@@ -410,7 +417,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   #writeService(service: ServiceState, requested: number): void {
     const { definition } = service
     try {
-      this.#files.writeService({ format: 1, definition, requested })
+      this.#files.writeService({ definition, requested })
     } catch (cause) {
       throw this.#describeDiskFailure('write', definition.id, cause)
     }

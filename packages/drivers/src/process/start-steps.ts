@@ -13,8 +13,13 @@ export interface PendingStart {
 export interface StartAdditions {
   /** Variables that override the service's `env`. */
   readonly environment?: Readonly<Record<string, string>>
-  /** The directory in which `cmd` starts. Default: the instance's own directory, which remains its HOME. */
+  /**
+   * The directory in which `cmd` starts. Default: the instance's own directory, which remains its HOME. A container
+   * gets it as a read-only mount.
+   */
   readonly workingDirectory?: string
+  /** The path of the service's data directory, which a container gets as a mount. */
+  readonly dataDirectory?: string
   /** The id of the image in the host's container engine, such as `sha256:…`. A service with `image` needs it. */
   readonly image?: string
   /** Fields for the `extra` of the instances' records. Unlike the rest, they are stored and reported. */

@@ -49,7 +49,6 @@ export interface StoredContainer {
 
 /** The stored state of one service. */
 export interface StoredService {
-  readonly format: 1
   readonly definition: ServiceDefinition
   readonly requested: number
 }
@@ -90,7 +89,9 @@ export class StateFiles {
 
   writeService(service: StoredService): void {
     makePassable(this.serviceDir(service.definition.id))
-    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(service), STATE_FILE)
+    // Releases without containers read only format 1. They would run the `cmd` of an image on the host.
+    const stored = { format: service.definition.effective.image === undefined ? 1 : 2, ...service }
+    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(stored), STATE_FILE)
   }
 
   removeService(id: ServiceId): void {
@@ -245,10 +246,10 @@ function isFields(value: unknown): value is Fields {
 }
 
 function parseStoredService(value: unknown): StoredService | null {
-  if (!isFields(value) || value.format !== 1 || !isDefinition(value.definition)) return null
+  if (!isFields(value) || (value.format !== 1 && value.format !== 2) || !isDefinition(value.definition)) return null
   const requested = value.requested
   if (typeof requested !== 'number' || !Number.isSafeInteger(requested) || requested < 0) return null
-  return { format: 1, definition: value.definition, requested }
+  return { definition: value.definition, requested }
 }
 
 function parseStoredInstance(value: unknown): StoredInstance | null {

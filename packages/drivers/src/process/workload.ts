@@ -31,8 +31,8 @@ export interface ProbedHosts {
   readonly service: readonly string[]
   /** The addresses of a health endpoint that has a port of its own. */
   readonly page: readonly string[]
-  /** True if a proxy accepts connections there even while the instance does not listen. */
-  readonly isProxied?: boolean
+  /** Whether a proxy accepts connections there although the instance may not listen yet. */
+  readonly isProxied?: () => boolean
 }
 
 /**

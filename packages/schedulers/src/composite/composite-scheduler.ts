@@ -33,6 +33,8 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
   readonly signal: AbortSignal
   readonly log: Logger
   readonly clock?: Clock
+  /** The scheduler of Waiter's own hosts, which reports on their container engines. */
+  readonly hosts?: Pick<Scheduler, 'watchPlatforms'>
   passwordFor(id: ServiceId): string
 }
 
@@ -50,6 +52,8 @@ export class CompositeScheduler implements Scheduler {
    */
   readonly #updates = new Map<ServiceId, ServiceDefinition>()
   #onPlatforms: ((platforms: readonly PlatformStatus[]) => void) | undefined
+  /** The container engines of Waiter's own hosts. */
+  #engines: readonly PlatformStatus[] = []
   #term: Term = 0
 
   constructor(options: CompositeSchedulerOptions) {
@@ -68,6 +72,10 @@ export class CompositeScheduler implements Scheduler {
 
   watchPlatforms(listener: (platforms: readonly PlatformStatus[]) => void): void {
     this.#onPlatforms = listener
+    this.#options.hosts?.watchPlatforms?.(platforms => {
+      this.#engines = platforms.filter(({ kind }) => kind === 'containers')
+      this.#reportPlatforms()
+    })
     this.#reportPlatforms()
   }
 
@@ -248,8 +256,11 @@ export class CompositeScheduler implements Scheduler {
   }
 
   #reportPlatforms(): void {
-    this.#onPlatforms?.(
-      Array.from(this.#links.values(), ({ platform: { name, kind }, outage }) => ({ name, kind, outage })),
-    )
+    const platforms = Array.from(this.#links.values(), ({ platform: { name, kind }, outage }) => ({
+      name,
+      kind,
+      outage,
+    }))
+    this.#onPlatforms?.([...platforms, ...this.#engines])
   }
 }

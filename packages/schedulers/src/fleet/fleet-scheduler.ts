@@ -13,6 +13,7 @@ import type {
   LogEntry,
   LogPiece,
   LogRange,
+  PlatformStatus,
   Scheduler,
   SchedulerEvent,
   SilentHost,
@@ -22,6 +23,7 @@ import type { StandbyNote } from '../standby.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { DataPlacement, type DataRecordSource } from './data-placement.ts'
 import { DataReconciler } from './data-reconciler.ts'
+import { EngineReport } from './engine-hosts.ts'
 import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
 import { FleetView } from './fleet-view.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
@@ -63,6 +65,7 @@ export class FleetScheduler implements Scheduler {
   readonly #firstWordMsMax: number
   readonly #log: Logger
   readonly #followers = new Map<string, HostFollower>()
+  readonly #engines = new EngineReport(this.#followers)
   readonly #view: FleetView
   readonly #reports: AwaitedReports
   readonly #failedPlaces: FailedPlaces
@@ -149,6 +152,10 @@ export class FleetScheduler implements Scheduler {
     const aborted = new Promise<void>(resolve => signal.addEventListener('abort', () => resolve(), { once: true }))
     if (!signal.aborted) await Promise.race([this.#ready.promise, aborted])
     yield* this.#view.watch(signal)
+  }
+
+  watchPlatforms(listener: (platforms: readonly PlatformStatus[]) => void): void {
+    this.#engines.watch(listener)
   }
 
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
@@ -320,6 +327,7 @@ export class FleetScheduler implements Scheduler {
     follower.stop()
     this.#followers.delete(hostId)
     this.#forgotten.delete(hostId)
+    this.#engines.review()
     if (this.#isReady) this.#view.hostLeft(follower, this.#clock.wallMs())
     this.#dataReconciler?.republish()
     this.#reviewLimits()
@@ -371,6 +379,7 @@ export class FleetScheduler implements Scheduler {
         this.#settle(follower, 'update', async fence => await host.scheduler.update(newest, fence))
     }
     this.#dataReconciler?.noteListing(follower)
+    this.#engines.review()
     if (this.#isReady) this.#view.publishListing()
     else this.#beginIfComplete()
     this.#judgeDraining()

@@ -231,13 +231,16 @@ export class FleetView {
   }
 
   #decorate(follower: HostFollower, record: InstanceRecord): InstanceRecord {
-    const { host, contact } = follower
+    const { host, contact, mirror } = follower
     const isAway = contact !== 'up' && record.endedAtMs === null
-    if (this.#followers.size < 2 && !isAway && record.standby === undefined) return record
+    const isContainer = mirror.definition(record.serviceId)?.effective.image !== undefined
+    const isEngineDown = isContainer && mirror.engine?.outage != null && record.endedAtMs === null
+    if (this.#followers.size < 2 && !isAway && !isEngineDown && record.standby === undefined) return record
     return {
       ...record,
       ...(record.standby && { standby: { ...record.standby, place: `host ${host.hostId}` } }),
       ...(isAway ? { hostContact: contact } : {}),
+      ...(isEngineDown ? { isPlatformDown: true } : {}),
       ...(record.endedAtMs === null && follower.isMovingAway(record.serviceId) ? { hostDrains: true } : {}),
       extra: { ...record.extra, 'fleet/host-id': host.hostId },
     }

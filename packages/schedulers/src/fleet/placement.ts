@@ -6,6 +6,7 @@ import type { Fence } from '../scheduler.ts'
 import type { AwaitedReports } from './awaited-reports.ts'
 import { chooseHosts, type HostLoad, holdsAnother } from './choose-hosts.ts'
 import { type DataPlacement, hasData } from './data-placement.ts'
+import { selectByEngine } from './engine-hosts.ts'
 import type { HostFollower } from './host-follower.ts'
 
 export interface PlacementOptions {
@@ -51,7 +52,7 @@ export class Placement {
 
   /** Chooses the host of a new data directory. An earlier choice stays, unless that host is unavailable or has failed. */
   chooseDataHost(definition: ServiceDefinition, planned: string | undefined): string {
-    const followers = this.#available()
+    const followers = this.#available(definition)
     const earlier = followers.find(({ host }) => host.hostId === planned)
     const isKept = earlier !== undefined && !this.#isAvoided(definition.id, earlier)
     const chosen = isKept ? earlier : this.#choose(followers, definition, 1)[0]?.follower
@@ -126,13 +127,14 @@ export class Placement {
   /** Returns the hosts that may get new instances of a service. The host of a data directory does, even if it drains. */
   #candidates(definition: ServiceDefinition): readonly HostFollower[] {
     const hostId = this.#options.data.hostOf(definition)
-    if (hostId === undefined) return this.#available()
+    if (hostId === undefined) return this.#available(definition)
     return [...this.#options.followers.values()].filter(one => one.isReachable && one.host.hostId === hostId)
   }
 
-  /** Returns the reachable hosts. Draining hosts are included only if there are no others. */
-  #available(): readonly HostFollower[] {
-    const reachable = [...this.#options.followers.values()].filter(follower => follower.isReachable)
+  /** Returns the reachable hosts that can run a service. Draining hosts are included only if there are no others. */
+  #available(definition?: ServiceDefinition): readonly HostFollower[] {
+    const all = [...this.#options.followers.values()]
+    const reachable = (definition ? selectByEngine(all, definition) : all).filter(follower => follower.isReachable)
     const staying = reachable.filter(follower => !follower.drains)
     return staying.length > 0 ? staying : reachable
   }

@@ -79,6 +79,8 @@ export interface HealthMonitorOptions {
    * also listen on a different address.
    */
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
+  /** Whether a proxy accepts connections for an instance that may not listen yet, as for a published container port. */
+  readonly isProxied?: (() => boolean) | undefined
   readonly password: string
   readonly startedAtMs: Millis
   readonly clock: Clock
@@ -236,13 +238,16 @@ export class HealthMonitor {
       authorization: isAuthenticated ? basicAuth(password) : undefined,
       timeoutMs,
     }
-    const result = await probeHealth(target, signal)
+    const isProxied = this.#judge.state === 'starting' && this.#options.isProxied?.() === true
+    const probed = await probeHealth(target, signal)
+    const isClosed = isProxied && (probed.kind === 'hangup' || probed.kind === 'tls-error')
+    const result: ProbeResult = isClosed ? { kind: 'refused' } : probed
     if (page === undefined) {
       const checked = { result, port, host: 'host' in result ? result.host : null }
       return this.#needsFrontPage(result) ? await this.#probeFrontPage(target, checked) : checked
     }
     if (result.kind !== 'response') return { result, port: page.port, host: null }
-    const listener = await findListener({ hosts: this.#hosts, port, timeoutMs }, signal)
+    const listener = await findListener({ hosts: this.#hosts, port, timeoutMs }, signal, isProxied)
     if (listener.kind === 'found') {
       this.#hasListened = true
       this.#pageHosts = [result.host]

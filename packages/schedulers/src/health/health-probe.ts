@@ -15,6 +15,8 @@ const BODY_MS_MAX = 1000
  * blame for the missing response.
  */
 const HELD_UP_MS = 500
+/** A proxy that finds no listener has closed the connection within this time. */
+const PROXY_CLOSES_MS = 100
 /** Error codes that indicate a resource shortage in this process or machine, not a problem with the instance. */
 const OWN_PROBLEMS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
 
@@ -67,9 +69,17 @@ export function probeHealth(target: ProbeTarget, signal: AbortSignal): Promise<P
   })
 }
 
-/** Finds the first address at which a port accepts connections, without sending any data. Never throws. */
-export function findListener(target: ListenerTarget, signal: AbortSignal): Promise<ListenerResult> {
-  return connectFirst<ListenerResult>(target, signal, (_socket, host, finish) => finish({ kind: 'found', host }))
+/**
+ * Finds the first address at which a port accepts connections, without sending any data. Never throws.
+ *
+ * @param isProxied whether a proxy accepts every connection, and closes it at once if nothing listens behind it
+ */
+export function findListener(target: ListenerTarget, signal: AbortSignal, isProxied = false): Promise<ListenerResult> {
+  return connectFirst<ListenerResult>(target, signal, (socket, host, finish) => {
+    if (!isProxied) return finish({ kind: 'found', host })
+    socket.on('error', () => undefined).once('close', () => finish({ kind: 'refused' }))
+    socket.resume().setTimeout(PROXY_CLOSES_MS, () => finish({ kind: 'found', host }))
+  })
 }
 
 /**

@@ -10,7 +10,8 @@ export const containers = z
       .string()
       .regex(/^\//, 'the absolute path of a Unix socket, such as /var/run/docker.sock')
       .max(SOCKET_CHARS_MAX)
-      .describe('The socket of Docker or Podman. Whoever may open the socket of a root engine is root.'),
+      .optional()
+      .describe('The socket of Docker or Podman (`--containers`). Leave it out on a host that has no engine.'),
     'allow-commands': z
       .boolean()
       .default(true)

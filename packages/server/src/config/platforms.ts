@@ -19,6 +19,11 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
   return named.length > 0 ? named : [[config.kind, config]]
 }
 
+/** Whether a platform of this kind runs services with an `image`. */
+export function runsImages(kind: PlatformSettings['kind'], settings: Settings): boolean {
+  return kind === 'process' ? settings['scheduler-config'].containers !== undefined : kind !== 'marathon'
+}
+
 /** Returns the Kubernetes Service in front of the routers, if a platform names it. */
 export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
   const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []
@@ -46,6 +51,8 @@ export function findPlatformProblems(settings: Settings): readonly Problem[] {
     if (name !== undefined && !names.includes(name))
       report([key], `no platform has this name; use one of: ${names.join(', ')}`)
   }
+  if (config.containers !== undefined && !platforms.some(([, { kind }]) => kind === 'process'))
+    report(['containers'], "needs Waiter's own hosts as a platform; add an entry with kind: process to platforms")
   const nameByTarget = new Map<string, string>()
   for (const [name, platform] of platforms) {
     const { kind } = platform

@@ -7,7 +7,7 @@ import type { CapacityConfig } from '@waiter/scaling'
 import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
 import { hostsOfService } from '@waiter/services/cluster-names'
 import { ownUserName } from '../own-user.ts'
-import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
+import { listPlatforms, releaseUrlOf, routerServiceOf, runsImages } from './platforms.ts'
 import type { Settings } from './schema.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
@@ -125,6 +125,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     ...releaseHosts,
     ...serviceHosts,
   ].map(toHostOfUrl)
+  const { containers } = settings['scheduler-config']
   const machine = machineHostname().toLowerCase()
   return createServicesConfig({
     clusterName: settings['cluster-config'].name,
@@ -159,6 +160,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
     remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
     imagePlatform: imagePlatformOf(settings),
+    containers: containers && { allowsCommands: containers['allow-commands'] },
     platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
     platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
       kind === 'mesos' || kind === 'marathon' ? [name] : [],
@@ -176,9 +178,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
 /** Returns the platform for images: the configured one, else the default platform if it runs images, else the first that does. */
 function imagePlatformOf(settings: Settings): string | undefined {
   const { 'image-platform': chosen, 'default-platform': usual } = settings['scheduler-config']
-  const names = listPlatforms(settings).flatMap(([name, { kind }]) =>
-    kind === 'kubernetes' || kind === 'mesos' ? [name] : [],
-  )
+  const names = listPlatforms(settings).flatMap(([name, { kind }]) => (runsImages(kind, settings) ? [name] : []))
   return chosen ?? names.find(name => name === usual) ?? names[0]
 }
 

@@ -116,10 +116,15 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const stopping = new AbortController()
   const imageParts = { store, peek: (key: string) => member.store.peek(key), signal: stopping.signal, log }
   const containers =
-    engineSettings &&
-    (await import('./open-host-containers.ts')).openHostContainers(message, engineSettings, imageParts)
+    engineSettings?.socket === undefined
+      ? undefined
+      : (await import('./open-host-containers.ts')).openHostContainers(
+          message,
+          { ...engineSettings, socket: engineSettings.socket },
+          imageParts,
+        )
   const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, secrets.startStep]
-  const hostParts: HostParts = { forwarder, startSteps, images: containers?.images }
+  const hostParts: HostParts = { forwarder, startSteps, containers }
   const keeper = new HostKeeper({
     hostId,
     capacity,

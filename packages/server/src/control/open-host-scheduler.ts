@@ -1,5 +1,4 @@
 import type { Logger } from '@waiter/base'
-import type { HostImages } from '@waiter/drivers/containers'
 import { createProcessScheduler, createRunAsUser, findAccount, type StartStep } from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
@@ -7,6 +6,7 @@ import { instanceNetworkOf } from '../host.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
+import type { HostContainers } from './open-host-containers.ts'
 
 const DAY_MS = 86_400_000
 
@@ -14,7 +14,7 @@ const DAY_MS = 86_400_000
 export interface HostParts {
   readonly forwarder: OutputForwarder | undefined
   readonly startSteps: readonly StartStep[]
-  readonly images: HostImages | undefined
+  readonly containers: HostContainers | undefined
 }
 
 /** Creates the rule that chooses the account of a service's instances and builds. */
@@ -31,7 +31,7 @@ export function createFindIdentity({ settings }: ControlStart): ReturnType<typeo
 export async function openHostScheduler(
   message: ControlStart,
   log: Logger,
-  { forwarder, startSteps, images }: HostParts,
+  { forwarder, startSteps, containers }: HostParts,
   fence?: Fence,
 ): Promise<HostScheduler> {
   const { settings } = message
@@ -54,6 +54,8 @@ export async function openHostScheduler(
         ports: allocation.ports,
       }),
     startSteps,
+    openContainers: containers?.open ?? null,
+    allowsCommands: settings['scheduler-config'].containers?.['allow-commands'] ?? true,
     portRange: { first, last },
     portQuarantineMs: processSettings['port-grace-period-ms'],
     memoryCheckIntervalMs: processSettings['memory-check-interval-ms'],
@@ -67,6 +69,6 @@ export async function openHostScheduler(
     openFiles: message.openFiles,
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),
   })
-  void images?.follow(scheduler)
+  void containers?.images.follow(scheduler)
   return scheduler
 }

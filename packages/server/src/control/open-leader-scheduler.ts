@@ -6,7 +6,7 @@ import type { HealthySince } from '@waiter/schedulers/composite'
 import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { AccessFiles } from '../config/access-files.ts'
-import { listPlatforms, releaseUrlOf } from '../config/platforms.ts'
+import { listPlatforms, releaseUrlOf, runsImages } from '../config/platforms.ts'
 import type { PlatformSettings } from '../config/scheduler-schema.ts'
 import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -54,7 +54,6 @@ export interface DriverOptions extends LeaderSchedulerOptions {
 }
 
 interface Driver {
-  readonly runsImages: boolean
   /** Loads the driver and checks its settings, without calling the platform. */
   check?(platform: PlatformSettings): Promise<unknown>
   open(options: DriverOptions): Scheduler | Promise<Scheduler>
@@ -62,19 +61,16 @@ interface Driver {
 
 /** The driver of each kind of platform. Only configured ones are loaded. */
 const DRIVERS: Readonly<Record<PlatformSettings['kind'], Driver>> = {
-  process: { runsImages: false, open: ({ hosts }) => hosts },
+  process: { open: ({ hosts }) => hosts },
   kubernetes: {
-    runsImages: true,
     check: async ({ kubernetes }) => (await import('@waiter/drivers/kubernetes')).openKubernetesConnection(kubernetes),
     open: openKubernetes,
   },
   mesos: {
-    runsImages: true,
     check: async ({ mesos }) => (await import('@waiter/drivers/mesos')).checkMesosSettings(mesos),
     open: openMesos,
   },
   marathon: {
-    runsImages: false,
     check: async ({ marathon }) => (await import('@waiter/drivers/marathon')).checkMarathonSettings(marathon),
     open: openMarathon,
   },
@@ -106,7 +102,7 @@ export async function openLeaderScheduler(options: LeaderSchedulerOptions): Prom
   const config = settings['scheduler-config']
   const platforms = listPlatforms(settings).map(([name, platform]) => {
     const { kind } = platform
-    const { open, runsImages } = DRIVERS[kind]
+    const { open } = DRIVERS[kind]
     const own = {
       ...options,
       platform: name,
@@ -116,7 +112,7 @@ export async function openLeaderScheduler(options: LeaderSchedulerOptions): Prom
     return {
       name,
       kind,
-      runsImages,
+      runsImages: runsImages(kind, settings),
       isRemote: kind !== 'process',
       open: (healthySince: HealthySince) => open({ ...own, healthySince }),
     }

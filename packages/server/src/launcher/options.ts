@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { WaiterError, withoutBrackets } from '@waiter/base'
 import { HOST_NAME } from '@waiter/cluster/host'
+import { findEngineSocket } from '../config/engine-socket.ts'
 import type { Override } from '../config/environment.ts'
 import { WORKERS_MAX } from '../count-workers.ts'
 
@@ -29,6 +30,8 @@ export interface StartOptions {
   readonly roles: 'both' | 'router'
   /** The first port for traffic between nodes. Default: from the configuration. */
   readonly clusterPort: number | undefined
+  /** The socket of Docker or Podman. An empty string asks for the usual one. Default: from the configuration. */
+  readonly containers: string | undefined
   readonly dataDirectory: string
   readonly configFile: string | undefined
   readonly isJson: boolean
@@ -53,6 +56,8 @@ export function renderUsage(command: string = DEFAULT_COMMAND): string {
   --secret-file F  copy of the file cluster-secret of a host of that cluster
   --name NAME      prefix of this host's node names (default node, or node- and its id with --join)
   --roles ROLES    control,router (default), or router: without a vote
+  --containers [SOCKET]
+                   run services with an image on Docker or Podman (default: the usual socket)
   --data-dir DIR   tokens, instances and logs live here (default .waiter)
   --config FILE    YAML configuration
   --json           print one line of JSON when ready; logs go to stderr
@@ -102,6 +107,7 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
       values['cluster-port'] === undefined
         ? undefined
         : wholeNumber('--cluster-port', values['cluster-port'], 0, CLUSTER_PORT_MAX),
+    containers: values.containers && resolve(values.containers.replace(/^unix:\/\//, '')),
     dataDirectory: resolve(values['data-dir'] ?? '.waiter'),
     configFile: values.config === undefined ? undefined : resolve(values.config),
     isJson: values.json ?? false,
@@ -109,11 +115,13 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
 }
 
 /** Converts options to configuration overrides, which take precedence over the file and the environment. */
-export function overridesOf({ host, advertise, clusterPort }: StartOptions): readonly Override[] {
+export function overridesOf({ host, advertise, clusterPort, containers }: StartOptions): readonly Override[] {
+  const socket = containers === '' ? findEngineSocket() : containers
   const all: Override[] = [
     { variable: '--host', path: ['host'], value: host },
     { variable: '--advertise', path: ['cluster-config', 'advertise'], value: advertise && withoutBrackets(advertise) },
     { variable: '--cluster-port', path: ['cluster-config', 'port'], value: clusterPort },
+    { variable: '--containers', path: ['scheduler-config', 'containers', 'socket'], value: socket },
   ]
   return all.filter(({ value }) => value !== undefined)
 }
@@ -121,7 +129,8 @@ export function overridesOf({ host, advertise, clusterPort }: StartOptions): rea
 function parseOrExplain(args: readonly string[], command: string) {
   try {
     return parseArgs({
-      args: [...args],
+      // `parseArgs` knows no optional values.
+      args: args.map((arg, at) => (arg === '--containers' && (args[at + 1] ?? '-').startsWith('-') ? `${arg}=` : arg)),
       options: {
         nodes: { type: 'string' },
         workers: { type: 'string' },
@@ -134,6 +143,7 @@ function parseOrExplain(args: readonly string[], command: string) {
         'secret-file': { type: 'string' },
         roles: { type: 'string' },
         'cluster-port': { type: 'string' },
+        containers: { type: 'string' },
         'data-dir': { type: 'string' },
         config: { type: 'string' },
         json: { type: 'boolean' },

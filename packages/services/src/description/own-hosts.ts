@@ -35,11 +35,31 @@ export function explainNoBuild(where: string): string {
 /** Names the platform of a service for a message, such as "on the platform pods". Undefined for Waiter's own hosts. */
 export function findRemotePlace(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const { scheduler, image } = mergeDefaults(token, config)
-  const { platforms = [], remotePlatforms = [], defaultPlatform } = config
-  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : undefined)
+  const { platforms = [], remotePlatforms = [], defaultPlatform, imagePlatform } = config
+  const ownForImages = remotePlatforms.includes(imagePlatform ?? '') ? undefined : imagePlatform
+  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : ownForImages)
   const isRemote = name === undefined ? image !== undefined : remotePlatforms.includes(name)
   if (!isRemote) return undefined
   return name === undefined ? 'with an image' : `on the platform ${name}`
+}
+
+export const HOW_TO_RUN_IMAGES: string =
+  'To run images on Docker or Podman, an administrator starts Waiter with --containers, or sets scheduler-config.containers.socket.'
+
+/** Returns a warning if a token would go to Waiter's own hosts, and they do not run what it describes. */
+export function findHostWarnings(token: ServiceDescription, config: ServicesConfig): readonly string[] {
+  const { scheduler, image, cmd } = mergeDefaults(token, config)
+  const { platforms = [], remotePlatforms = [], defaultPlatform, imagePlatform, containers } = config
+  const name = platforms.find(one => one === scheduler) ?? (image === undefined ? defaultPlatform : imagePlatform)
+  if (remotePlatforms.includes(name ?? '')) return []
+  if (image !== undefined && containers === undefined) {
+    const problem =
+      name === undefined ? 'no platform of this cluster runs images' : `the platform ${name} runs no images`
+    const hasOwnHosts = platforms.length === 0 || platforms.length > remotePlatforms.length
+    return [`This token cannot run, because ${problem}.${hasOwnHosts ? ` ${HOW_TO_RUN_IMAGES}` : ''}`]
+  }
+  if (image !== undefined || cmd === undefined || containers?.allowsCommands !== false) return []
+  return ['This token needs an image, because scheduler-config.containers.allow-commands is false.']
 }
 
 function findDownloadProblem(token: ServiceDescription, where: string, config: ServicesConfig): string | undefined {

@@ -9,6 +9,11 @@ export interface StartFindings {
    * The TCP ports that the instance listens on but was not assigned, in ascending order; at most `LISTENED_PORTS_MAX`.
    */
   readonly otherPorts?: readonly number[]
+  /**
+   * Set for a container on Waiter's hosts. `port` is its `$PORT0`, which the host may publish under another number.
+   * `isLoopbackOnly` says that it listens on that port, but only at an address such as 127.0.0.1.
+   */
+  readonly container?: { readonly port: number; readonly isLoopbackOnly?: true }
   /** The command exited with code 0 while its child processes kept running, so the server has daemonized. */
   readonly isInBackground?: true
   /** Set if Waiter or the kernel stopped the instance because it used more memory than `mem`. */

@@ -4,6 +4,7 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
+import { findHostWarnings } from '../description/own-hosts.ts'
 import { PARAMETERS } from '../description/parameters.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
@@ -246,7 +247,7 @@ function describe(
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
     ({ name, about }) => `${name} has no effect. ${about.replaceAll('`', '')}`,
   )
-  warnings.push(...hostWarnings)
+  warnings.push(...hostWarnings, ...findHostWarnings(description, config))
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
   if (Object.hasOwn(body, 'cluster') && body.cluster !== record.cluster)

@@ -2,6 +2,7 @@ import { schedulerError } from '@waiter/schedulers'
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import {
   APP_CONTAINER,
+  containerPortsOf,
   type EffectiveDescription,
   type PodFieldsConfig,
   type ServiceDefinition,
@@ -16,9 +17,6 @@ import {
   RELEASE_VOLUME,
 } from './release-fields.ts'
 
-/** Each pod has its own address, so all instances can use the same `$PORT0`. */
-const DEFAULT_PORT = 8080
-const PORT_MAX = 65_535
 /**
  * The interval of the readiness probe. Waiter does not route by this probe; Kubernetes uses it to choose which pods to
  * delete first.
@@ -44,14 +42,6 @@ export interface PodSpecOptions extends PodFieldsConfig {
 export interface TokenSecret {
   readonly name: string
   readonly keys: readonly string[]
-}
-
-/** Returns an instance's ports, starting with `$PORT0`. The service can set the first port with the variable `PORT`. */
-export function portsOf({ effective }: ServiceDefinition): readonly number[] {
-  const chosen = Number(effective.env.PORT)
-  const first =
-    Number.isInteger(chosen) && chosen > 0 && chosen + effective.ports - 1 <= PORT_MAX ? chosen : DEFAULT_PORT
-  return Array.from({ length: effective.ports }, (_, index) => first + index)
 }
 
 /**
@@ -101,7 +91,7 @@ function createAppContainer(
   options: PodSpecOptions,
 ): object {
   const { effective } = definition
-  const ports = portsOf(definition)
+  const ports = containerPortsOf(definition)
   const memory = memoryOf(effective)
   const { secret } = data
   const { release } = effective

@@ -1,12 +1,12 @@
 import { schedulerError } from '@waiter/schedulers'
-import type { OpenSecrets, ServiceDefinition } from '@waiter/services'
+import { containerPortsOf, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
+import type { Pins } from '../../images/pins.ts'
 import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf, objectOfService } from './access.ts'
 import { addEvictionHooks, type EvictablePod, type EvictionOptions, spreadOverNodes } from './eviction.ts'
 import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './names.ts'
-import type { Pins } from '../../images/pins.ts'
 import { pinImages } from './pinned-images.ts'
-import { createPodSpec, type PodSpecOptions, portsOf } from './pod-spec.ts'
+import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 import { assertPodRelease } from './release-fields.ts'
 
 /**
@@ -52,7 +52,7 @@ export function createReplicaSetSpec(
   const secret = secrets && { name: secretName(name), keys: Object.keys(secrets.values) }
   const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
   const pod = pinImages(createPodSpec(definition, options, secret) as EvictablePod, options.pins ?? {})
-  const [port = 0] = portsOf(definition)
+  const [port = 0] = containerPortsOf(definition)
   return {
     metadata: {
       name,

@@ -6,8 +6,7 @@ import {
   type InstanceHooks,
   type Inventory,
 } from '@waiter/schedulers/driver'
-import { APP_CONTAINER, SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
-import { portsOf } from '../spec/pod-spec.ts'
+import { APP_CONTAINER, containerPortsOf, SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
 import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'
 import { runsOtherImage } from './pinning.ts'
 import type { PodFacts, Run } from './read-pod.ts'
@@ -79,7 +78,7 @@ function describeRun(
   definition: ServiceDefinition,
 ): InstanceFacts {
   const app = pod.images.get(APP_CONTAINER)
-  const [port = 0, ...extraPorts] = portsOf(definition)
+  const [port = 0, ...extraPorts] = containerPortsOf(definition)
   return {
     serviceId: pod.serviceId,
     instanceId,

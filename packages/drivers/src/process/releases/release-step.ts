@@ -83,7 +83,9 @@ export class ReleaseStep implements StartStep {
       this.#host.sweep()
     })
     const path = definition.effective.env['PATH'] ?? starterEnvironment['PATH']
-    const node = await offerNode(directories, { identity, path, signal })
+    // A container has the programs of its image.
+    const node =
+      definition.effective.image === undefined ? await offerNode(directories, { identity, path, signal }) : {}
     return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: id } }
   }
 

@@ -1,0 +1,112 @@
+import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
+import { containerPortsOf, type ServiceDefinition } from '@waiter/services'
+import type { EngineFacts } from './engine-facts.ts'
+
+export const OWNER_LABEL = 'waiter.owner'
+const BYTES_PER_MIB = 1024 * 1024
+/** Docker refuses a lower memory limit. */
+const MEM_MB_MIN = 6
+/** The weight of one processor, and the range of weights in Linux. */
+const CPU_SHARES = { each: 1024, min: 2, max: 262_144 }
+/** The size at which the engine rotates its own copy of the output. Waiter reads that copy as it is written. */
+const ENGINE_LOG_SIZE = '16m'
+
+/** How routers reach a container: at a fixed address in Waiter's own network, or at ports of the host. */
+export type ContainerNetwork =
+  | { readonly kind: 'direct'; readonly name: string; readonly address: string }
+  | { readonly kind: 'published'; readonly address: string; readonly ports: readonly number[] }
+
+/** A directory that Waiter has made for the service. No path in it comes from a token. */
+export interface HostDirectory {
+  readonly kind: 'data' | 'release'
+  readonly path: string
+  readonly uid: number
+  readonly gid: number
+}
+
+export interface ContainerSpecInput {
+  readonly definition: ServiceDefinition
+  readonly instanceId: string
+  readonly ownerId: string
+  /** The image's id in the engine. */
+  readonly image: string
+  readonly environment: Readonly<Record<string, string>>
+  readonly directories: readonly HostDirectory[]
+  readonly network: ContainerNetwork
+  readonly facts: EngineFacts
+  readonly pidsMax: number
+}
+
+/** The places of host directories inside a container. A release is where a pod has it. */
+const TARGETS = { data: '/waiter/data', release: '/waiter/release' } as const
+
+/**
+ * Creates the body of `POST /containers/create`. `cmd`, `env` and the ports mean what they mean for a pod. Nothing of the
+ * token reaches `HostConfig` except numbers.
+ */
+export function createContainerSpec(input: ContainerSpecInput): object {
+  const { definition, directories, network, facts } = input
+  const { effective } = definition
+  const has = (kind: HostDirectory['kind']): boolean => directories.some(directory => directory.kind === kind)
+  const { command, variables } = carryDottedNames({
+    command: effective.cmd,
+    variables: { ...input.environment, ...(has('data') && { WAITER_DATA: TARGETS.data }) },
+  })
+  const ports = containerPortsOf(definition).map(port => `${port}/tcp`)
+  const [directory] = directories
+  return {
+    Image: input.image,
+    ...(command !== '' && { Entrypoint: ['/bin/sh', '-c'], Cmd: [command] }),
+    Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
+    // Only its owner can open the directory, and files of another user, such as root, would be out of Waiter's reach.
+    // In a rootless engine, root is the account that runs the engine.
+    ...(directory && { User: facts.isRootless ? '0:0' : `${directory.uid}:${directory.gid}` }),
+    ...(has('release') && { WorkingDir: TARGETS.release }),
+    Labels: { [OWNER_LABEL]: input.ownerId, 'waiter.service': definition.id, 'waiter.instance': input.instanceId },
+    ExposedPorts: Object.fromEntries(ports.map(port => [port, {}])),
+    Healthcheck: { Test: ['NONE'] },
+    StopTimeout: Math.ceil(computeStopGraceMs(effective) / 1_000),
+    HostConfig: {
+      // Without an init process, the server would have pid 1, which ignores SIGTERM unless it handles the signal.
+      Init: true,
+      RestartPolicy: { Name: 'no' },
+      SecurityOpt: ['no-new-privileges'],
+      CapDrop: ['NET_RAW'],
+      LogConfig: { Type: 'json-file', Config: { 'max-size': ENGINE_LOG_SIZE, 'max-file': '2' } },
+      Mounts: directories.map(({ kind, path }) => ({
+        Type: 'bind',
+        Source: path,
+        Target: TARGETS[kind],
+        ReadOnly: kind === 'release',
+      })),
+      ...renderLimits(input),
+      ...(network.kind === 'direct'
+        ? { NetworkMode: network.name }
+        : { PortBindings: renderBindings(ports, network.address, network.ports) }),
+    },
+    ...(network.kind === 'direct' && { NetworkingConfig: renderEndpoint(network.name, network.address) }),
+  }
+}
+
+function renderLimits({ definition: { effective }, facts, pidsMax }: ContainerSpecInput): object {
+  const bytes = Math.max(MEM_MB_MIN, Math.ceil(effective.mem)) * BYTES_PER_MIB
+  const shares = Math.min(CPU_SHARES.max, Math.max(CPU_SHARES.min, Math.round(effective.cpus * CPU_SHARES.each)))
+  return {
+    ...(facts.limitsMemory && { Memory: bytes }),
+    ...(facts.limitsMemory && facts.limitsSwap && { MemorySwap: bytes }),
+    ...(facts.sharesCpu && { CpuShares: shares }),
+    ...(facts.limitsPids && { PidsLimit: pidsMax }),
+    Ulimits: Object.entries(facts.ulimits).map(([Name, limit]) => ({ Name, Soft: limit, Hard: limit })),
+  }
+}
+
+function renderBindings(ports: readonly string[], address: string, hostPorts: readonly number[]): object {
+  return Object.fromEntries(ports.map((port, at) => [port, [{ HostIp: address, HostPort: String(hostPorts[at]) }]]))
+}
+
+/** An address always gets the same MAC address, so that the host's ARP entry of an earlier container stays right. */
+function renderEndpoint(name: string, address: string): object {
+  const bytes = address.split('.').map(byte => Number(byte).toString(16).padStart(2, '0'))
+  const endpoint = { IPAMConfig: { IPv4Address: address }, MacAddress: ['02', '42', ...bytes].join(':') }
+  return { EndpointsConfig: { [name]: endpoint } }
+}

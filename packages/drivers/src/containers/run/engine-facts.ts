@@ -1,0 +1,51 @@
+import { readFileSync } from 'node:fs'
+import type { EngineClient } from '../api/engine-client.ts'
+
+/** The values that stand for "unlimited", because Podman needs numbers. Both are Linux's usual upper bounds. */
+const OPEN_FILES_MAX = 1_048_576
+const PROCESSES_MAX = 4_194_304
+
+/** The fields of `GET /info` that Waiter reads. */
+export interface EngineInfo {
+  readonly MemoryLimit?: boolean
+  readonly SwapLimit?: boolean
+  readonly CPUShares?: boolean
+  readonly PidsLimit?: boolean
+  readonly CgroupVersion?: string
+  readonly CgroupDriver?: string
+  readonly SecurityOptions?: readonly string[] | null
+}
+
+/** The abilities of an engine. */
+export interface EngineFacts {
+  readonly isRootless: boolean
+  readonly limitsMemory: boolean
+  readonly limitsSwap: boolean
+  readonly limitsPids: boolean
+  readonly sharesCpu: boolean
+  /** The hard limits of Waiter's own process. Podman fails to start a container if its defaults exceed its own limits. */
+  readonly ulimits: { readonly nofile: number; readonly nproc: number }
+}
+
+export async function readEngineFacts(client: EngineClient, signal: AbortSignal): Promise<EngineFacts> {
+  const info = await client.json<EngineInfo>({ method: 'GET', path: '/info', signal })
+  return judgeEngine(info, readFileSync('/proc/self/limits', 'latin1'))
+}
+
+/** @param limits the text of `/proc/self/limits` */
+export function judgeEngine(info: EngineInfo, limits: string): EngineFacts {
+  const isRootless = info.SecurityOptions?.some(option => option.includes('name=rootless')) === true
+  // Rootless Podman reports what the kernel can do, even if its user may not create cgroups.
+  const hasCgroups = !isRootless || (info.CgroupVersion === '2' && info.CgroupDriver === 'systemd')
+  const hardLimit = (name: string, max: number): number =>
+    Math.min(max, Number(new RegExp(`^Max ${name} +\\S+ +(\\d+)`, 'm').exec(limits)?.[1] ?? max))
+  return {
+    isRootless,
+    limitsMemory: hasCgroups && info.MemoryLimit === true,
+    limitsSwap: hasCgroups && info.SwapLimit === true,
+    limitsPids: hasCgroups && info.PidsLimit === true,
+    // By default, systemd does not give users the CPU controller, and a start that asks for it would fail.
+    sharesCpu: !isRootless && info.CPUShares === true,
+    ulimits: { nofile: hardLimit('open files', OPEN_FILES_MAX), nproc: hardLimit('processes', PROCESSES_MAX) },
+  }
+}
