@@ -45,3 +45,24 @@ t.test('a screen shows whole entries, and counts the rest', async t => {
   t.equal(lines.length, 12)
   t.equal(lines.at(-1), '… and 1 more')
 })
+
+t.test('a schedule shows its last result, a later skip, and its next time', async t => {
+  const at = (minutes: number): string => new Date(minutes * 60_000).toISOString()
+  const entry = {
+    cron: '* * * * *',
+    'time-zone': 'UTC',
+    call: 'POST /job',
+    instances: null,
+    next: at(11),
+    until: null,
+    last: { time: at(9), state: 'answered', status: 500, 'took-ms': 4_200, reason: null },
+    skipped: { time: at(10), reason: 'The token was in maintenance.' },
+  } as const
+  const window = { ...entry, call: null, instances: 2, until: at(20), last: null, skipped: null }
+  const text = render([{ ...ROW, schedule: [entry, window] }], Infinity)
+    .join(' ')
+    .replaceAll(/ +/g, ' ')
+    .replaceAll(/\d\d:\d\d:\d\d/g, 'T')
+  t.match(text, '(UTC). Last: T, status 500 after 4.2 s. Skipped: T. The token was in maintenance. Next: T.')
+  t.match(text, '2 instances at "* * * * *" (UTC). Kept until T. Next: T.')
+})

@@ -9,6 +9,7 @@ import { exampleView, startTestRouter } from './support/started-router.ts'
 
 const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }
 const RULES = { 'no-wake': [{ path: '/robots.txt', body: '<script>1</script>' }] }
+const PROBLEM = { key: 'bad-startup-command', message: 'It exits', details: {} } as ServiceSummary['problem']
 const ENTRY = { cron: '0 * * * *', call: '/job' }
 const ORDER = { token: 'shop', key: keyOfEntry(ENTRY), due: 3_600_000 }
 
@@ -59,9 +60,7 @@ t.test('the fixed answer is no page, comes after the access checks, and shows no
     text: '<script>1</script>',
     headers: { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff', 'x-waiter-asleep': 'true' },
   })
-  w.assign(0, {
-    problem: { key: 'bad-startup-command', message: 'It exits', details: {} } as ServiceSummary['problem'],
-  })
+  w.assign(0, { problem: PROBLEM })
   t.equal((await w.crawl()).status, 503, 'a service that cannot start is not asleep')
   await w.write({ 'permitted-user': 'bob' })
   t.equal((await w.crawl()).status, 403)
@@ -112,4 +111,17 @@ t.test('a call that waits for an instance is dropped when maintenance begins', a
   w.assign(1)
   t.match(await w.untilResult(), { state: 'failed', reason: /token was changed/ })
   t.strictSame(w.held, [])
+})
+
+t.test('a call that waits for a version that cannot start goes to the one that serves by then', async t => {
+  const w = await begin(t, { schedule: [ENTRY], 'fallback-period-secs': 0 })
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  await w.write({ version: '2' })
+  w.assign(0, { problem: PROBLEM })
+  await eventually(() => new Set(w.link.needs).size === 2 || undefined, 'the other version to be asked for')
+  t.strictSame(
+    [...w.router.table.values()].map(({ counts }) => counts.outstanding),
+    [0, 1],
+  )
 })

@@ -29,6 +29,8 @@ const REPORT_MS = 30_000
 const REPORT_RETRY_MS = 1_000
 /** The calls of one token share a record, so their writes can conflict. */
 const CONFLICTS_MAX = 20
+/** A call that has reached no instance is tried this often. */
+const ATTEMPTS_MAX = 3
 const STOPPED: CallResult = { state: 'unknown', reason: 'The router stopped during the call.' }
 /** A call names its token in a header, so it needs no host or path to find the service. */
 const NO_HEAD = { authority: '', host: '', path: '/', query: null } as RequestHead
@@ -87,6 +89,15 @@ export class ScheduledCalls {
   }
 
   async #call(order: CallOrder, entry: CallEntry): Promise<CallResult> {
+    const startedAtMs = performance.now()
+    for (let count = 1; ; count++) {
+      const { mayRepeat, ...result } = await this.#attempt(order, entry, startedAtMs + timeoutMsOf(entry))
+      if (!mayRepeat || count === ATTEMPTS_MAX)
+        return { ...result, 'took-ms': Math.round(performance.now() - startedAtMs) }
+    }
+  }
+
+  async #attempt(order: CallOrder, entry: CallEntry, deadlineMs: number): ReturnType<typeof sendCall> {
     const { table, tokens, descriptors, backendFields, services } = this.#options
     const record = tokens.find(order.token)?.record
     const selection = descriptors.select(NO_HEAD, new Map([['token', order.token]]))
@@ -103,7 +114,7 @@ export class ScheduledCalls {
       'x-waiter-schedule': new Date(order.due).toISOString(),
     }
     const isWanted = (): boolean => this.#findEntry(order) !== undefined
-    return await sendCall(table, { entry, descriptor, runtime, headers, isWanted })
+    return await sendCall(table, { entry, descriptor, runtime, headers, deadlineMs, isWanted })
   }
 
   async #report(order: CallOrder, result: CallResult): Promise<void> {

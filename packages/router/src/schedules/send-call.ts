@@ -12,22 +12,23 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import { SlotWaiter } from '../services/slot-waiter.ts'
 
-/** A call whose connection is refused has reached no instance, so it may try this many. */
-const ATTEMPTS_MAX = 3
-
 export type CallResult = Omit<CallRecord, 'due' | 'deadline'>
+/** `mayRepeat` is true if the call has reached no instance, and another attempt may. */
+type Attempt = CallResult & { readonly mayRepeat?: boolean }
 
 export interface OutgoingCall {
   readonly entry: CallEntry
   readonly descriptor: Descriptor
   readonly runtime: ServiceRuntime
   readonly headers: Readonly<Record<string, string>>
+  /** When the call's timeout ends, on the monotonic clock. */
+  readonly deadlineMs: number
   /** Returns false if the token no longer asks for the call. It is asked after the wait for an instance. */
   readonly isWanted: () => boolean
 }
 
 /** Sends a scheduled call as a request of its service: it wakes the service, waits for a slot, and is counted. */
-export async function sendCall(table: ServiceTable, call: OutgoingCall): Promise<CallResult> {
+export async function sendCall(table: ServiceTable, call: OutgoingCall): Promise<Attempt> {
   const { runtime, entry } = call
   const startedAtMs = performance.now()
   const timeoutMs = timeoutMsOf(entry)
@@ -36,15 +37,10 @@ export async function sendCall(table: ServiceTable, call: OutgoingCall): Promise
   // An instance that does one thing at a time fails its health checks during the call.
   runtime.allowedSilences.add(timeoutMs)
   try {
-    let result: CallResult | undefined
-    for (let attempt = 0; result === undefined && attempt < ATTEMPTS_MAX; attempt++) {
-      const outcome = await waitForSlot(table, call, startedAtMs + timeoutMs)
-      if ('slot' in outcome) result = await sendOn(outcome.slot, call, startedAtMs + timeoutMs)
-      else result = failed(describeFailure(outcome.failure))
-    }
-    result ??= failed('The instances refused the connection.')
-    runtime.counts[result.state === 'answered' ? 'successful' : 'generic-error'] += 1
-    return { ...result, 'took-ms': Math.round(performance.now() - startedAtMs) }
+    const outcome = await waitForSlot(table, call)
+    const attempt = 'slot' in outcome ? await sendOn(outcome.slot, call) : withoutSlot(outcome.failure)
+    runtime.counts[attempt.state === 'answered' ? 'successful' : 'generic-error'] += 1
+    return attempt
   } finally {
     runtime.allowedSilences.remove(timeoutMs)
     runtime.metrics.onEnd(performance.now() - startedAtMs)
@@ -56,7 +52,7 @@ export function failed(reason: string): CallResult {
   return { state: 'failed', reason }
 }
 
-function waitForSlot(table: ServiceTable, { runtime, descriptor }: OutgoingCall, deadlineMs: number) {
+function waitForSlot(table: ServiceTable, { runtime, descriptor, deadlineMs }: OutgoingCall) {
   const waiter = new SlotWaiter()
   const slot = runtime.machine.reserve(performance.now())
   if (slot !== undefined) waiter.granted(slot)
@@ -70,9 +66,9 @@ function waitForSlot(table: ServiceTable, { runtime, descriptor }: OutgoingCall,
   return waiter.outcome
 }
 
-/** Sends the call and releases the slot. Returns undefined if the instance refused the connection. */
-async function sendOn(slot: Slot, call: OutgoingCall, deadlineMs: number): Promise<CallResult | undefined> {
-  const { runtime, entry, headers } = call
+/** Sends the call and releases the slot. */
+async function sendOn(slot: Slot, call: OutgoingCall): Promise<Attempt> {
+  const { runtime, entry, headers, deadlineMs } = call
   if (!call.isWanted()) {
     runtime.release(slot, 'unused')
     return failed('The token was changed while the call waited for an instance.')
@@ -98,14 +94,15 @@ async function sendOn(slot: Slot, call: OutgoingCall, deadlineMs: number): Promi
   } catch (error) {
     const isRefused = (error as NodeJS.ErrnoException).code === 'ECONNREFUSED'
     runtime.release(slot, isRefused ? 'connect-failed' : 'instance-error')
-    if (isRefused) return undefined
+    if (isRefused) return { ...failed('The instance refused the connection.'), mayRepeat: true }
     runtime.record(true, performance.now() - sentAtMs)
     const isLate = (error as Error).name === 'AbortError' || performance.now() >= deadlineMs
     return failed(isLate ? 'The response did not end within timeout-secs.' : 'The connection to the instance failed.')
   }
 }
 
-function describeFailure(failure: QueueFailure): string {
-  if (failure.kind === 'service-failure') return failure.failure.message
-  return failure.kind === 'queue-full' ? 'The queue was full.' : 'No instance was free within timeout-secs.'
+function withoutSlot(failure: QueueFailure): Attempt {
+  // The token may have gone back to its last good version, which the next attempt then gets.
+  if (failure.kind === 'service-failure') return { ...failed(failure.failure.message), mayRepeat: true }
+  return failed(failure.kind === 'queue-full' ? 'The queue was full.' : 'No instance was free within timeout-secs.')
 }
