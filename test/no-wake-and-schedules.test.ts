@@ -148,3 +148,12 @@ t.test('a scheduled call wakes the service, and happens once across a change of 
     ],
   )
 })
+
+t.test('an open window starts its instances without a request', async t => {
+  await write('office', { schedule: [{ cron: '@hourly', instances: 2, 'duration-mins': 90 }] })
+  const { schedule } = await eventually(async () => {
+    const { status } = await explain('office')
+    return status.instances === 2 ? status : undefined
+  }, 'two instances')
+  t.match(schedule, [{ instances: 2, until: /:30:00/ }])
+})
