@@ -63,7 +63,7 @@ t.test('a short write fails, and keeps the state file and the output of an insta
     import { StateFiles } from '${sourceOf('state-files')}'
     const report = ({ code }) => console.log(code)
     await rotateOutput('${folder}', 'stdout', ${FREE_BYTES + 1}).catch(report)
-    try { new StateFiles('${folder}', console).writeService({ definition: { id: 's', cmd: '${output}' } }) } catch (error) { report(error) }`)
+    try { new StateFiles('${folder}', console).writeService({ definition: { id: 's', effective: { cmd: '${output}' } } }) } catch (error) { report(error) }`)
   t.equal(stdout, 'EFBIG\nEFBIG\n')
   t.equal(readFileSync(join(folder, 'stdout'), 'utf8'), output)
   t.equal(readFileSync(join(folder, 'instances/s/service.json'), 'utf8'), 'old')
