@@ -173,6 +173,19 @@ for (const changes of [{}, { 'scaling-policy': 'kpa' }, { 'idle-timeout-mins': 1
     t.equal(w.count(app), 0)
   })
 
+t.test('an idle last instance that expires is replaced if it is kept warm, and finishes its job', async t => {
+  for (const changes of [{}, { 'keep-warm-secs': 600 }]) {
+    const { w, jobs, app, instanceId } = await startJob(t, changes)
+    await w.pass(MINUTE, 10 * SECOND)
+    w.leader.signal({ serviceId: app.id, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+    await w.pass(10 * SECOND, SECOND)
+    t.strictSame([idsOf(w, app)[0], w.front.slots(app.id, instanceId)], [instanceId, 0])
+    jobs.running.clear()
+    await w.pass(6 * SECOND, SECOND)
+    t.strictSame([idsOf(w, app).includes(instanceId), w.count(app)], [false, 'keep-warm-secs' in changes ? 1 : 0])
+  }
+})
+
 t.test('keep-warm-secs keeps no further instance, and gives way in a full cluster', async t => {
   const w = await begin(t, { capacity: { capacity: cpus(3), quotas: new Map() } })
   const [app, other] = [service('app', { 'keep-warm-secs': 3_600, cpus: 1 }), service('other', { cpus: 3 })]

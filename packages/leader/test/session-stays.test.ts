@@ -81,6 +81,17 @@ t.test('an instance without sessions stops first, and a session that begins at t
   t.strictSame(idsOf(w, app), [second, youngest])
 })
 
+t.test('a router that learns late of a removal can still begin a session there', async t => {
+  const w = await begin(t)
+  const app = service('app', SESSIONS)
+  await w.serve(app)
+  const [instanceId = ''] = idsOf(w, app)
+  // Only the clock runs, so the router gets no message.
+  for (let step = 0; step < 65; step++) await w.clock.advance(SECOND)
+  t.strictSame(Object.keys(w.view(app.id)?.scaling.removals ?? {}), [instanceId])
+  t.strictSame(await use(w, app, [instanceId], 30 * SECOND), [])
+})
+
 t.test('a new leader loses no session, even one of which no router tells it', async t => {
   const { w, app } = await scaleIn(t, { 'session-idle-secs': 300 })
   w.front.services.get(app.id)?.sessionUsedAtMs.clear()
@@ -164,6 +175,23 @@ t.test('the drain time-out ends the sessions of a superseded version', async t =
   const { w, old, ids } = await update(t, {}, { drainTimeoutMs: 2 * MINUTE })
   t.strictSame(await use(w, old, ids, 170 * SECOND), [])
   t.strictSame(await use(w, old, ids, 30 * SECOND), ids)
+})
+
+t.test('a withdrawal ends the sessions of the bad version', async t => {
+  const w = await beginWithToken(t)
+  await w.write('1', SESSIONS)
+  await w.visit()
+  await w.write('2', { ...SESSIONS, 'min-instances': 2 })
+  const { definition, serviceId } = w.resolve()
+  await w.visit()
+  await w.pass(5 * SECOND, SECOND)
+  const ids = idsOf(w, definition)
+  for (const id of ids) w.front.useSession(serviceId, id)
+  const { traffic } = w.front.services.get(serviceId)!
+  w.front.services.get(serviceId)!.traffic = { ...traffic, finished: 500, failed: 500 }
+  t.equal(ids.length, 2)
+  t.equal((await use(w, definition, ids, 30 * SECOND)).length, 1, 'only the instance for debugging is left')
+  t.equal(w.view(serviceId)?.summary.successions[0]?.kind, 'withdrawn')
 })
 
 t.test('a single-instance update ends sessions at once', async t => {

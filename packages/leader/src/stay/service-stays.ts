@@ -7,11 +7,8 @@ import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { BusyChecks } from './busy-checks.ts'
 
-/**
- * An instance that is being removed keeps its sessions at least this long. Meanwhile routers learn that it takes no new
- * ones, and report those that began at the last moment.
- */
-const LATE_SESSIONS_MS = 1_000
+/** Routers report a session within this time. */
+const REPORT_MS = 500
 const NEVER = Number.POSITIVE_INFINITY
 
 /** Gathers the facts for `decideStay` about the instances of one service, and acts on its verdicts. */
@@ -23,6 +20,8 @@ export class ServiceStays {
   readonly #checks: BusyChecks
   /** The last reason in the timeline for each instance, and whether that instance is busy. */
   readonly #verdicts = new Map<InstanceId, { readonly reason: string; isBusy: boolean }>()
+  /** When all routers were first known to send an instance no new sessions. */
+  readonly #markedAtMs = new WeakMap<Removal, Millis>()
   #usedAtMs: Millis
 
   constructor(state: LeaderState, service: ManagedService) {
@@ -92,12 +91,20 @@ export class ServiceStays {
       const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
       const isBroken = record.healthyAtMs === null || failing.has(instanceId)
       const sessions = isBroken ? undefined : this.#sessionsOf(usedAtMs, deadlineMs)
+      const knownAtMs = Math.min(deadlineMs, this.#allSessionsKnownAtMs(removal, nowMs))
       const verdict = this.#note(instanceId, decideStay({ sessions, nowMs }))
       if (verdict.kind !== 'stop') continue
-      const reportedByMs = removal.sinceMs + LATE_SESSIONS_MS
-      if (sessions !== undefined && nowMs < reportedByMs) this.dueMs = Math.min(this.dueMs, reportedByMs)
+      if (sessions !== undefined && nowMs < knownAtMs) this.dueMs = Math.min(this.dueMs, knownAtMs)
       else service.changeRemoval(removal, { stay: undefined })
     }
+  }
+
+  /** Returns the earliest time by which a session that began just before the removal has been reported. */
+  #allSessionsKnownAtMs(removal: Removal, nowMs: Millis): Millis {
+    // Routers are told of a removal only at the end of the review that began it.
+    const isMarked = nowMs > removal.sinceMs && this.#service.ledger.isAcknowledged
+    if (isMarked && !this.#markedAtMs.has(removal)) this.#markedAtMs.set(removal, nowMs)
+    return (this.#markedAtMs.get(removal) ?? nowMs) + REPORT_MS
   }
 
   /** Decides about an instance that no router uses any more, so that no request can start a job after its answer. */

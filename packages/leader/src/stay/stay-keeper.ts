@@ -47,7 +47,16 @@ export class StayKeeper {
     if (wish.scaleTo > 0 || wish.amount === 0) return wish
     const hold = this.#services.get(service)?.holdLast(nowMs)
     if (hold === undefined) return wish
-    return decisionOf(-wish.amount, 1, wish.amount === -1 ? hold.reason : `No request runs. ${hold.reason}`)
+    const from = -wish.amount
+    const expired = service.expired(nowMs, this.#state.settings.suspectAfterFailures).ids
+    const fresh = service.staying().filter(({ instanceId }) => !expired.has(instanceId))
+    const keepsOne = decisionOf(from, 1, from === 1 ? hold.reason : `No request runs. ${hold.reason}`)
+    if (expired.size === 0 || fresh.some(({ state }) => state === 'healthy')) return keepsOne
+    // An expired instance must go. Its job and its sessions still postpone its stop, but only a time needs a replacement.
+    if (service.staleness !== undefined || hold.kind === 'asking' || hold.kind === 'busy') return wish
+    return from > 1 && fresh.length === 0
+      ? keepsOne
+      : decisionOf(from, 2, `An expired instance is replaced. ${hold.reason}`)
   }
 
   /** Returns true if a service that is unused or superseded may not be deleted yet. */

@@ -348,6 +348,11 @@ export class SlotLedger {
     return !this.#instances.has(instanceId) && !this.#expected.isWaiting && this.heldSlots(instanceId) === 0
   }
 
+  /** True if every router has acknowledged its latest assignment. */
+  get isAcknowledged(): boolean {
+    return !this.#expected.isWaiting && [...this.#leases.values()].every(({ unackedCount }) => unackedCount === 0)
+  }
+
   /** Returns the slots of an instance that live routers may still consider theirs or are using. */
   heldSlots(instanceId: InstanceId): number {
     return this.#held.of(instanceId)
