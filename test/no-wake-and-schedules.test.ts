@@ -22,6 +22,7 @@ writeFileSync(clockFile, new Float64Array([0]))
 writeFileSync(callsFile, '')
 const waiter = await startWaiter({
   args: ['--nodes', '3'],
+  config: { scaling: { 'standby-mem': 1_024 } },
   environment: {
     MOVED_CLOCK: clockFile,
     NODE_OPTIONS: `--import=${new URL('support/movable-clock.mjs', import.meta.url).href}`,
@@ -34,7 +35,7 @@ t.teardown(async () => {
 await untilAllKnown(waiter)
 
 const COMMAND = `${backendCommand(fileURLToPath(new URL('support/scheduled-backend.ts', import.meta.url)))} '${callsFile}'`
-const write = (name: string, keys: object) => postToken(waiter, name, describeService(COMMAND, { name, ...keys }))
+const write = (name: string, keys: object) => postToken(waiter, name, describeService(COMMAND, { name, standby: false, ...keys }))
 const explain = (name: string) => waiter.api(`/explain?name=${name}`)
 const readCalls = () =>
   readFileSync(callsFile, 'utf8')
@@ -87,6 +88,19 @@ t.test('a monitor starts no service, and a running service goes to sleep under i
   const { text } = await waiter.request({ path: '/metrics?format=prometheus' })
   for (const outcome of ['answered', 'forwarded'])
     t.match(text, new RegExp(`waiter_no_wake_requests_total\\{.*outcome="${outcome}".*\\} [1-9]`))
+})
+
+t.test('an instance goes on standby under a monitor, and stays there while it answers', async t => {
+  await write('slow', { cmd: `sleep 0.3; ${COMMAND}`, standby: true, 'no-wake': [{ path: '/up' }] })
+  const ask = async (path: string) => (await waiter.request({ path, headers: { 'x-waiter-token': 'slow' } })).text
+  const askAndReadStandby = async (): Promise<string | undefined> => {
+    if ((await ask('/up')) !== 'from the application') throw new Error('the monitor did not reach the instance')
+    await pause(250)
+    return (await explain('slow')).status.standby?.since
+  }
+  await ask('/')
+  const since = await eventually(askAndReadStandby, 'the standby')
+  t.strictSame([await askAndReadStandby(), await askAndReadStandby()], [since, since])
 })
 
 t.test('a bad expression or time zone is refused at the write', async t => {

@@ -1,6 +1,6 @@
 import { SCHEDULE_PREFIX } from '@waiter/services'
 import t, { type Test } from 'tap'
-import { beginWithToken, type TokenWorld } from './support/token-world.ts'
+import { beginWithToken, TokenWorld } from './support/token-world.ts'
 // The leader's own `import()` then needs no real time.
 import '@waiter/services/schedule'
 
@@ -79,4 +79,24 @@ t.test('a call is ordered only after its record is stored, and a deleted token h
   await passUntil(w, 59)
   await passUntil(w, 1)
   t.strictSame([orders, await w.store.get(`${SCHEDULE_PREFIX}shop`)], [[], undefined])
+})
+
+t.test('a window takes its instance from standby, and returns it there', async t => {
+  const w = new TokenWorld()
+  const { machine } = w.scheduler
+  machine.program = {
+    startsAs: () => 'starting',
+    started: instance => machine.become(instance, 'healthy', { startedAtMs: instance.startedAtMs - SECOND }),
+  }
+  await w.start({ standbyMemMb: 200 })
+  t.teardown(() => w.stop())
+  w.front = w.router('r')
+  await w.write('1', { schedule: [{ ...WINDOW.schedule[0], instances: 1 }] })
+  const seen: boolean[][] = []
+  await passUntil(w, 1)
+  for (const minute of [55, 1, 55]) {
+    await passUntil(w, minute)
+    seen.push(w.scheduler.running(w.resolve().serviceId).map(({ standby }) => standby !== undefined))
+  }
+  t.strictSame(seen, [[true], [false], [true]])
 })
