@@ -35,7 +35,8 @@ t.teardown(async () => {
 await untilAllKnown(waiter)
 
 const COMMAND = `${backendCommand(fileURLToPath(new URL('support/scheduled-backend.ts', import.meta.url)))} '${callsFile}'`
-const write = (name: string, keys: object) => postToken(waiter, name, describeService(COMMAND, { name, standby: false, ...keys }))
+const write = (name: string, keys: object) =>
+  postToken(waiter, name, describeService(COMMAND, { name, standby: false, ...keys }))
 const explain = (name: string) => waiter.api(`/explain?name=${name}`)
 const readCalls = () =>
   readFileSync(callsFile, 'utf8')

@@ -29,6 +29,10 @@ t.test('a window keeps instances across versions, leaders and reboots, and then 
   t.strictSame(w.versions(), [])
   await passUntil(w, 1)
   t.strictSame(w.versions(), ['1', '1'])
+  t.match(
+    JSON.stringify(w.leader.status.explain([w.resolve().serviceId])),
+    'A window of its schedule is open: start 1.',
+  )
   await w.changeLeader()
   await passUntil(w, 3)
   t.strictSame([w.versions(), w.scheduler.count('kill')], [['1', '1'], 0], 'after a change of leader')

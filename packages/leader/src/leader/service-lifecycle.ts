@@ -117,6 +117,18 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Ensures that a service runs because a request is waiting for it, and subscribes the request's router to it. */
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {
+    this.#need(definition, sourceTokens, { session })
+  }
+
+  startUnasked(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], cause: string): void {
+    this.#need(definition, sourceTokens, { cause })
+  }
+
+  #need(
+    definition: ServiceDefinition,
+    sourceTokens: readonly SourceToken[],
+    { session, cause }: { session?: RouterSession | undefined; cause?: string },
+  ): void {
     if (!this.#isListed) {
       this.#early.push({ definition, sourceTokens, session })
       return
@@ -131,7 +143,8 @@ export class ServiceLifecycle implements ServiceCommands {
     if (session !== undefined) service.ledger.expectDemand(session.routerId)
     this.autoscaler.expectRequest(service)
     if (known === undefined) {
-      service.journal.begin('A request or a deployment asked for it.', this.#state.clock)
+      service.scaler.startCause = cause
+      service.journal.begin(`${cause ?? 'A request or a deployment asked for it'}.`, this.#state.clock)
       service.journal.coldStarts.begin(this.#state.clock.nowMs(), false)
       this.reviewer.create(service)
     } else if (!service.revokeDeletion()) service.isWantedAgain = true

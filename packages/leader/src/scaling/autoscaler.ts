@@ -55,7 +55,8 @@ export class Autoscaler {
     service.instanceLimit = this.#limit.limitOf(service)
     const least = Math.max(1, countMin, service.definition.effective['min-instances'])
     const wanted = Math.min(least, service.instanceLimit)
-    const why = countMin > 0 ? 'This version is to take over from another one' : NO_INSTANCE
+    const { startCause = NO_INSTANCE } = service.scaler
+    const why = countMin > 0 ? 'This version is to take over from another one' : startCause
     const decision = this.#withinShare(service, decisionOf(0, wanted, `${why}: start ${wanted}.`), false)
     service.requested = decision.scaleTo
     this.#begin(service, decision)

@@ -30,6 +30,8 @@ export class ServiceScaler {
   hasAlwaysOnToken = false
   /** The instances that the open windows of its tokens' schedules keep. */
   scheduledInstances = 0
+  /** Why the service was created, if no request has asked for it. */
+  startCause: string | undefined
   lastStartSeconds: number | undefined
   #choice: ScalingChoice | undefined
   #memory: unknown

@@ -14,6 +14,8 @@ import type { RouterSession } from './router-session.ts'
 export interface ServiceCommands {
   /** Makes sure that the service runs. */
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[]): void
+  /** Like `need`, for a service that no request has asked for. `cause` is a sentence without its full stop. */
+  startUnasked(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], cause: string): void
   /** Computes the service's definition again, because one of its inputs has changed. */
   redefine(serviceId: ServiceId): void
   /** Chooses the service's scaling policy again, because one of its tokens has changed. */

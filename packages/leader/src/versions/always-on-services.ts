@@ -189,7 +189,8 @@ export class AlwaysOnServices {
       if (killedAt !== undefined && isKillInForce(killedAt, this.#input)) continue
       // A running service gets the newest write as a reference, because its older ones drop out of the token's history.
       if (service?.references.has(reference)) continue
-      this.#parts.commands.need(definition, reference)
+      const cause = this.#scheduled.get(name) ? 'A window of its schedule is open' : 'The service is always on'
+      this.#parts.commands.startUnasked(definition, reference, cause)
       if (service !== undefined) continue
       this.#state.log.info({ serviceId: definition.id, token: name }, 'starting an always-on service')
     }
