@@ -1,5 +1,7 @@
 /** Plans `--containers`: the section in the server's configuration, and the access to the engine's socket. */
 import { statSync } from 'node:fs'
+import { WaiterError } from '@waiter/base'
+import { findEngineSocket } from '@waiter/server'
 import { parse } from 'yaml'
 import { cliError } from '../errors.ts'
 import { SERVER_CONFIG } from './first-files.ts'
@@ -99,9 +101,13 @@ function sectionStep(machine: Machine, socket: string, allowsCommands: boolean):
 }
 
 function findSocket(machine: Machine): string {
-  const found = ['/run/docker.sock', PODMAN_SOCKET].find(path => machine.has(path))
-  if (found !== undefined) return found
-  throw cliError('setup', 'found no socket of Docker or Podman. Install and start one, or write --containers SOCKET.')
+  try {
+    // The variables of the user who runs setup do not apply to the service.
+    return findEngineSocket({ environment: {}, look: path => (machine.has(path) ? 'usable' : 'missing') })
+  } catch (error) {
+    if (!(error instanceof WaiterError)) throw error
+    throw cliError('setup', 'found no socket of Docker or Podman. Install and start one, or write --containers SOCKET.')
+  }
 }
 
 interface SchedulerConfig {
