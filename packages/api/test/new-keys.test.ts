@@ -38,3 +38,7 @@ t.test('a pod field is refused while a member runs a release that would reject i
   await t.resolves(requireKnownKeys(partsOf('0.3.0'), 'shop', body), 'all members are upgraded')
   await t.resolves(requireKnownKeys(partsOf('0.2.0', body), 'shop', body), 'the token already has the field')
 })
+
+t.test('standby is refused for earlier releases even if it is false, because it changes the service id', async t => {
+  await t.rejects(requireKnownKeys(partsOf('0.1.0'), 'shop', { standby: false }), { status: 409 })
+})

@@ -146,3 +146,14 @@ void t.test('recorded demand is replayed with the settings and the start time of
   t.strictSame(result.policies[0].parameters, { 'concurrency-level': 4, price: 40 })
   t.match(await run('1m'), { code: 1, stderr: /recorded no requests for shop/ })
 })
+
+void t.test('--standby-mem keeps the last instance, and reports its time apart from the cost', async t => {
+  const run = async (...args: string[]) =>
+    JSON.parse((await simulate('--policy', 'adaptive', '--json', ...args)).stdout).policies[0]
+  const [without, within] = [await run(), await run('--standby-mem', '128')]
+  t.strictSame([without['cold-starts'], without.standby], [2, undefined])
+  t.hasStrict(within, { 'cold-starts': 1, standby: { 'saved-starts': 1, 'max-mem': 128 } })
+  t.equal((await run('--standby-mem', '128', '--mem', '129'))['cold-starts'], 2)
+  t.match((await simulate('--standby-mem', '128')).stdout, /With adaptive, standby saved 1 start\./)
+  t.match((await simulate('--mem', '64')).stderr, /--mem has an effect only with --standby-mem/)
+})

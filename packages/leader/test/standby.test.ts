@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import type { LeaderSettings } from '../src/state/leader-settings.ts'
 import { service } from './support/leader-world.ts'
 import { begin, cpus, type World } from './support/scaling-world.ts'
+import { idsOf, Jobs } from './support/stay-world.ts'
 import { TokenWorld } from './support/token-world.ts'
 
 const MINUTE = 60_000
@@ -201,6 +202,42 @@ t.test('standby gives way on a full platform, before an idle service does', asyn
   t.strictSame([w.count(a), w.count(b), w.count(idle), w.count(other)], [1, 0, 1, 1])
 })
 
+t.test('a busy check comes before standby, and again before an eviction', async t => {
+  const [job, b, other] = [slow('job', { 'busy-check': '/busy' }, 300), slow('b', {}, 9_000), slow('other')]
+  const w = await begin(t, { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })
+  const jobs = new Jobs(w)
+  startSlowly(w)
+  for (const definition of [job, b]) await w.serve(definition)
+  const [instanceId = ''] = idsOf(w, job)
+  jobs.running.add(instanceId)
+  await w.pass(IDLE_MS, 20_000)
+  t.strictSame([w.count(job), isOnStandby(w, job)], [1, false])
+  jobs.running.clear()
+  await w.pass(20_000, 1_000)
+  t.ok(isOnStandby(w, job))
+
+  jobs.running.add(instanceId)
+  await w.send(1, other)
+  await w.pass(2_000)
+  t.strictSame([w.count(job), w.count(b), w.count(other)], [1, 0, 1], 'the next one gives way instead')
+  t.equal(w.scheduler.running(job.id)[0]?.standby, undefined)
+  jobs.running.clear()
+  await w.pass(20_000, 1_000)
+  t.equal(w.count(job), 0)
+})
+
+t.test('an instance on a lost host leaves the routers, and is not replaced', async t => {
+  const app = slow('app')
+  const w = await beginIdle(t, [app])
+  const [instanceId = ''] = idsOf(w, app)
+  w.scheduler.setContact(instanceId, 'lost', 1)
+  await w.pass(3_000)
+  t.equal(w.front.slots(app.id, instanceId), 0)
+  w.scheduler.setContact(instanceId, undefined, 1)
+  await w.pass(3_000)
+  t.strictSame([w.count(app), w.scheduler.count('scale')], [0, 0])
+})
+
 t.test('a new leader takes over the standby, within its own budget and capacity', async t => {
   const [a, b, other] = [slow('a', {}, 900), slow('b', {}, 400), slow('other')]
   const w = await beginIdle(t, [a, b])
@@ -228,19 +265,31 @@ t.test('a new leader takes over the standby, within its own budget and capacity'
   t.equal(w.count(other), 0, 'a leader without a budget stops the instance')
 })
 
+async function beginOnStandby(t: Test, changes: object = {}): Promise<TokenWorld> {
+  const w = startSlowly(new TokenWorld())
+  await w.start(BUDGET)
+  t.teardown(() => w.stop())
+  w.front = w.router('r')
+  await w.write('1', changes)
+  await w.visit()
+  await w.pass(IDLE_MS, 20_000)
+  t.ok(isOnStandby(w, w.resolve().definition))
+  return w
+}
+
 for (const changes of [{}, { 'single-instance': true }])
   t.test(`a new version ends the standby of the old one, and starts nothing: ${JSON.stringify(changes)}`, async t => {
-    const w = startSlowly(new TokenWorld())
-    await w.start(BUDGET)
-    t.teardown(() => w.stop())
-    w.front = w.router('r')
-    await w.write('1', changes)
-    await w.visit()
-    await w.pass(IDLE_MS, 20_000)
-    t.ok(isOnStandby(w, w.resolve().definition))
+    const w = await beginOnStandby(t, changes)
     await w.write('2', changes)
     await w.pass(3_000)
     t.strictSame(w.versions(), [])
     await w.visit()
     t.strictSame(w.versions(), ['2'])
   })
+
+t.test('the deletion of a token ends its standby', async t => {
+  const w = await beginOnStandby(t)
+  await w.write('1', { deleted: true })
+  await w.pass(3_000)
+  t.strictSame(w.versions(), [])
+})

@@ -5,11 +5,11 @@ import { createNodeAuth } from '@waiter/protocol'
 import { EventHub, FleetScheduler, type SchedulerEvent } from '@waiter/schedulers'
 import { within } from '@waiter/testkit'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
-import { RemoteHost } from '../../src/remote/remote-host.ts'
 import t, { type Test } from 'tap'
 import { FakeScheduler } from '../../../leader/test/support/fake-scheduler.ts'
-import { openControl } from '../support/host-world.ts'
 import { auth, SECRET } from '../../../protocol/test/support/rpc-world.ts'
+import { RemoteHost } from '../../src/remote/remote-host.ts'
+import { openControl } from '../support/host-world.ts'
 
 const SERVICE = createExampleDefinition('s', 'true')
 const FENCE = { term: 4 }
@@ -187,6 +187,28 @@ for (const [release, isLowered] of [
     await host.watch(abort.signal)[Symbol.asyncIterator]().next()
     test.equal(await host.lower('s', 1, FENCE), isLowered)
     test.equal(scheduler.services.get('s')?.requested, isLowered ? 1 : 3)
+  })
+
+for (const [release, isAccepted] of [
+  ['this', true],
+  ['earlier', false],
+] as const)
+  t.test(`asks a host of ${release} release for standby`, async test => {
+    const control = await openControl('a', release)
+    test.teardown(() => control.close())
+    const scheduler = new FakeScheduler(Date.now)
+    await scheduler.create(SERVICE, 1, FENCE)
+    control.kept = scheduler
+    const host = openHost(test, [control.address])
+    const abort = new AbortController()
+    test.teardown(() => abort.abort())
+    await host.watch(abort.signal)[Symbol.asyncIterator]().next()
+    const instance = scheduler.running('s')[0]!
+    const note = { sinceMs: 1, lastRequestMs: 2, wakes: 0.5, sleptSeconds: 4 }
+    test.equal(await host.setStandby(instance, note, FENCE), isAccepted)
+    test.strictSame(scheduler.running('s')[0]?.standby?.note, isAccepted ? note : undefined)
+    await host.setStandby(instance, null, FENCE)
+    test.equal(scheduler.running('s')[0]?.standby, undefined)
   })
 
 t.test('a command fails immediately if no process runs the scheduler', async test => {

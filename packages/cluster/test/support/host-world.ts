@@ -1,12 +1,12 @@
 import { silentLogger } from '@waiter/base'
 import { HostSchedulerServiceService, type RpcServer, startRpcServer } from '@waiter/protocol'
 import type { Fence, Scheduler } from '@waiter/schedulers'
+import { auth } from '../../../protocol/test/support/rpc-world.ts'
 import {
   createHostSchedulerHandlers,
   type HostSchedulerProvider,
   notHostKeeper,
 } from '../../src/remote/host-scheduler-service.ts'
-import { auth } from '../../../protocol/test/support/rpc-world.ts'
 
 type Kept = Scheduler & { admit(fence: Fence): void }
 
@@ -19,7 +19,7 @@ export interface FakeControl {
   close(): void
 }
 
-/** Serves what `kept` is set to, on a port of its own; an earlier release knows no `lowerHosted`. */
+/** Serves what `kept` is set to, on a port of its own; an earlier release knows neither `lowerHosted` nor `setHostedStandby`. */
 export async function openControl(hostId: string, release: 'this' | 'earlier' = 'this'): Promise<FakeControl> {
   const own: { address: string; kept: Kept | undefined; drains: boolean; close(): void } = {
     address: '',
@@ -39,8 +39,8 @@ export async function openControl(hostId: string, release: 'this' | 'earlier' = 
     },
     current: () => ({ capacity, scheduler: keptNow(), drains: () => own.drains }),
   }
-  const { lowerHosted, ...known } = createHostSchedulerHandlers(hostId, provider, silentLogger)
-  const handlers = release === 'this' ? { ...known, lowerHosted } : known
+  const { lowerHosted, setHostedStandby, ...known } = createHostSchedulerHandlers(hostId, provider, silentLogger)
+  const handlers = release === 'this' ? { ...known, lowerHosted, setHostedStandby } : known
   const server: RpcServer = await startRpcServer(
     { host: '127.0.0.1', port: 0 },
     [{ definition: HostSchedulerServiceService, handlers: { ...handlers } }],

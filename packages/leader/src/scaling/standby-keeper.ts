@@ -12,7 +12,6 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { Standby } from '../services/standby.ts'
 import { isEnded, type TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { hasDemand } from './idle-neighbours.ts'
 import { RETRY_MS } from './scale-actions.ts'
 import { SleepLog } from './sleep-log.ts'
 import { findStandbyObstacle } from './standby-obstacle.ts'
@@ -83,7 +82,7 @@ export class StandbyKeeper {
     this.#leaving.delete(service)
     const { reason } = decision
     void this.#tell(service, record.instanceId, note).then(isAccepted => {
-      if (!isAccepted && service.standby === standby) this.#remove(service, reason)
+      if (!isAccepted && service.standby === standby) this.#remove(service, reason, false)
     })
     return STAYS
   }
@@ -92,7 +91,8 @@ export class StandbyKeeper {
   #findLast(service: ManagedService, nowMs: Millis): TrackedInstance | undefined {
     const [record, other] = service.staying()
     if (record === undefined || other !== undefined || nowMs < this.#settledAtMs) return undefined
-    if (service.shortage !== null || service.lockWait !== null || hasDemand(service, nowMs)) return undefined
+    const hasWork = service.loads.outstanding > 0 || service.loads.asyncInstances(nowMs).size > 0
+    if (hasWork || service.shortage !== null || service.lockWait !== null) return undefined
     const isWorthIt = startSecondsOf(record) > STANDBY_START_SECONDS_MIN
     return isWorthIt && this.#findObstacle(service, record, nowMs) === undefined ? record : undefined
   }
@@ -104,6 +104,8 @@ export class StandbyKeeper {
     if (instanceId === undefined) return NEVER
     const record = service.instances.get(instanceId)
     if (record === undefined || isEnded(record)) this.forget(service)
+    // An instance that answers its last busy check with "busy" has work to finish, so it is not idle any more.
+    else if (service.removals.get(instanceId)?.stay === 'busy') this.resume(service, nowMs)
     else if (service.removals.has(instanceId) || service.deletion !== undefined) this.#leave(service, instanceId)
     else if (standby === undefined || this.#isNeeded(service, standby)) this.resume(service, nowMs)
     // A new leader stops no instance before the routers have reported.
@@ -129,7 +131,7 @@ export class StandbyKeeper {
 
   /** Stops the instance on standby. @param why a clause that completes "It was on standby, but" */
   stop(service: ManagedService, why: string): void {
-    this.#remove(service, `It was on standby, but ${why}.`)
+    this.#remove(service, `It was on standby, but ${why}.`, true)
   }
 
   forget(service: ManagedService): void {
@@ -187,7 +189,7 @@ export class StandbyKeeper {
     return this.#members.delete(service)
   }
 
-  #remove(service: ManagedService, reason: string): void {
+  #remove(service: ManagedService, reason: string, isHurried: boolean): void {
     const { clock, log, isStopped } = this.#state
     if (service.standby === undefined || isStopped) return
     const { instanceId } = service.standby
@@ -198,7 +200,7 @@ export class StandbyKeeper {
     const sinceMs = clock.nowMs()
     log.info({ serviceId: service.id, victims: [instanceId], reason }, 'scaling down')
     service.decisions.add(new LoggedDecision(decisionOf(1, 0, reason), service.scaler.policyName, sinceMs))
-    service.beginRemoval(instanceId, { reason, sinceMs, isStopping: false, isUnconditional: true })
+    service.beginRemoval(instanceId, { reason, sinceMs, isStopping: false, isHurried })
   }
 
   #leave(service: ManagedService, instanceId: InstanceId): void {

@@ -23,7 +23,7 @@ export function takeCapacityFromStandby(
     usage.set(account, 0)
   }
   // Instances that are stopping already will free their room.
-  for (const account of accounts.values()) if (account.wanted === 0 && !account.service.standby) free(account)
+  for (const account of accounts.values()) if (account.wanted === 0 && isAboutToEnd(account.service)) free(account)
   const ranked = standby.rank().flatMap(service => accounts.get(service) ?? [])
   const stopUntil = (isEnough: () => boolean, offers: readonly ShareAccount[], limit: string): void => {
     for (const account of offers) {
@@ -38,6 +38,10 @@ export function takeCapacityFromStandby(
   const allowed = Math.min(missing, usage.roomFor(taker).inQuota)
   if (allowed > 0) stopUntil(() => usage.roomFor(taker).inCluster >= allowed, ranked, 'the cluster (scaling.capacity)')
   for (const [account, count] of freed) usage.set(account, count)
+}
+
+function isAboutToEnd({ standby, removals }: ManagedService): boolean {
+  return standby === undefined && ![...removals.values()].some(({ stay }) => stay === 'busy')
 }
 
 /** Frees room on a platform that refuses instances. The platform does not say how much it lacks, so each round stops twice as many. */
