@@ -58,6 +58,7 @@ export { askRouters, type GoalState, type Questions, type UsageRow } from './que
 export { instanceHeaders, outcomeHeaders } from './request/backend-debug-headers.ts'
 export { BackendFields, WITHOUT_CLIENT } from './request/backend-fields.ts'
 export { createPeerTest, FORWARDED_FIELDS, ForwardedFields } from './request/forwarded-fields.ts'
+export { SESSION_COOKIE_CHARS_MAX, SessionCookies } from './request/session-cookies.ts'
 export type { Tracer } from './request/tracer.ts'
 export type { RouterOptions } from './router-options.ts'
 export { ScheduledCalls } from './schedules/scheduled-calls.ts'

@@ -13,6 +13,7 @@
  * together behave like one queue.
  *
  * The leader uses `ledger/`. Routers use `reservation/` with its `queue/` and `balancing/`, and `borrowing/`.
+ * With `sessions/`, both agree on which instance has which session.
  *
  * This package neither chooses the number of instances (see `@waiter/scaling`) nor transports messages.
  *
@@ -66,6 +67,10 @@ export {
   type ReservationMachineOptions,
   type Suspicion,
 } from './reservation/reservation-machine.ts'
+export { SESSION_PATIENCE_MS, SessionKeeper } from './sessions/session-keeper.ts'
+export { SESSION_QUESTIONS_MAX, SessionReplica } from './sessions/session-replica.ts'
+export { type HeldSessions, SessionTable } from './sessions/session-table.ts'
+export { SESSIONS_MAX, type SessionPlace, type SessionQuestion, type SessionUpdate } from './sessions/session-types.ts'
 export {
   type AssignedInstance,
   DEFAULT_EJECTION,

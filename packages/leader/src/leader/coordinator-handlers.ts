@@ -7,10 +7,10 @@ import {
   type InstanceSignal,
   parseDefinition,
   parseSourceTokens,
+  TurnLimit,
   toReference,
   toServiceError,
   toSuccession,
-  TurnLimit,
 } from '@waiter/protocol'
 import type {
   AskRoutersRequest,
@@ -229,6 +229,9 @@ function serveRouter(
         return
       case 'ack':
         leader.acknowledge(session, message.value.version, message.value.services)
+        return
+      case 'sessions':
+        leader.takeSessions(session, message.value)
         return
       case 'answer':
         leader.answered(session, message.value.questionId, message.value.answerJson)

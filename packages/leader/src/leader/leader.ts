@@ -17,6 +17,7 @@ import {
 } from '@waiter/protocol'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import type { SessionUpdate } from '@waiter/slots'
 import { RouterLifecycle } from '../routers/router-lifecycle.ts'
 import { type GatheredAnswers, RouterQuestions } from '../routers/router-questions.ts'
 import type { RouterIntroduction } from '../routers/router-registry.ts'
@@ -125,6 +126,11 @@ export class Leader {
     // Apply the rows before acknowledging. The acknowledgement may free a dead router's slots, and the rows list the
     // requests that still run on those slots.
     this.#routers.acknowledged(session, streamVersion)
+  }
+
+  /** Handles a router's message about the sessions of clients. */
+  takeSessions(session: RouterSession, update: SessionUpdate): void {
+    this.#subscriptions.clientSessions.receive(session, update)
   }
 
   need(definition: ServiceDefinition, sourceTokens: readonly SourceToken[], session?: RouterSession): void {

@@ -217,6 +217,7 @@ export class ServiceReviewer {
       this.#state.publishUnreachable({ serviceId: service.id, instanceId })
     const changed = service.ledger.rebalance(turnOf(service, nowMs))
     const others = service.lenders.observe(nowMs)
+    this.#subscriptions.clientSessions.review(service)
     for (const { routerId, instances } of changed) {
       const isGreeting = instances.length === 0 && !service.subscribers.find(routerId)?.wasSentAnything
       if (isGreeting && !service.lenders.isHolder(routerId)) this.#state.publishIfUsed(service, [routerId])

@@ -2,6 +2,7 @@ import type { Millis, RouterId } from '@waiter/base'
 import type { ServiceSlotsRow } from '@waiter/protocol'
 import { chooseHomes, EVERYBODY_MAX, ExpectedRouters, type HashedRouter, hashText, preferenceOf } from '@waiter/slots'
 import type { ManagedService } from '../services/managed-service.ts'
+import { ClientSessions } from '../state/client-sessions.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 
@@ -13,12 +14,21 @@ import type { RouterSession } from '../state/router-session.ts'
 export class Subscriptions {
   /** Routers of an earlier leader that have not attached yet. */
   readonly expected: ExpectedRouters = new ExpectedRouters()
+  /** The sessions of clients, which are copied to the subscribers of their service. */
+  readonly clientSessions: ClientSessions
   readonly #state: LeaderState
   /** Routers that have attached, or are expected to, and are not dead. */
   readonly #routers: HashedRouter[] = []
 
   constructor(state: LeaderState) {
     this.#state = state
+    this.clientSessions = new ClientSessions({
+      services: state.services,
+      routers: state.sessions,
+      clock: state.clock,
+      isAnyMissing: () => this.expected.isWaiting,
+      follow: (service, router) => this.followIfAttached(service, router),
+    })
   }
 
   /** Registers a router that has not attached yet but may be using running instances. */

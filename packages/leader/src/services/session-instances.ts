@@ -12,7 +12,9 @@ export function keepsSessions(service: ManagedService, instanceId: InstanceId): 
   const record = service.instances.get(instanceId)
   if (record === undefined || isEnded(record) || service.deletion !== undefined) return false
   if (service.ledger.find(instanceId) !== undefined) return true
-  return !service.removals.has(instanceId) && record.state !== 'starting' && record.hostContact !== 'given-up'
+  const removal = service.removals.get(instanceId)
+  if (removal !== undefined && removal.stay !== 'sessions') return false
+  return record.state !== 'starting' && record.hostContact !== 'given-up'
 }
 
 /** Lists the instances that keep their sessions. */

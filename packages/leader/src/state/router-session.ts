@@ -6,6 +6,7 @@ import type {
   PeerRouter,
   RouterQuestion,
   ServiceAssignment,
+  SessionUpdate,
 } from '@waiter/protocol/messages'
 import type { InstanceRef, PlatformStatus } from '@waiter/schedulers'
 import { hashText } from '@waiter/slots'
@@ -227,6 +228,10 @@ export class RouterSession {
 
   ask(question: RouterQuestion): void {
     if (!this.#isClosed) this.#stream.write({ message: { $case: 'question', value: question } })
+  }
+
+  tellSessions(update: SessionUpdate): void {
+    if (!this.#isClosed) this.#stream.write({ message: { $case: 'sessions', value: update } })
   }
 
   reportPlatforms(platforms: readonly PlatformStatus[]): void {

@@ -1,5 +1,5 @@
 import type { Exchange, HeaderGetter, Refusal } from '@waiter/proxy'
-import type { Descriptor } from '@waiter/services'
+import { type Descriptor, sessionHeaderOf } from '@waiter/services'
 import type {
   LoggedIdentity,
   LoggedInstance,
@@ -106,6 +106,10 @@ export class AccessLog {
     const redacted = new Set(this.#omitted)
     for (const name of (effective.env[REDACTION_VARIABLE] ?? '').split(','))
       if (name.trim() !== '') redacted.add(name.trim())
+    const header = effective.affinity && sessionHeaderOf(effective.affinity)
+    // The value of this header is often all that a client needs to take over a session.
+    if (this.#requestHeaders.some(([name]) => name === header)) redacted.add(`request-header-${header}`)
+    if (this.#responseHeaders.some(name => name === header)) redacted.add(`response-header-${header}`)
     const token = tokens.map(source => source.token).join(',')
     const details =
       field('metric-group', effective['metric-group']) +

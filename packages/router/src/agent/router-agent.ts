@@ -83,6 +83,7 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
   #isReportDue = false
   #isNeedReportDue = false
   #isAckDue = false
+  #areSessionsDue = false
   #isDraining = false
 
   constructor(options: RouterAgentOptions) {
@@ -154,6 +155,15 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
     })
   }
 
+  noteSessions(): void {
+    if (this.#areSessionsDue) return
+    this.#areSessionsDue = true
+    this.clock.soon(() => {
+      this.#areSessionsDue = false
+      this.#uplink?.sendSessions()
+    })
+  }
+
   close(): void {
     this.#isClosed = true
     this.#uplink?.close()
@@ -215,6 +225,9 @@ export class RouterAgent extends LeaderCalls implements LeaderLink {
         return
       case 'question':
         void this.#answer(stream, response.message.value)
+        return
+      case 'sessions':
+        this.#options.host.sessions?.receive(response.message.value)
         return
       case 'platforms':
         this.#platforms = JSON.parse(response.message.value.platformsJson) as PlatformStatus[]

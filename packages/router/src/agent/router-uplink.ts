@@ -36,6 +36,7 @@ export class RouterUplink {
   #isReporting = false
   #isFirstReport = true
   #isRepeatDue = false
+  #isSendingSessions = false
   #isClosed = false
 
   constructor(stream: UplinkStream, host: AgentHost, { term, takesNeedBatches }: Welcome) {
@@ -78,6 +79,18 @@ export class RouterUplink {
     this.send({ $case: 'report', value: { services, isComplete } }, () => {
       this.#isReporting = false
       if (this.#isReportDue) this.report()
+    })
+  }
+
+  /** Sends the router's messages about sessions, one at a time. */
+  sendSessions(): void {
+    if (this.#isSendingSessions || this.#isClosed) return
+    const value = this.#host.sessions?.collect()
+    if (value === undefined) return
+    this.#isSendingSessions = true
+    this.send({ $case: 'sessions', value }, () => {
+      this.#isSendingSessions = false
+      this.sendSessions()
     })
   }
 

@@ -19,7 +19,7 @@ const STATUSES: ReadonlySet<string> = new Set<ReleaseStatus>([
 export function fromNeed(need: SlotNeed): proto.SlotNeed {
   return {
     ...need,
-    pinnedTo: '',
+    pinnedTo: need.pinnedTo ?? '',
     waiting: need.waiting.map(waiter => ({ ...waiter, leftMs: fromLeft(waiter.leftMs) })),
   }
 }
@@ -31,6 +31,7 @@ export function fromNeed(need: SlotNeed): proto.SlotNeed {
 export function toNeed(message: proto.SlotNeed): SlotNeed {
   return {
     ...message,
+    pinnedTo: message.pinnedTo || undefined,
     waiting: message.waiting.map(({ ageMs, priority, flow, leftMs }) => ({
       ageMs: Number.isFinite(ageMs) ? Math.max(0, ageMs) : 0,
       priority,
@@ -60,7 +61,7 @@ export function toReturn({ grantId, status, latencyMs }: proto.SlotReturn): Slot
   return { grantId, status: status as ReleaseStatus, latencyMs: latencyMs > 0 ? latencyMs : -1 }
 }
 
-export function fromGrant({ grantId, serviceId, instance, keepAgeMs }: SlotGrant): proto.SlotGrant {
+export function fromGrant({ grantId, serviceId, instance, keepAgeMs, isPinned = false }: SlotGrant): proto.SlotGrant {
   const { instanceId, host, port, startedAtMs, expired, extraPorts, logDirectory } = instance
   return {
     grantId,
@@ -71,13 +72,13 @@ export function fromGrant({ grantId, serviceId, instance, keepAgeMs }: SlotGrant
     startedAtMs: Math.round(startedAtMs),
     expired: expired === true,
     keepAgeMs,
-    isPinned: false,
+    isPinned,
     extraPorts: [...extraPorts],
     logDirectory: logDirectory ?? '',
   }
 }
 
-export function toGrant({ grantId, serviceId, keepAgeMs, ...instance }: proto.SlotGrant): SlotGrant {
+export function toGrant({ grantId, serviceId, keepAgeMs, isPinned, ...instance }: proto.SlotGrant): SlotGrant {
   const logDirectory = instance.logDirectory === '' ? null : instance.logDirectory
-  return { grantId, serviceId, keepAgeMs, instance: { ...instance, logDirectory } }
+  return { grantId, serviceId, keepAgeMs, isPinned, instance: { ...instance, logDirectory } }
 }

@@ -27,9 +27,12 @@ import { joinLines, viaOf } from '../http/headers.ts'
 import type { BackendAuthorization, BackendFields } from '../request/backend-fields.ts'
 import { ProxiedRequest } from '../request/proxied-request.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from '../request/request-environment.ts'
+import type { RequestSession } from '../request/request-session.ts'
+import type { SessionCookies } from '../request/session-cookies.ts'
 import { TracedRequest } from '../request/traced-request.ts'
 import type { Tracer } from '../request/tracer.ts'
 import { suspendedError } from '../services/request-errors.ts'
+import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { DescriptorCache, Selection } from '../versions/descriptor-cache.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
@@ -37,6 +40,7 @@ import { classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
 import { type Plan, timeoutsOf } from './request-plan.ts'
 import { namesUnknownToken, type ServiceFinder } from './service-finder.ts'
+import { SessionRouter } from './session-router.ts'
 import {
   beginsLikeJson,
   isSharedPath,
@@ -60,7 +64,8 @@ export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
   readonly descriptors: Pick<DescriptorCache, 'select'>
-  readonly versions: Pick<VersionChooser, 'findReplacement'>
+  readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions'>
+  readonly sessionCookies: SessionCookies
   readonly finder: Pick<ServiceFinder, 'select'>
   readonly admission: Pick<AdmissionGates, 'admit'>
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
@@ -91,12 +96,23 @@ export class Pipeline {
   readonly noWake: NoWakeRequests
   readonly #options: PipelineOptions
   readonly #environment: RequestEnvironment
+  readonly #sessions: SessionRouter
   readonly #plans = new WeakMap<Descriptor, Plan>()
 
   constructor(options: PipelineOptions) {
     this.#options = options
     const { table, versions } = options
     this.waiting = new WaitingRequests({ table, versions, resend: (parts, to) => this.#resend(parts, to) })
+    this.#sessions = new SessionRouter({
+      table,
+      versions,
+      cookies: options.sessionCookies,
+      clientFacts: options.clientFacts,
+      renderHeader: options.renderHeader,
+      schedule: systemClock.schedule,
+      start: (parts, to, open) => this.#resend(parts, to, open),
+      hold: parts => this.#hold(parts),
+    })
     const responseLines = (version: string): string =>
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))
     const [overHttp1, overHttp2] = [responseLines('1.1'), responseLines('2.0')]
@@ -273,8 +289,12 @@ export class Pipeline {
     return own
   }
 
-  /** Sends a request that has left the queue of one version to another version. */
-  #resend(parts: ProxiedRequestParts, to: Descriptor): void {
+  /**
+   * Sends a request to another version, after it has left the queue of one, or to the version that has its session.
+   *
+   * @param openSession given if the request's session has been looked up
+   */
+  #resend(parts: ProxiedRequestParts, to: Descriptor, openSession?: (runtime: ServiceRuntime) => RequestSession): void {
     const { table, backendFields } = this.#options
     const { logPart } = this.#planOf(to)
     const start = (authorization: BackendAuthorization): void => {
@@ -284,10 +304,11 @@ export class Pipeline {
         this.#answerSuspended(moved, moved, runtime.suspension)
         return
       }
-      table.countFallback(parts.runtime.id, runtime)
-      this.#start(moved)
+      if (openSession === undefined) table.countFallback(parts.runtime.id, runtime)
+      this.#start({ ...moved, session: openSession?.(runtime) })
     }
-    const authorization = backendFields.authorizationFor(parts.exchange, to)
+    const authorization =
+      to === parts.descriptor ? parts.authorization : backendFields.authorizationFor(parts.exchange, to)
     if (authorization instanceof Promise) void authorization.then(start)
     else start(authorization)
   }
@@ -348,7 +369,19 @@ export class Pipeline {
   }
 
   #start(parts: ProxiedRequestParts): void {
-    this.#createRequest(parts, this.#environment).start()
+    const hasAffinity = parts.runtime.sessions !== undefined && parts.descriptor.effective.affinity !== undefined
+    if (hasAffinity && parts.session === undefined && parts.load === undefined) this.#sessions.route(parts)
+    else this.#createRequest(parts, this.#environment).start()
+  }
+
+  /** Logs a request that waits outside of a queue if its client leaves. The result ends the wait, or fails it. */
+  #hold(parts: ProxiedRequestParts): (error?: RequestError) => void {
+    const exchange = this.#logged(parts.exchange, parts, 'waiter-proxy', { service: parts.logPart })
+    return error => {
+      if (error !== undefined)
+        this.#answerProxied({ parts: { ...parts, exchange }, context: parts, instanceId: null }, error)
+      else if (exchange instanceof LoggedExchange) exchange.release()
+    }
   }
 
   #createRequest(parts: ProxiedRequestParts, environment: RequestEnvironment): ProxiedRequest {

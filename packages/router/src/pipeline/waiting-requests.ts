@@ -47,7 +47,9 @@ export class WaitingRequests {
 
   /** Handles a request that is queued again after a failed attempt. Its token may have changed in the meantime. */
   requeued(request: ProxiedRequest): void {
-    this.#apply(request, this.#options.versions.findReplacement(request.parts.descriptor))
+    const { descriptor, runtime, session } = request.parts
+    if (request.pinnedTo === undefined) this.#apply(request, this.#options.versions.findReplacement(descriptor))
+    else if (!runtime.sessions?.keeps(request.pinnedTo)) session?.restart(request)
   }
 
   /** Handles a change of a token or of its rollout record. */
@@ -59,7 +61,10 @@ export class WaitingRequests {
   serviceChanged(serviceId: ServiceId): void {
     const changed = this.#options.table.get(serviceId)
     if (changed === undefined) return
-    const { summary } = changed
+    const { summary, sessions } = changed
+    if (sessions !== undefined)
+      for (const request of changed.pinnedRequests(instanceId => !sessions.keeps(instanceId)))
+        if (request instanceof ProxiedRequest) request.parts.session?.restart(request)
     const isHealthy = (summary?.healthy ?? 0) > 0
     if (changed.machine.waiting > 0) {
       if (!isHealthy) this.#starved.add(changed)

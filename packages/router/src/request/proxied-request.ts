@@ -8,7 +8,6 @@ import { isBusyStatus } from '../errors/grpc.ts'
 import { closableStream, type OpenTunnel } from '../services/open-tunnels.ts'
 import {
   isBrokenOff,
-  isOwnProblem,
   queueFullError,
   responseTimeoutError,
   serviceFailureError,
@@ -23,11 +22,8 @@ import { hasLocation, locationForClient } from './instance-location.ts'
 import { LoggedRequest, NEVER } from './logged-request.ts'
 import { abandonedTimeoutMs, grpcTimeLeft, lateError, queueDeadlineMs, timeLeftLine } from './request-deadline.ts'
 import type { ProxiedRequestParts, RequestEnvironment } from './request-environment.ts'
+import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
 
-/** Limits the retries of a request that was never sent. A dead instance is removed before the limit is reached. */
-const UNSENT_ATTEMPTS_MAX = 10
-/** A connection attempt that takes this long to fail indicates a host that drops packets. */
-const SILENT_CONNECT_MS = 1_000
 /** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
 const RETRY_PRIORITY = 1
 const SWITCHING_PROTOCOLS = 101
@@ -84,6 +80,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   constructor(parts: ProxiedRequestParts, environment: RequestEnvironment) {
     super(parts, environment)
     const { timeouts } = parts
+    this.pinnedTo = parts.session?.instanceId
     this.requestTarget = parts.requestTarget
     this.connectTimeoutMs = environment.connectTimeoutMs
     this.responseTimeoutMs = timeouts.socketTimeoutMs
@@ -120,7 +117,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
       const leftMs = Math.max(0, totalTimeoutMs - (nowMs - exchange.arrivedAtMs))
       this.#cancelTotalTimer = this.environment.schedule(leftMs, () => this.#onTotalTimeout())
     }
-    const slot = runtime.machine.reserve(nowMs)
+    const { machine } = runtime
+    const slot = this.pinnedTo === undefined ? machine.reserve(nowMs) : machine.reservePinned(this.pinnedTo, nowMs)
     if (slot === undefined) this.#wait(0)
     else this.#forward(slot, nowMs)
   }
@@ -130,7 +128,9 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   }
 
   #forward(slot: Slot, nowMs: number): void {
-    const { exchange, runtime, cid, timeouts, debugHeaders } = this.parts
+    const { exchange, runtime, cid, timeouts, debugHeaders, session } = this.parts
+    const sessionLines = session === undefined ? '' : session.takeSlot(this, slot)
+    if (sessionLines === undefined) return
     const environment = this.environment
     const cidLine = `x-cid: ${cid}\r\n`
     this.#slot = slot
@@ -140,7 +140,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     this.extraRequestHead = environment.requestLinesOf(this.parts) + cidLine
     this.extraRequestHead += timeLeftLine(exchange.arrivedAtMs, this.parts.timeouts, nowMs)
     this.changedRequestField = grpcTimeLeft(exchange.arrivedAtMs, this.parts.timeouts, nowMs)
-    this.extraResponseHead = environment.responseLinesOf(this.protocol) + cidLine
+    this.extraResponseHead = environment.responseLinesOf(this.protocol) + cidLine + sessionLines
     this.grantedAtMs = nowMs
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     for (const [name, value] of this.parts.answerHeaders)
@@ -186,7 +186,8 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
     if (!this.isWaiting) return
     runtime.armTimer()
-    if (runtime.leases.size === 0) this.environment.needService(runtime, descriptor)
+    // A pinned request starts nothing, because no other instance can serve it.
+    if (runtime.leases.size === 0 && this.pinnedTo === undefined) this.environment.needService(runtime, descriptor)
     // If the instances are taken away, the router asks for the service again, and must then name the request's tokens.
     else runtime.sourceTokens = descriptor.reference
     if (priority === RETRY_PRIORITY) this.environment.onRequeued(this)
@@ -230,6 +231,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   onResponseHead(status: number, get: HeaderGetter, fieldCount: number): void {
     this.status = status
     this.answeredAtMs = this.environment.nowMs()
+    if (this.#slot !== undefined) this.parts.session?.onResponseHead(this.#slot, get)
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (hasLocation(status)) this.#correctLocation(get('location'))
     this.#noteGrpcStatus(get)
@@ -287,8 +289,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   /** Keeps the slot for the asynchronous work, regardless of what happened to the response or the client. */
   #keepAsync(kind: Outcome['kind']): void {
-    this.#isOver = true
-    this.#cancelTotalTimer?.()
+    this.#close()
     this.#endAllowedSilence()
     const { runtime, exchange } = this.parts
     this.record(kind === 'completed' ? undefined : kind)
@@ -367,15 +368,17 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
   /** Retries a request that never reached a backend. This is safe for every method. */
   #retryUnsent(slot: Slot, outcome: Extract<Outcome, { kind: 'not-sent' }>): void {
     this.#unsentAttempts += 1
-    const status = this.#judgeUnsent(outcome)
-    const isAllowed = this.#unsentAttempts <= UNSENT_ATTEMPTS_MAX || this.#mayOpenPort(outcome)
+    const { runtime, exchange } = this.parts
+    const nowMs = this.environment.nowMs()
+    const status = judgeUnsent(outcome, nowMs - this.grantedAtMs)
+    const past = { attempts: this.#unsentAttempts, ageMs: nowMs - exchange.arrivedAtMs }
+    const isAllowed = mayRetryUnsent(outcome, past, runtime.definition.effective)
     if (!this.#mayRetry(isAllowed, outcome.reason === 'unprocessed')) {
       this.backendFailure = outcome.code
-      this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, this.parts.runtime.id))
+      this.#endWithError(slot, status, unsentError(outcome, this.#unsentAttempts, runtime.id))
       return
     }
     this.#slot = undefined
-    const { runtime } = this.parts
     if (status === 'unused') {
       // The instance is healthy, so queue the retry before releasing the slot. The retry can then get that same slot.
       this.#wait(RETRY_PRIORITY)
@@ -384,30 +387,6 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
     runtime.release(slot, status)
     this.#wait(RETRY_PRIORITY)
-  }
-
-  /**
-   * Returns true if a refused connection may be retried beyond the retry limit. An instance with a separate health
-   * check port may be healthy before it accepts requests, so retries continue for `grace-period-secs`.
-   */
-  #mayOpenPort({ reason }: Extract<Outcome, { kind: 'not-sent' }>): boolean {
-    const { runtime, exchange } = this.parts
-    const { 'health-check-port-index': portIndex, 'grace-period-secs': graceSecs } = runtime.definition.effective
-    if (reason !== 'refused' || portIndex === 0) return false
-    return graceSecs === 0 || this.environment.nowMs() - exchange.arrivedAtMs < graceSecs * 1_000
-  }
-
-  /**
-   * Classifies a failure to send. An instance that refuses streams is busy, and one that refuses connections is not
-   * listening. One that does not respond at all gets the longer ejection (`instance-error`): the short one would expire
-   * while the retry waits for another unresponsive instance, and the request could return to the first.
-   */
-  #judgeUnsent(outcome: Extract<Outcome, { kind: 'not-sent' }>): ReleaseStatus {
-    if (isOwnProblem(outcome)) return 'unused'
-    if (outcome.reason === 'unprocessed') return 'instance-busy'
-    const isSlowError =
-      outcome.reason === 'connect-error' && this.environment.nowMs() - this.grantedAtMs >= SILENT_CONNECT_MS
-    return outcome.reason === 'connect-timeout' || isSlowError ? 'instance-error' : 'connect-failed'
   }
 
   #retryUnanswered(slot: Slot, outcome: Extract<Outcome, { kind: 'failed-before-response' }>): void {
@@ -454,9 +433,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     const slot = this.#slot
     const error = totalTimeoutError(timeouts.totalTimeoutMs, runtime.id)
     if (slot === undefined) {
-      if (!runtime.machine.cancel(this)) return
-      runtime.armTimer()
-      this.#fail(error, 'generic-error')
+      if (this.#stopWaiting()) this.#fail(error, 'generic-error')
     } else if (this.answeredAtMs === NEVER) {
       // Responding cancels the forward. Clear the slot first, so that the resulting outcome is ignored.
       this.#slot = undefined
@@ -469,23 +446,32 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   /** Removes the request from the queue, so that another service can serve it. Undefined if it is not queued. */
   leaveQueue(): ProxiedRequestParts | undefined {
-    const { runtime } = this.parts
-    if (this.#isOver || !runtime.machine.cancel(this)) return undefined
-    this.#isOver = true
-    this.#cancelTotalTimer?.()
+    if (this.#isOver || !this.#stopWaiting()) return undefined
+    this.#close()
     this.#endAllowedSilence()
-    runtime.armTimer()
     this.load.finish()
     return this.parts
   }
 
   #onClientGone(): void {
     // Only a queued request ends here. For a forwarded one, the proxy engine reports an outcome.
-    if (this.parts.runtime.machine.cancel(this)) {
-      this.parts.runtime.armTimer()
-      this.record('client-gone')
-      this.#finish('client-error')
-    }
+    if (!this.#stopWaiting()) return
+    this.record('client-gone')
+    this.#finish('client-error')
+  }
+
+  /** Ends the wait for a slot, or for the leader's decision about a new session. Returns false if there is none. */
+  #stopWaiting(): boolean {
+    const { runtime, session } = this.parts
+    if (!runtime.machine.cancel(this) && !session?.dropSlot()) return false
+    runtime.armTimer()
+    return true
+  }
+
+  #close(): void {
+    this.#isOver = true
+    this.#cancelTotalTimer?.()
+    this.parts.session?.end()
   }
 
   /** Records the instance's success or failure, which is used to evaluate new versions. */
@@ -535,8 +521,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
 
   /** Cleans up after the response has ended. */
   #leave(nowMs: number): void {
-    this.#isOver = true
-    this.#cancelTotalTimer?.()
+    this.#close()
     const { runtime, exchange } = this.parts
     if (this.#stream !== undefined) runtime.tunnels.delete(this.#stream.instanceId, this.#stream.closable)
     if (this.#tunnelOn !== undefined) {

@@ -9,6 +9,7 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { RequestLoad } from '../services/unreported-requests.ts'
 import type { BackendAuthorization, OutgoingParts } from './backend-fields.ts'
 import type { ProxiedRequest } from './proxied-request.ts'
+import type { RequestSession } from './request-session.ts'
 
 /** The dependencies that all requests of this router share. */
 export interface RequestEnvironment extends Pick<Clock, 'nowMs' | 'schedule'> {
@@ -49,6 +50,8 @@ export interface ProxiedRequestParts {
   readonly authorization: BackendAuthorization
   /** The response headers that the admission checks add. */
   readonly answerHeaders: readonly (readonly [name: string, value: string])[]
+  /** Set if the service has `affinity`. */
+  readonly session?: RequestSession | undefined
   /** The path and query for the backend, if they differ from the client's. */
   readonly requestTarget?: string | undefined
   /** Set for a `no-wake` request, which is counted here instead of in `runtime`. */

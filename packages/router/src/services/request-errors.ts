@@ -124,19 +124,24 @@ export const STOPPING: ServiceFailure = {
   code: 'WTR_STOPPING',
   message: 'This Waiter is stopping, and no instance was free in time. The request was not begun: send it again.',
 }
-/** The `Retry-After` value while stopping. A process replacement, and most restarts, finish within this time. */
+/** The failure of a request whose session the leader could not look up. */
+export const SESSION_UNKNOWN: ServiceFailure = {
+  code: 'WTR_SESSION_UNKNOWN',
+  message: 'Waiter could not find out which instance has this session. The request was not begun: send it again.',
+}
+/** The `Retry-After` value for these two failures. A process replacement, and most restarts, finish within this time. */
 const STOPPING_RETRY_SECS = '5'
 
 /**
  * Builds the error for a service that cannot run, with a one-sentence reason and the details of the newest failed
- * instance. It is also used when this process stops ({@link STOPPING}).
+ * instance. It is also used for {@link STOPPING} and {@link SESSION_UNKNOWN}.
  */
 export function serviceFailureError(runtime: ServiceRuntime, failure: ServiceFailure): RequestError {
-  if (failure === STOPPING)
+  if (failure === STOPPING || failure === SESSION_UNKNOWN)
     return {
       status: 503,
-      message: STOPPING.message,
-      details: { code: STOPPING.code, 'service-id': runtime.id },
+      message: failure.message,
+      details: { code: failure.code, 'service-id': runtime.id },
       headers: [['retry-after', STOPPING_RETRY_SECS]],
     }
   const explanation = explanationOf(failure.details)

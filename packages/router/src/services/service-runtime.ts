@@ -6,6 +6,7 @@ import {
   BorrowedSlot,
   type EjectionConfig,
   type EjectionReport,
+  type QueuedRequest,
   type ReleaseStatus,
   ReservationMachine,
   type ServiceFailure,
@@ -18,6 +19,7 @@ import { AsyncHolds } from './async-holds.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
+import { ServiceSessions } from './service-sessions.ts'
 import { UnreportedRequests } from './unreported-requests.ts'
 
 /** The minimum time for which the duration of a service's slowest request is kept. */
@@ -70,6 +72,8 @@ export interface RequestCounts {
 export class ServiceRuntime implements SharedService {
   readonly id: ServiceId
   readonly machine: ReservationMachine
+  /** Undefined unless the service has `affinity`. */
+  readonly sessions: ServiceSessions | undefined
   readonly counts: RequestCounts = {
     total: 0,
     outstanding: 0,
@@ -89,6 +93,8 @@ export class ServiceRuntime implements SharedService {
   /** The number of outstanding requests integrated over time (requests × milliseconds), up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
+  /** The requests that wait for the instance of their session. They are not reported as load, because no other instance helps. */
+  #pinnedWaiting = 0
   #asyncHolds: AsyncHolds | undefined
   readonly #slowestSuccess: RecentMaximum
   /** When each instance last sent or received part of a long body, including on borrowed slots. */
@@ -134,7 +140,9 @@ export class ServiceRuntime implements SharedService {
     this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.clock.nowMs())
     this.metrics = new ServiceMetrics(options.clock.nowMs())
     this.retries = new RetryBudget(options.clock.nowMs())
+    this.sessions = definition.effective.affinity === undefined ? undefined : new ServiceSessions()
     this.machine = new ReservationMachine({
+      hasSessions: this.sessions !== undefined,
       loadBalancing: definition.effective['load-balancing'],
       concurrencyLevel: definition.effective['concurrency-level'],
       ejection: options.ejection,
@@ -160,8 +168,33 @@ export class ServiceRuntime implements SharedService {
     this.#listener.onLoadChange(this)
   }
 
+  get #load(): number {
+    return Math.max(0, this.counts.outstanding - this.#pinnedWaiting)
+  }
+
+  /** Counts the start (1) or the end (-1) of a request that belongs to one of the instance's sessions. */
+  countSession(instanceId: InstanceId, change: 1 | -1): void {
+    this.sessions?.count(instanceId, change, this.#clock.nowMs())
+    if (!this.isRemoved) this.#listener.onLoadChange(this)
+  }
+
+  /** Lists the requests that wait for one of the instances that `isWanted` accepts. */
+  pinnedRequests(isWanted: (instanceId: InstanceId) => boolean): readonly QueuedRequest[] {
+    const { pinned } = this.machine
+    if (pinned === undefined) return []
+    return [...pinned.instanceIds()].filter(isWanted).flatMap(id => pinned.first(id, Number.POSITIVE_INFINITY))
+  }
+
+  #notePinnedWaiting(count: number): void {
+    if (count > 0 || this.#pinnedWaiting > 0) this.#listener.onQueueChange(this)
+    if (count === this.#pinnedWaiting) return
+    this.#addOutstanding(0, this.#clock.nowMs())
+    this.#pinnedWaiting = count
+    if (!this.isRemoved) this.#listener.onLoadChange(this)
+  }
+
   #addOutstanding(change: number, nowMs: number): void {
-    this.#outstandingMs += this.counts.outstanding * (nowMs - this.#countedAtMs)
+    this.#outstandingMs += this.#load * (nowMs - this.#countedAtMs)
     this.#countedAtMs = nowMs
     this.counts.outstanding += change
   }
@@ -361,6 +394,8 @@ export class ServiceRuntime implements SharedService {
   refuseWaiting(reason: ServiceFailure): void {
     this.#refusal = reason
     this.machine.fail(reason)
+    for (const request of this.pinnedRequests(() => true))
+      if (this.machine.cancel(request)) request.failed({ kind: 'service-failure', failure: reason })
     this.armTimer()
   }
 
@@ -386,7 +421,9 @@ export class ServiceRuntime implements SharedService {
     for (const [instanceId, atMs] of this.#progress)
       if (nowMs - atMs > PROGRESS_COUNTS_MS) this.#progress.delete(instanceId)
     const asyncMs = this.#asyncHolds?.remainingMs(nowMs)
+    const sessionIdleMs = this.sessions?.idleMs(nowMs)
     const mentioned = new Set([...inUse.keys(), ...suspects, ...this.#progress.keys(), ...(asyncMs?.keys() ?? [])])
+    for (const instanceId of sessionIdleMs?.keys() ?? []) mentioned.add(instanceId)
     const failures = new Map(
       suspects.size === 0
         ? []
@@ -394,7 +431,7 @@ export class ServiceRuntime implements SharedService {
     )
     return {
       serviceId: this.id,
-      outstanding: this.counts.outstanding,
+      outstanding: this.#load,
       outstandingMs: this.#outstandingMs,
       waiting: this.#demanding,
       total: this.counts.total,
@@ -414,6 +451,7 @@ export class ServiceRuntime implements SharedService {
         consecutiveFailures: failures.get(instanceId) ?? 0,
         asyncMs: asyncMs?.get(instanceId),
         unansweredMs: this.#silentMs(instanceId, nowMs),
+        ...(sessionIdleMs && { sessionIdleMs: sessionIdleMs.get(instanceId) }),
       })),
     }
   }
@@ -423,6 +461,7 @@ export class ServiceRuntime implements SharedService {
    * wake-up (a deadline, or the end of an ejection).
    */
   armTimer(): void {
+    if (this.machine.pinned !== undefined) this.#notePinnedWaiting(this.machine.pinned.length)
     if (this.machine.waiting > 0 || this.#hadWaiters) {
       this.#hadWaiters = this.machine.waiting > 0
       this.#listener.onQueueChange(this)

@@ -12,7 +12,15 @@ import type {
   SourceToken,
 } from '@waiter/protocol'
 import type { ServiceDefinition, SuspensionRecord } from '@waiter/services'
-import type { BorrowedSlot, EjectionConfig, EjectionReport, ReleaseStatus, ServiceFailure, Slot } from '@waiter/slots'
+import {
+  type BorrowedSlot,
+  type EjectionConfig,
+  type EjectionReport,
+  type ReleaseStatus,
+  type ServiceFailure,
+  SessionReplica,
+  type Slot,
+} from '@waiter/slots'
 import type { ExchangeCounts, SlotExchange } from '../peers/slot-exchange.ts'
 import type { ReferenceRecorder } from './reference-recorder.ts'
 import { type RuntimeListener, ServiceRuntime } from './service-runtime.ts'
@@ -50,10 +58,18 @@ interface TableGossip {
 }
 
 /** The part of the leader link that the table uses. */
-type TableLink = Pick<LeaderStream, 'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService'>
+type TableLink = Pick<
+  LeaderStream,
+  'noteLoadChange' | 'noteReducedUse' | 'needService' | 'followService' | 'noteSessions'
+>
 
 /** Holds all services that this router knows, whether the leader assigned them or local requests named them. */
 export class ServiceTable implements AgentHost, RuntimeListener {
+  readonly sessions: SessionReplica = new SessionReplica({
+    find: serviceId => this.#runtimes.get(serviceId)?.sessions,
+    nowMs: () => this.#clock.nowMs(),
+    onNews: () => this.#link?.noteSessions?.(),
+  })
   readonly #options: ServiceTableOptions
   readonly #clock: Clock
   readonly #runtimes = new Map<ServiceId, ServiceRuntime>()
@@ -233,6 +249,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       const runtime = this.open(service.definition)
       runtime.machine.noteWaitingElsewhere(service.waitingElsewhere ?? 0)
       runtime.isRemoved = false
+      if (runtime.sessions && (change.isFull || runtime.summary === undefined)) this.sessions.follow(runtime.id)
       this.#apply(runtime, service)
       runtime.tunnels.closeOn(service.closingInstanceIds ?? [])
       this.#exchange?.setLenders(runtime.id, service.lenderIds ?? [])
@@ -253,7 +270,10 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       this.#options.references.forget(id)
       this.#exchange?.setLenders(id, [])
     }
-    if (change.isFull) this.onNewLeader()
+    if (change.isFull) {
+      this.sessions.connected()
+      this.onNewLeader()
+    }
     // Notify only after the whole assignment is applied, because a decision about one service may depend on another.
     for (const id of [...listed, ...removed]) this.onServiceChange(id)
     for (const id of listed) this.#runtimes.get(id)?.failIfHopeless()
@@ -322,6 +342,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
   }
 
   leaderLost(): void {
+    this.sessions.lost()
     for (const runtime of this.#runtimes.values()) {
       runtime.machine.noteWaitingElsewhere(0)
       if (this.#reduced.has(runtime) && !this.#doubted.has(runtime)) runtime.keepInUse()
@@ -406,6 +427,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     const before = [...runtime.leases.values()]
     const hadSlots = before.length > 0 || runtime.hasLenders
     runtime.hasLenders = service !== undefined && service.summary.healthy > 0 && Boolean(service.lenderIds?.length)
+    runtime.sessions?.apply(service?.sessionInstances ?? [])
     runtime.apply(service?.definition ?? runtime.definition, service?.leases ?? [], service?.summary)
     for (const lease of before)
       if (!runtime.leases.has(lease.instanceId)) this.#options.onInstanceRetired(lease.host, lease.port)

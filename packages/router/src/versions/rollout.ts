@@ -138,6 +138,15 @@ export class Rollout {
   }
 }
 
+/** Lists the current version and the earlier ones that may keep their sessions beside it, newest first. */
+export function listServingVersions(latest: Descriptor, input: ResolveInput, findRollout: FindRollout): Descriptor[] {
+  if (latest.discovery.records.some(({ record }) => stopsBeforeStart(record, input.config))) return [latest]
+  const former = [...formerVersions(latest, input)].filter(one =>
+    mayServeInPlaceOf(latest.discovery, one.descriptor.discovery),
+  )
+  return [latest, ...[...former, ...recordedFallbacks(latest, input, findRollout)].map(({ descriptor }) => descriptor)]
+}
+
 /** Returns undefined if the earlier version must not get requests. */
 function roleOf({ discovery }: Descriptor, latest: Descriptor, findRollout: FindRollout): Role | undefined {
   if (!mayServeInPlaceOf(latest.discovery, discovery)) return undefined

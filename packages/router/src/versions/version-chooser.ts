@@ -15,7 +15,7 @@ import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { Resolution, Selected } from './descriptor-cache.ts'
-import { Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
+import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
 import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
 
@@ -64,6 +64,7 @@ export class VersionChooser implements VersionFacts {
   readonly #requests: RolloutRequests
   /** The request from which each descriptor was resolved. An entry lives as long as a request has the descriptor. */
   readonly #origins = new WeakMap<Descriptor, { readonly latest: Descriptor; readonly input: ResolveInput }>()
+  readonly #sessionVersions = new WeakMap<Descriptor, readonly Descriptor[]>()
   /** The services that have had a healthy instance since they were last started from zero. */
   readonly #started = new BoundedMap<ServiceId, true>(STARTED_MAX)
   readonly #options: VersionChooserOptions
@@ -144,6 +145,29 @@ export class VersionChooser implements VersionFacts {
     if (latest === undefined) return this.#isLockedOut(from, input) ? 'replaced' : undefined
     const { resolution } = this.choose(latest, input, { isRemembered: false, isLatest: false })
     return resolution.ok && resolution.value.serviceId !== from.serviceId ? resolution.value : undefined
+  }
+
+  /**
+   * Returns the versions that may have a session of a request for which `chosen` was chosen. The requester is authorized
+   * for each of them. A withdrawal ends the sessions of a version.
+   */
+  findSessionVersions(chosen: Descriptor): readonly Descriptor[] {
+    const versions = this.#sessionVersions.get(chosen) ?? this.#listSessionVersions(chosen)
+    this.#sessionVersions.set(chosen, versions)
+    return versions.filter(version => version === chosen || !this.isWithdrawn(version))
+  }
+
+  #listSessionVersions(chosen: Descriptor): readonly Descriptor[] {
+    const origin = this.#origins.get(chosen)
+    if (origin === undefined) return [chosen]
+    const { latest, input } = origin
+    const byService = new Map([[chosen.serviceId, chosen]])
+    for (const version of listServingVersions(latest, input, this.findRollout)) {
+      if (byService.has(version.serviceId) || version.effective.affinity !== chosen.effective.affinity) continue
+      if (authorizeRequest(version, input.requester, this.#options.entitlements).ok)
+        byService.set(version.serviceId, version)
+    }
+    return [...byService.values()]
   }
 
   /** Returns true if the version has no instance, and may not run beside the one that has replaced it. */

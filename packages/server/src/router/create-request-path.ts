@@ -26,8 +26,10 @@ import {
   OwnAnswers,
   Pipeline,
   type RouterOptions,
+  SESSION_COOKIE_CHARS_MAX,
   ServiceFinder,
   type ServiceTable,
+  SessionCookies,
   type TokenReplica,
   type VersionChooser,
   withServiceAddresses,
@@ -155,7 +157,10 @@ export function createPipeline(
     api,
   }: Pick<RouterState, 'table' | 'versions'> & { readonly asyncRequests: AsyncRequests; readonly api: ApiServer },
 ): Pipeline {
+  const { secrets, clusterName } = options.authentication
+  const box = createSealedBox({ secrets, clusterName, purpose: 'session cookie', charsMax: SESSION_COOKIE_CHARS_MAX })
   return new Pipeline({
+    sessionCookies: new SessionCookies(box),
     api,
     table,
     versions,

@@ -23,6 +23,8 @@ export interface SlotNeed {
   readonly lastGrantId: number
   /** The borrower's next waiting requests, at most `NEED_REQUESTS_MAX`. Empty if none are waiting. */
   readonly waiting: readonly NeedingRequest[]
+  /** Set if the requests are pinned to this instance. They then replace only the previous list for that instance. */
+  readonly pinnedTo?: InstanceId | undefined
 }
 
 /** A waiting request, as its router describes it to lenders. */
@@ -46,6 +48,8 @@ export interface SlotGrant {
    * than this. That is fair, because no request at another router has waited as long.
    */
   readonly keepAgeMs: number
+  /** True if the slot is for a request that is pinned to its instance. */
+  readonly isPinned?: boolean
 }
 
 /** The message that returns a borrowed slot to its lender. */
@@ -64,6 +68,8 @@ export interface SharedService {
    * borrow slots.
    */
   readonly isAskedFor: boolean
+  /** Undefined for a service without sessions. */
+  readonly sessions?: { lendersOf(instanceId: InstanceId): readonly RouterId[] } | undefined
   /** Lends a slot to another router, and returns what the borrower must know about the instance. */
   lend(slot: Slot): BorrowedInstance
   /**
@@ -77,6 +83,11 @@ export interface SharedService {
 
 /** Returns a service, or undefined if this router does not know it. */
 export type FindService = (serviceId: ServiceId) => SharedService | undefined
+
+/** Identifies a queue for which a borrower needs slots: that of a service, or that of one of its instances. */
+export function queueKeyOf(serviceId: ServiceId, pinnedTo: InstanceId | undefined): string {
+  return pinnedTo === undefined ? serviceId : `${serviceId} ${pinnedTo}`
+}
 
 /** The limit on waiting requests in one message to a lender. More could not be served before the next message. */
 export const NEED_REQUESTS_MAX = 8

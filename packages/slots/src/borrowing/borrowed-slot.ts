@@ -1,6 +1,6 @@
 import type { InstanceId, Millis, RouterId, ServiceId } from '@waiter/base'
-import type { BorrowedInstance, SlotGrant } from './borrow-types.ts'
 import type { Slot } from '../slot.ts'
+import type { BorrowedInstance, SlotGrant } from './borrow-types.ts'
 
 /** A slot that is borrowed from another router, for one request at a time. */
 export class BorrowedSlot implements Slot {
@@ -13,6 +13,8 @@ export class BorrowedSlot implements Slot {
   readonly port: number
   readonly startedAtMs: Millis
   readonly isExpired: boolean
+  /** Set if the slot is for a request that is pinned to its instance. */
+  readonly pinnedTo: InstanceId | undefined
   readonly slots = 1
   readonly inUse = 1
   readonly isRetired = false
@@ -39,6 +41,7 @@ export class BorrowedSlot implements Slot {
     this.port = instance.port
     this.startedAtMs = instance.startedAtMs
     this.isExpired = instance.expired === true
+    this.pinnedTo = grant.isPinned ? instance.instanceId : undefined
     this.keepBeforeMs = nowMs - grant.keepAgeMs
   }
 }

@@ -7,6 +7,7 @@ import {
   type FindService,
   KEEPS_MAX,
   NEED_REQUESTS_MAX,
+  queueKeyOf,
   type SharedService,
   type SlotGrant,
   type SlotNeed,
@@ -38,11 +39,20 @@ interface Lender {
   /** The id of the last grant received on the current stream. */
   lastGrantId: number
   readonly held: Map<number, BorrowedSlot>
-  /** The ids (queue tickets) of the waiting requests that were reported to the lender, by service. */
-  readonly sent: Map<ServiceId, number[]>
+  /** The ids (queue tickets) of the waiting requests that were reported to the lender, by `queueKeyOf`. */
+  readonly sent: Map<string, number[]>
   returns: SlotReturn[]
 }
 
+/** The next requests of one queue, and the routers that may have slots for them. */
+interface Wanted {
+  readonly serviceId: ServiceId
+  readonly pinnedTo: InstanceId | undefined
+  readonly requests: readonly QueuedRequest[]
+  readonly lenderIds: readonly RouterId[]
+}
+
+const NO_REQUESTS: readonly QueuedRequest[] = []
 const NOBODY: readonly RouterId[] = []
 const NOTHING: readonly number[] = []
 
@@ -65,6 +75,8 @@ export class SlotBorrower {
   readonly #options: SlotBorrowerOptions
   readonly #lenders: Map<RouterId, Lender> = new Map()
   readonly #lendersByService: Map<ServiceId, readonly RouterId[]> = new Map()
+  /** The instances for which pinned requests waited when the lenders were last updated. */
+  readonly #awaited: Map<ServiceId, readonly InstanceId[]> = new Map()
   readonly #dirty: Set<ServiceId> = new Set()
   /** For each unreachable instance, the time until which its slots are rejected. */
   readonly #refused: Map<InstanceId, number> = new Map()
@@ -128,6 +140,7 @@ export class SlotBorrower {
   retry(lenderId: RouterId): void {
     for (const [serviceId, lenderIds] of this.#lendersByService)
       if (lenderIds.includes(lenderId)) this.noteQueue(serviceId)
+    for (const serviceId of this.#awaited.keys()) this.#mark(serviceId)
   }
 
   /**
@@ -137,8 +150,10 @@ export class SlotBorrower {
     const lender = this.#lenders.get(lenderId)
     if (lender === undefined || !lender.isConnected) return
     lender.lastGrantId = grant.grantId
-    lender.sent.get(grant.serviceId)?.shift()
     const slot = new BorrowedSlot(lenderId, grant, this.#options.nowMs())
+    const key = queueKeyOf(slot.serviceId, slot.pinnedTo)
+    lender.sent.get(key)?.shift()
+    if (lender.sent.get(key)?.length === 0) lender.sent.delete(key)
     lender.held.set(grant.grantId, slot)
     this.borrowed += 1
     const isRefused = (this.#refused.get(slot.instanceId) ?? Number.NEGATIVE_INFINITY) > this.#options.nowMs()
@@ -252,29 +267,50 @@ export class SlotBorrower {
     const service = this.#options.find(serviceId)
     const requests = service?.machine.nextRequests(NEED_REQUESTS_MAX) ?? []
     const lenderIds = this.#lendersByService.get(serviceId) ?? NOBODY
-    for (const lender of this.#lenders.values())
-      if (!lenderIds.includes(lender.id)) this.#tell(lender, serviceId, [], nowMs, news)
-    for (const lenderId of lenderIds) {
-      const known = this.#lenders.get(lenderId)
-      if (!known?.isConnected && !(service?.isAskedFor && open(lenderId))) continue
-      const lender = this.#lenders.get(lenderId)
-      if (lender !== undefined) this.#tell(lender, serviceId, requests, nowMs, news)
+    const tellAll = (wanted: Wanted): void => {
+      for (const lender of this.#lenders.values())
+        if (!wanted.lenderIds.includes(lender.id)) this.#tell(lender, wanted, NO_REQUESTS, nowMs, news)
+      for (const lenderId of wanted.lenderIds) {
+        const known = this.#lenders.get(lenderId)
+        if (!known?.isConnected && !(service?.isAskedFor && open(lenderId))) continue
+        const lender = this.#lenders.get(lenderId)
+        if (lender !== undefined) this.#tell(lender, wanted, wanted.requests, nowMs, news)
+      }
     }
+    tellAll({ serviceId, pinnedTo: undefined, requests, lenderIds })
+    if (service?.sessions !== undefined || this.#awaited.has(serviceId))
+      for (const wanted of this.#takePinned(serviceId, service)) tellAll(wanted)
+  }
+
+  /** Lists the queues of instances that have requests, and those that have emptied since the last call. */
+  #takePinned(serviceId: ServiceId, service: SharedService | undefined): readonly Wanted[] {
+    const pinned = service?.machine.pinned
+    const awaited = [...(pinned?.instanceIds() ?? [])].filter(instanceId => pinned!.lengthOf(instanceId) > 0)
+    const instanceIds = new Set([...awaited, ...(this.#awaited.get(serviceId) ?? [])])
+    if (awaited.length === 0) this.#awaited.delete(serviceId)
+    else this.#awaited.set(serviceId, awaited)
+    return [...instanceIds].map(pinnedTo => ({
+      serviceId,
+      pinnedTo,
+      requests: pinned?.first(pinnedTo, NEED_REQUESTS_MAX) ?? NO_REQUESTS,
+      lenderIds: service?.sessions?.lendersOf(pinnedTo) ?? NOBODY,
+    }))
   }
 
   #tell(
     lender: Lender,
-    serviceId: ServiceId,
+    { serviceId, pinnedTo }: Wanted,
     requests: readonly QueuedRequest[],
     nowMs: number,
     news: Map<RouterId, BorrowerNews>,
   ): void {
-    const sent = lender.sent.get(serviceId)
+    const key = queueKeyOf(serviceId, pinnedTo)
+    const sent = lender.sent.get(key)
     if (knowsEnough(sent ?? NOTHING, requests) || !lender.isConnected) return
-    if (requests.length === 0) lender.sent.delete(serviceId)
+    if (requests.length === 0) lender.sent.delete(key)
     else
       lender.sent.set(
-        serviceId,
+        key,
         requests.map(({ link }) => link.ticket),
       )
     const waiting = requests.map(({ link }) => ({
@@ -283,12 +319,13 @@ export class SlotBorrower {
       flow: link.flow?.key ?? 0,
       leftMs: link.deadlineMs - nowMs,
     }))
-    newsFor(news, lender.id).needs.push({ serviceId, lastGrantId: lender.lastGrantId, waiting })
+    const need = { serviceId, lastGrantId: lender.lastGrantId, waiting }
+    newsFor(news, lender.id).needs.push(pinnedTo === undefined ? need : { ...need, pinnedTo })
   }
 
   /** Gives the slot to the next queued request. Returns false if there is none. */
   #bind(slot: BorrowedSlot): boolean {
-    const request = this.#options.find(slot.serviceId)?.machine.takeNextRequest(this.#options.nowMs())
+    const request = this.#options.find(slot.serviceId)?.machine.takeNextRequest(this.#options.nowMs(), slot.pinnedTo)
     if (request === undefined) return false
     this.served += 1
     this.noteQueue(slot.serviceId)

@@ -1,17 +1,18 @@
-import type { RouterId, ServiceId } from '@waiter/base'
+import type { InstanceId, RouterId, ServiceId } from '@waiter/base'
+import { QueuedRequest } from '../queue/queued-request.ts'
+import type { Slot } from '../slot.ts'
 import {
   type BorrowedUse,
   type FindService,
   NEED_REQUESTS_MAX,
+  queueKeyOf,
   type SharedService,
   type SlotGrant,
   type SlotNeed,
   type SlotReturn,
 } from './borrow-types.ts'
-import { QueuedRequest } from '../queue/queued-request.ts'
-import type { Slot } from '../slot.ts'
 
-/** The limit on services for which one borrower's waiting requests are tracked. Further services are ignored. */
+/** The limit on queues for which one borrower's waiting requests are tracked. Further queues are ignored. */
 const NEEDS_MAX = 10_000
 
 export interface SlotLenderOptions {
@@ -23,6 +24,7 @@ export interface SlotLenderOptions {
 
 interface LentSlot {
   readonly serviceId: ServiceId
+  readonly queueKey: string
   readonly service: SharedService
   readonly slot: Slot
 }
@@ -31,8 +33,11 @@ interface Borrower {
   readonly id: RouterId
   isConnected: boolean
   readonly grants: Map<number, LentSlot>
-  readonly needs: Map<ServiceId, { readonly need: SlotNeed; readonly receivedAtMs: number }>
-  readonly requests: Map<ServiceId, RemoteRequest[]>
+  /** The next two maps are indexed by `queueKeyOf`. */
+  readonly needs: Map<string, { readonly need: SlotNeed; readonly receivedAtMs: number }>
+  readonly requests: Map<string, RemoteRequest[]>
+  /** The keys of the needs that are pinned to an instance. */
+  readonly pinnedKeys: Set<string>
 }
 
 /**
@@ -66,11 +71,14 @@ export class SlotLender {
   need(borrowerId: RouterId, need: SlotNeed): void {
     const borrower = this.#borrowers.get(borrowerId)
     if (borrower === undefined || !borrower.isConnected) return
-    const { serviceId } = need
-    if (need.waiting.length === 0) borrower.needs.delete(serviceId)
-    else if (borrower.needs.size >= NEEDS_MAX && !borrower.needs.has(serviceId)) return
-    else borrower.needs.set(serviceId, { need, receivedAtMs: this.#options.nowMs() })
-    this.#register(borrower, serviceId)
+    const key = queueKeyOf(need.serviceId, need.pinnedTo)
+    if (need.waiting.length === 0) forgetNeed(borrower, key)
+    else if (borrower.needs.size >= NEEDS_MAX && !borrower.needs.has(key)) return
+    else {
+      borrower.needs.set(key, { need, receivedAtMs: this.#options.nowMs() })
+      if (need.pinnedTo !== undefined) borrower.pinnedKeys.add(key)
+      this.#register(borrower, key)
+    }
   }
 
   /** Takes a lent slot back. An unknown or already returned grant is ignored. */
@@ -104,8 +112,11 @@ export class SlotLender {
 
   /** Queues the requests that borrowers sent for a service before this router knew it. */
   serviceOpened(serviceId: ServiceId): void {
-    for (const borrower of this.#borrowers.values())
+    for (const borrower of this.#borrowers.values()) {
       if (borrower.needs.has(serviceId)) this.#register(borrower, serviceId)
+      for (const key of borrower.pinnedKeys)
+        if (borrower.needs.get(key)?.need.serviceId === serviceId) this.#register(borrower, key)
+    }
   }
 
   /** The routers that may be using slots lent by this router. */
@@ -123,58 +134,65 @@ export class SlotLender {
   #open(id: RouterId): Borrower {
     const known = this.#borrowers.get(id)
     if (known !== undefined) return known
-    const borrower = { id, isConnected: false, grants: new Map(), needs: new Map(), requests: new Map() }
+    const borrower: Borrower = {
+      id,
+      isConnected: false,
+      grants: new Map(),
+      needs: new Map(),
+      requests: new Map(),
+      pinnedKeys: new Set(),
+    }
     this.#borrowers.set(id, borrower)
     return borrower
   }
 
-  #register(borrower: Borrower, serviceId: ServiceId): void {
+  #register(borrower: Borrower, key: string): void {
+    cancelRequests(borrower, key)
+    const { need, receivedAtMs } = borrower.needs.get(key)!
+    const { serviceId, pinnedTo } = need
     const service = this.#options.find(serviceId)
-    for (const request of borrower.requests.get(serviceId) ?? []) service?.machine.cancelForeign(request)
-    borrower.requests.delete(serviceId)
-    const received = borrower.needs.get(serviceId)
-    if (received === undefined || service === undefined) return
-    const { need, receivedAtMs } = received
+    if (service === undefined) return
     let unseen = 0
-    for (const [grantId, lent] of borrower.grants)
-      if (grantId > need.lastGrantId && lent.serviceId === serviceId) unseen += 1
+    for (const [grantId, lent] of borrower.grants) if (grantId > need.lastGrantId && lent.queueKey === key) unseen += 1
     const requests = need.waiting.slice(unseen, NEED_REQUESTS_MAX).map(({ ageMs, leftMs, priority, flow }) => ({
-      request: new RemoteRequest(this, borrower, serviceId, service, flow),
+      request: new RemoteRequest(this, borrower, service, { serviceId, pinnedTo, flow }),
       place: { priority, flow, sinceMs: receivedAtMs - ageMs, deadlineMs: receivedAtMs + leftMs },
     }))
     borrower.requests.set(
-      serviceId,
+      key,
       requests.map(({ request }) => request),
     )
     for (const { request, place } of requests) service.machine.enqueueForeign(request, place)
+    if (requests.length === 0 && pinnedTo !== undefined) forgetNeed(borrower, key)
   }
 
   /** Lends a slot to a remote request that has reached the head of the queue. */
   grant(request: RemoteRequest, slot: Slot): void {
-    const { borrower, serviceId, service } = request
-    const requests = borrower.requests.get(serviceId)
+    const { borrower, serviceId, service, pinnedTo } = request
+    const queueKey = queueKeyOf(serviceId, pinnedTo)
+    const requests = borrower.requests.get(queueKey)
     requests?.splice(requests.indexOf(request), 1)
+    // Instances come and go, so a need for one of them is not kept once it is served.
+    if (requests?.length === 0 && pinnedTo !== undefined) forgetNeed(borrower, queueKey)
     this.#lastGrantId += 1
     this.lent += 1
-    borrower.grants.set(this.#lastGrantId, { serviceId, service, slot })
+    borrower.grants.set(this.#lastGrantId, { serviceId, queueKey, service, slot })
     const nowMs = this.#options.nowMs()
     const isOther = (other: QueuedRequest): boolean => other instanceof RemoteRequest && other.borrower !== borrower
-    const sinceMs = service.machine.oldestSinceMs(request.flow, isOther)
+    // With sessions, a borrower reuses no slot: it cannot know whether a pinned request waits for it (rule S7).
+    const sinceMs =
+      service.sessions === undefined ? service.machine.oldestSinceMs(request.flow, isOther) : Number.NEGATIVE_INFINITY
     this.#options.send(borrower.id, {
       grantId: this.#lastGrantId,
       serviceId,
       instance: service.lend(slot),
       keepAgeMs: sinceMs === undefined ? 0 : Math.max(0, nowMs - sinceMs),
+      ...(pinnedTo !== undefined && { isPinned: true }),
     })
   }
 
   #forgetNeeds(borrower: Borrower): void {
-    borrower.needs.clear()
-    for (const [serviceId, requests] of borrower.requests) {
-      const machine = this.#options.find(serviceId)?.machine
-      for (const request of requests) machine?.cancelForeign(request)
-    }
-    borrower.requests.clear()
+    for (const key of borrower.needs.keys()) forgetNeed(borrower, key)
   }
 
   #takeBack(borrower: Borrower, grantId: number): void {
@@ -189,6 +207,17 @@ export class SlotLender {
   }
 }
 
+function forgetNeed(borrower: Borrower, key: string): void {
+  borrower.needs.delete(key)
+  borrower.pinnedKeys.delete(key)
+  cancelRequests(borrower, key)
+}
+
+function cancelRequests({ requests }: Borrower, key: string): void {
+  for (const request of requests.get(key) ?? []) request.service.machine.cancelForeign(request)
+  requests.delete(key)
+}
+
 /** A request that waits at another router. */
 class RemoteRequest extends QueuedRequest {
   readonly #lender: SlotLender
@@ -197,8 +226,14 @@ class RemoteRequest extends QueuedRequest {
   readonly service: SharedService
   readonly flow: number
 
-  constructor(lender: SlotLender, borrower: Borrower, serviceId: ServiceId, service: SharedService, flow: number) {
+  constructor(
+    lender: SlotLender,
+    borrower: Borrower,
+    service: SharedService,
+    { serviceId, pinnedTo, flow }: { serviceId: ServiceId; pinnedTo: InstanceId | undefined; flow: number },
+  ) {
     super()
+    this.pinnedTo = pinnedTo
     this.flow = flow
     this.#lender = lender
     this.borrower = borrower

@@ -1,5 +1,6 @@
-import type { QueueFlow } from './queue-flow.ts'
+import type { InstanceId } from '@waiter/base'
 import type { Slot } from '../slot.ts'
+import type { QueueFlow } from './queue-flow.ts'
 
 /**
  * The leader's reason why no instance of the service can serve. Users see it, so it must say how to fix the problem.
@@ -29,6 +30,9 @@ export abstract class QueuedRequest {
   /** Called with the request's slot. The slot already counts as in use, and must be released when the request ends. */
   abstract granted(slot: Slot): void
   abstract failed(failure: QueueFailure): void
+
+  /** The only instance that may serve the request, because it has its session. This must not change in the queue. */
+  pinnedTo: InstanceId | undefined = undefined
 
   /** Links of the queue that holds this request. Only the queue uses them. */
   readonly link: QueueLink = {

@@ -13,6 +13,9 @@ export interface Place {
   readonly flow: number
 }
 
+/** All queues share this counter, because the queue of an instance is dropped whenever it is empty. */
+let lastTicket = 0
+
 /**
  * The queue of requests that wait for a slot of one service, at this router (_own_) and at others (_foreign_). Higher
  * priorities are served first, the flows of one priority round-robin, and each flow in FIFO order (rules Q1 to Q4, Q8,
@@ -25,7 +28,6 @@ export class RequestQueue {
   /** The lanes, highest priority first. Empty lanes are dropped. */
   readonly #lanes: QueueLane[] = []
   readonly #deadlines: DeadlineHeap = new DeadlineHeap(this)
-  #lastTicket = 0
   /** The number of local requests. */
   length = 0
   /** The number of requests that wait at other routers. */
@@ -165,7 +167,7 @@ export class RequestQueue {
   #enter({ link }: QueuedRequest, place: Place, flow: QueueFlow, isForeign: boolean): void {
     assert(link.queue === undefined, 'a request stands in one queue only')
     link.queue = this
-    link.ticket = ++this.#lastTicket
+    link.ticket = ++lastTicket
     link.deadlineMs = place.deadlineMs
     link.priority = place.priority
     link.sinceMs = place.sinceMs

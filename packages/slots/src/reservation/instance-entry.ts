@@ -14,6 +14,9 @@ export class InstanceEntry implements Slot {
   port = 0
   startedAtMs: Millis = 0
   slots = 0
+  /** The slots that a request may take if it is not pinned to this instance. Without sessions, these are all. */
+  openSlots = 0
+  isSessionsOnly = false
   inUse = 0
   isExpired = false
   isRetired = false
@@ -69,6 +72,7 @@ export class InstanceEntry implements Slot {
     this.startedAtMs = instance.startedAtMs
     this.slots = instance.slots
     this.isExpired = instance.expired === true
+    this.isSessionsOnly = instance.isSessionsOnly === true
     this.isRetired = false
   }
 
@@ -85,7 +89,7 @@ export class InstanceEntry implements Slot {
   }
 
   get isAssigned(): boolean {
-    return !this.isRetired && this.slots > 0
+    return !this.isRetired && this.openSlots > 0
   }
 
   get isEjected(): boolean {
@@ -106,7 +110,12 @@ export class InstanceEntry implements Slot {
   }
 
   get freeSlots(): number {
-    return this.isUsable && this.inUse < this.slots ? this.slots - this.inUse : 0
+    return this.isUsable && this.inUse < this.openSlots ? this.openSlots - this.inUse : 0
+  }
+
+  /** True if a request of one of its sessions can get a slot. Only a definite ejection keeps it away (rule S5). */
+  get hasPinnedSlot(): boolean {
+    return !this.isRetired && this.inUse < this.slots && this.definiteUntilMs === 0
   }
 
   /** When the first of its ejections ends. */

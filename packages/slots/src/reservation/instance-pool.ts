@@ -1,10 +1,10 @@
 import type { InstanceId, Prng } from '@waiter/base'
-import type { LoadBalancing } from '@waiter/services'
-import { type EjectionReport, Advice } from './advice.ts'
-import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
-import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
+import { type LoadBalancing, slotsForNewSessions } from '@waiter/services'
 import { compareByPreference, createPicker, type Picker } from '../balancing/picker.ts'
+import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
 import type { AssignedInstance, EjectionConfig } from '../slot.ts'
+import { Advice, type EjectionReport } from './advice.ts'
+import { type EjectionKind, InstanceEntry } from './instance-entry.ts'
 
 /** The ejection time of a suspected instance doubles at most this many times. */
 const SUSPICION_DOUBLINGS_MAX = 4
@@ -19,6 +19,7 @@ export interface InstancePoolOptions {
   readonly concurrencyLevel: number
   readonly ejection: EjectionConfig
   readonly prng: Prng
+  readonly hasSessions?: boolean
 }
 
 /**
@@ -33,6 +34,7 @@ export class InstancePool {
   readonly #ejection: EjectionConfig
   #concurrencyLevel: number
   readonly #prng: Prng
+  readonly #hasSessions: boolean
   #loadBalancing: LoadBalancing
   #picker: Picker
   /**
@@ -59,6 +61,7 @@ export class InstancePool {
     this.#ejection = options.ejection
     this.#concurrencyLevel = options.concurrencyLevel
     this.#prng = options.prng
+    this.#hasSessions = options.hasSessions === true
     this.#loadBalancing = options.loadBalancing
     this.#picker = createPicker(options.loadBalancing, options.prng)
     this.#advice = new Advice(options.ejection.maxMs)
@@ -120,7 +123,7 @@ export class InstancePool {
     for (const entry of this.#entries.values()) {
       const slots = entry.isRetired ? 0 : entry.slots
       if (entry.inUse <= slots || entry.hasAdopted) continue
-      entry.slots = entry.inUse
+      this.#setSlots(entry, entry.inUse)
       entry.isRetired = false
       isChanged = true
     }
@@ -141,12 +144,25 @@ export class InstancePool {
     return true
   }
 
+  /** Takes a slot for a request that is pinned to this instance, which must have one (`hasPinnedSlot`). */
+  takePinned(entry: InstanceEntry): void {
+    if (this.takeFrom(entry)) return
+    entry.inUse++
+    this.slotsInUse++
+  }
+
+  #setSlots(entry: InstanceEntry, slots: number): void {
+    entry.slots = slots
+    if (entry.isSessionsOnly) entry.openSlots = 0
+    else entry.openSlots = this.#hasSessions ? slotsForNewSessions(slots) : slots
+  }
+
   #use(entry: InstanceEntry): void {
     entry.inUse++
     this.slotsInUse++
     this.slotsAvailable--
     const picker = this.#pickerOf(entry)
-    if (entry.inUse < entry.slots) picker.touch(entry)
+    if (entry.inUse < entry.openSlots) picker.touch(entry)
     else picker.remove(entry)
   }
 
@@ -178,9 +194,9 @@ export class InstancePool {
     this.slotsInUse--
     if (entry.inUse === 0) entry.hasAdopted = false
     if (entry.isUsable) {
-      if (entry.inUse >= entry.slots) return
+      if (entry.inUse >= entry.openSlots) return
       this.slotsAvailable++
-      if (entry.inUse === entry.slots - 1) this.#pickerOf(entry).add(entry)
+      if (entry.inUse === entry.openSlots - 1) this.#pickerOf(entry).add(entry)
       else this.#pickerOf(entry).touch(entry)
     } else if (entry.isRetired) {
       this.#forgetIfDone(entry)
@@ -294,7 +310,7 @@ export class InstancePool {
       this.#entries.set(instance.instanceId, entry)
     }
     entry.assign(instance)
-    entry.slots = Math.min(entry.slots, this.#concurrencyLevel)
+    this.#setSlots(entry, Math.min(entry.slots, this.#concurrencyLevel))
     if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures) this.#suspects.add(entry)
     // There is no need to update the pickers, because the caller rebuilds them.
     if (this.#advice.concerns(entry.instanceId)) this.#advice.weigh(entry, nowMs)

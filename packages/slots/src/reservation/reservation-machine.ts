@@ -1,6 +1,7 @@
 import { assert, type InstanceId, type Prng } from '@waiter/base'
 import type { LoadBalancing } from '@waiter/services'
 import type { BorrowedInstance } from '../borrowing/borrow-types.ts'
+import { PinnedQueues } from '../queue/pinned-queues.ts'
 import type { QueuedRequest, QueueFailure, ServiceFailure } from '../queue/queued-request.ts'
 import { type Place, RequestQueue } from '../queue/request-queue.ts'
 import type { AssignedInstance, EjectionConfig, ReleaseStatus, Slot } from '../slot.ts'
@@ -17,6 +18,8 @@ export interface ReservationMachineOptions {
   /** The limit on queued requests (`max-queue-length`). Further requests are rejected. */
   readonly maxQueueLength: number
   readonly prng: Prng
+  /** True if requests may be pinned to the instance that has their session (rules S1 to S6). */
+  readonly hasSessions?: boolean
 }
 
 /** The slot counts of one service, summed over all its instances. */
@@ -66,6 +69,8 @@ const QUEUE_TIMEOUT: QueueFailure = { kind: 'queue-timeout' }
  * Invariant outside of calls: while a request waits, no slot is available.
  */
 export class ReservationMachine {
+  /** Undefined for a service without sessions. Change these queues only through the machine. */
+  readonly pinned: PinnedQueues | undefined
   readonly #pool: InstancePool
   readonly #queue: RequestQueue = new RequestQueue()
   #maxQueueLength: number
@@ -76,6 +81,7 @@ export class ReservationMachine {
   #nowMs: number = Number.NEGATIVE_INFINITY
 
   constructor(options: ReservationMachineOptions) {
+    this.pinned = options.hasSessions ? new PinnedQueues() : undefined
     this.#pool = new InstancePool(options)
     this.#maxQueueLength = options.maxQueueLength
   }
@@ -93,6 +99,15 @@ export class ReservationMachine {
     }
     slot?.noteBegin(nowMs)
     return slot
+  }
+
+  /** Like `reserve`, for a request that is pinned to an instance. */
+  reservePinned(instanceId: InstanceId, nowMs: number): Slot | undefined {
+    const entry = this.#pool.entries.get(instanceId)
+    if (!entry?.hasPinnedSlot || this.pinned?.has(instanceId)) return undefined
+    this.#pool.takePinned(entry)
+    entry.noteBegin(nowMs)
+    return entry
   }
 
   /** Grants a free slot of this specific instance, for work that is already running there. */
@@ -120,7 +135,7 @@ export class ReservationMachine {
     this.#pool.giveBack(slot)
     slot.noteEnd(status === 'success' || status === 'instance-busy', nowMs)
     const isLastOfRetired = slot.isRetired && slot.inUse === 0
-    if (!this.#queue.isEmpty) this.#serve()
+    if (!this.#queue.isEmpty || this.pinned !== undefined) this.#serve()
     return isLastOfRetired
   }
 
@@ -142,8 +157,9 @@ export class ReservationMachine {
    * @returns why the request was refused, or undefined if it was accepted (it may have been granted already)
    */
   enqueue(request: QueuedRequest, deadlineMs: number, priority = 0, sinceMs = 0, flow = 0): QueueFailure | undefined {
-    if (this.#failure !== undefined) return this.#failure
     const place = { deadlineMs, priority, sinceMs, flow }
+    if (request.pinnedTo !== undefined) return this.#enqueuePinned(request, request.pinnedTo, place, false)
+    if (this.#failure !== undefined) return this.#failure
     if (this.#queue.length + this.#waitingElsewhere < this.#maxQueueLength) {
       this.#queue.push(request, place)
       this.#serve()
@@ -158,20 +174,29 @@ export class ReservationMachine {
     return undefined
   }
 
-  /** Removes a request from the queue. Returns false if it was already granted or failed. */
-  cancel(request: QueuedRequest): boolean {
-    return this.#queue.remove(request)
+  #enqueuePinned(request: QueuedRequest, to: InstanceId, place: Place, isForeign: boolean): QueueFailure | undefined {
+    assert(this.pinned !== undefined, 'only a service with sessions has pinned requests')
+    const maxQueueLength = this.#maxQueueLength
+    if (!isForeign && this.pinned.lengthOf(to) >= maxQueueLength) return { kind: 'queue-full', maxQueueLength }
+    this.pinned.push(request, to, place, isForeign)
+    this.#serve()
+    return undefined
   }
 
-  /** Returns all queued requests in the order in which they would be served, so that the caller can move them. */
+  /** Removes a request from the queue. Returns false if it was already granted or failed. */
+  cancel(request: QueuedRequest): boolean {
+    return this.#queue.remove(request) || this.pinned?.remove(request) === true
+  }
+
+  /** Returns the queued requests that are not pinned, in the order of service, so that the caller can move them. */
   queuedRequests(): readonly QueuedRequest[] {
     return this.#queue.first(Number.POSITIVE_INFINITY)
   }
 
   /** Removes the head of the queue without calling it back, so that it can be served with a borrowed slot. */
-  takeNextRequest(nowMs: number = this.#nowMs): QueuedRequest | undefined {
+  takeNextRequest(nowMs: number = this.#nowMs, pinnedTo?: InstanceId): QueuedRequest | undefined {
     for (;;) {
-      const request = this.#queue.shiftOwn()
+      const request = pinnedTo === undefined ? this.#queue.shiftOwn() : this.pinned?.shift(pinnedTo, true)
       if (request === undefined || request.link.deadlineMs > nowMs) return request
       request.failed(QUEUE_TIMEOUT)
     }
@@ -187,12 +212,13 @@ export class ReservationMachine {
    * dropped silently, because its own router handles the timeout.
    */
   enqueueForeign(request: QueuedRequest, place: Place): void {
-    this.#queue.pushForeign(request, place)
+    if (request.pinnedTo === undefined) this.#queue.pushForeign(request, place)
+    else this.#enqueuePinned(request, request.pinnedTo, place, true)
     this.#serve()
   }
 
   cancelForeign(request: QueuedRequest): boolean {
-    return this.#queue.remove(request)
+    return this.cancel(request)
   }
 
   /**
@@ -266,19 +292,21 @@ export class ReservationMachine {
     this.#nowMs = nowMs
     this.#pool.readmitDue(nowMs)
     this.#serve()
-    const due = this.#queue.due(nowMs)
+    const due = this.#queue.due(nowMs).concat(this.pinned?.due(nowMs) ?? [])
     const tickets = due.map(request => request.link.ticket)
     due.forEach((request, index) => {
       // Check the ticket, because an earlier callback may have completed this request, or even queued it again.
-      if (request.link.ticket === tickets[index] && this.#queue.remove(request)) request.failed(QUEUE_TIMEOUT)
+      if (request.link.ticket === tickets[index] && this.cancel(request)) request.failed(QUEUE_TIMEOUT)
     })
     this.#queue.settleDeadlines()
+    this.pinned?.settleDeadlines()
     return this.wakeAtMs
   }
 
   /** When `expire` must be called, or `Infinity` if nothing is due. This may be too early, but is never too late. */
   get wakeAtMs(): number {
-    return Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
+    const wakeAtMs = Math.min(this.#queue.earliestDeadlineMs, this.#pool.nextReadmitMs)
+    return this.pinned === undefined ? wakeAtMs : Math.min(wakeAtMs, this.pinned.earliestDeadlineMs)
   }
 
   /** Fails all queued and new requests because no instance can serve, until an `update` assigns a slot. */
@@ -325,7 +353,7 @@ export class ReservationMachine {
     return this.#pool.wantsLatency
   }
 
-  /** The number of locally queued requests. */
+  /** The number of locally queued requests that are not pinned. */
   get waiting(): number {
     return this.#queue.length
   }
@@ -423,6 +451,22 @@ export class ReservationMachine {
     request.granted(entry)
   }
 
+  /** Answers one pinned request whose instance has a free slot. Returns false if there is none. */
+  #servePinned(pinned: PinnedQueues): boolean {
+    for (const instanceId of pinned.instanceIds()) {
+      const entry = this.#pool.entries.get(instanceId)
+      if (!entry?.hasPinnedSlot) continue
+      const request = pinned.shift(instanceId, false)!
+      if (request.link.deadlineMs <= this.#nowMs) request.failed(QUEUE_TIMEOUT)
+      else {
+        this.#pool.takePinned(entry)
+        this.#grant(request, entry)
+      }
+      return true
+    }
+    return false
+  }
+
   /**
    * Grants or fails queued requests for as long as possible. Callbacks may re-enter any method: the state is consistent
    * before each callback, and only the outermost call serves, so that chains of grants do not grow the stack.
@@ -431,7 +475,9 @@ export class ReservationMachine {
     if (this.#isServing) return
     this.#isServing = true
     try {
-      while (!this.#queue.isEmpty) {
+      for (;;) {
+        if (this.pinned !== undefined && this.#servePinned(this.pinned)) continue
+        if (this.#queue.isEmpty) return
         if (this.#failure !== undefined) {
           // Fail only local requests. Other routers know of the service's failure too, and their requests stay queued
           // in case it ends.

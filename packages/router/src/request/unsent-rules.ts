@@ -1,0 +1,36 @@
+import type { Outcome } from '@waiter/proxy'
+import type { EffectiveDescription } from '@waiter/services'
+import type { ReleaseStatus } from '@waiter/slots'
+import { isOwnProblem } from '../services/request-errors.ts'
+
+/** Limits the retries of a request that was never sent. A dead instance is removed before the limit is reached. */
+const UNSENT_ATTEMPTS_MAX = 10
+/** A connection attempt that takes this long to fail indicates a host that drops packets. */
+const SILENT_CONNECT_MS = 1_000
+
+type Unsent = Extract<Outcome, { kind: 'not-sent' }>
+
+/**
+ * Classifies a failure to send. An instance that refuses streams is busy, and one that refuses connections is not
+ * listening. One that does not respond at all gets the longer ejection (`instance-error`): the short one would expire
+ * while the retry waits for another unresponsive instance, and the request could return to the first.
+ */
+export function judgeUnsent(outcome: Unsent, tookMs: number): ReleaseStatus {
+  if (isOwnProblem(outcome)) return 'unused'
+  if (outcome.reason === 'unprocessed') return 'instance-busy'
+  const isSlowError = outcome.reason === 'connect-error' && tookMs >= SILENT_CONNECT_MS
+  return outcome.reason === 'connect-timeout' || isSlowError ? 'instance-error' : 'connect-failed'
+}
+
+/**
+ * Returns true if a request that was not sent may be retried. An instance with a separate health check port may be
+ * healthy before it accepts requests, so its refused connections are retried for `grace-period-secs`.
+ */
+export function mayRetryUnsent(
+  { reason }: Unsent,
+  { attempts, ageMs }: { readonly attempts: number; readonly ageMs: number },
+  { 'health-check-port-index': portIndex, 'grace-period-secs': graceSecs }: EffectiveDescription,
+): boolean {
+  if (attempts <= UNSENT_ATTEMPTS_MAX) return true
+  return reason === 'refused' && portIndex !== 0 && (graceSecs === 0 || ageMs < graceSecs * 1_000)
+}
