@@ -13,7 +13,7 @@ import type { HostEngine } from '../host-engine.ts'
 import { ContainerAddresses } from './container-addresses.ts'
 import { createContainerSpec, type HostDirectory, OWNER_LABEL } from './container-spec.ts'
 import { type ContainerSetup, type ContainerShared, ContainerWorkload, removeContainer } from './container-workload.ts'
-import type { EngineFacts } from './engine-facts.ts'
+import { type EngineFacts, listEngineWarnings } from './engine-facts.ts'
 import { EngineWatch } from './engine-watch.ts'
 import { KernelKills } from './kernel-facts.ts'
 
@@ -49,6 +49,7 @@ class ContainerHost implements ContainerRuntime {
   readonly #prefix: string
   readonly #workloads = new Map<string, ContainerWorkload>()
   readonly #starts = new Set<Promise<void>>()
+  readonly #warned = new Set<string>()
   readonly #kills = new KernelKills()
   readonly #addresses: ContainerAddresses
   readonly #watch: EngineWatch
@@ -116,7 +117,12 @@ class ContainerHost implements ContainerRuntime {
 
   beginShutdown(): void {
     this.#isShuttingDown = true
-    if (this.#watch.outage !== null) for (const workload of this.#workloads.values()) workload.detach()
+    if (this.#watch.outage === null || this.#workloads.size === 0) return
+    this.#parts.context.log.warn(
+      { names: [...this.#workloads.keys()] },
+      'cannot stop containers while their engine is unreachable; the next start of Waiter removes them',
+    )
+    for (const workload of this.#workloads.values()) workload.detach()
   }
 
   async close(): Promise<void> {
@@ -195,11 +201,13 @@ class ContainerHost implements ContainerRuntime {
   }
 
   async #prepare(facts: EngineFacts): Promise<void> {
-    if (!facts.limitsMemory)
-      this.#parts.context.log.warn(
-        { socket: this.#parts.engine.client.socket },
-        'the container engine cannot enforce mem, so a container may use all memory; a rootless engine needs cgroup v2 and systemd',
-      )
+    const { context, engine, options } = this.#parts
+    const sharesAccount = options.allowsCommands && process.getuid?.() !== 0
+    for (const warning of listEngineWarnings(facts, sharesAccount))
+      if (!this.#warned.has(warning)) {
+        this.#warned.add(warning)
+        context.log.warn({ socket: engine.client.socket }, warning)
+      }
     if (this.#isDirect(facts)) await this.#addresses.prepareNetwork()
   }
 

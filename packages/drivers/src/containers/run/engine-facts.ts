@@ -49,3 +49,20 @@ export function judgeEngine(info: EngineInfo, limits: string): EngineFacts {
     ulimits: { nofile: hardLimit('open files', OPEN_FILES_MAX), nproc: hardLimit('processes', PROCESSES_MAX) },
   }
 }
+
+/** @param sharesAccount whether services without an image run under Waiter's own account */
+export function listEngineWarnings(
+  { isRootless, limitsMemory }: EngineFacts,
+  sharesAccount: boolean,
+): readonly string[] {
+  const warnings = []
+  if (!limitsMemory)
+    warnings.push(
+      `the container engine cannot enforce mem, so a container may use all memory; ${isRootless ? 'a rootless engine needs cgroup v2 and systemd' : "enable the kernel's memory cgroup"}`,
+    )
+  if (sharesAccount && !isRootless)
+    warnings.push(
+      "services without an image can open the container engine's socket, which gives root; to refuse them, set scheduler-config.containers.allow-commands to false",
+    )
+  return warnings
+}

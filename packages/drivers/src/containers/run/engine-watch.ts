@@ -14,7 +14,7 @@ const PINGS_PER_LIST = 6
 /** A local socket is cheap to try, and requests may be waiting for the engine. */
 const RETRY_MS_MAX = 1_000
 /** How long a start waits for the first contact. It is tried again after that. */
-const FIRST_CONTACT_MS_MAX = 2_000
+const FIRST_CONTACT_MS_MAX = 5_000
 
 interface EngineEvent {
   readonly Action?: string
@@ -94,8 +94,7 @@ export class EngineWatch {
 
   async #keepContact(signal: AbortSignal): Promise<void> {
     const { client, context, prepare, list, onPing } = this.#options
-    const facts = await readEngineFacts(client, signal)
-    await list()
+    const [facts] = await Promise.all([readEngineFacts(client, signal), list()])
     await prepare(facts)
     signal.throwIfAborted()
     this.#facts = facts
