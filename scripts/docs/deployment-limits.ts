@@ -1,4 +1,5 @@
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
+import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/images/pins.ts'
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
 import { OBJECTS_MAX, OBJECTS_PER_NAMESPACE_MAX } from '../../packages/drivers/src/kubernetes/objects/object-cache.ts'
 import {
@@ -7,7 +8,6 @@ import {
 } from '../../packages/drivers/src/kubernetes/output/last-output.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/read-container-log.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
-import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/images/pins.ts'
 import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
 import { ANSWER_MS_MAX } from '../../packages/drivers/src/mesos/api/http-client.ts'
@@ -81,15 +81,15 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ['Kubernetes: WaiterToken objects in one namespace', count(OBJECTS_PER_NAMESPACE_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: WaiterToken objects in all namespaces', count(OBJECTS_MAX), IGNORED_OBJECTS, FIXED],
       [
-        'Kubernetes: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
+        'Kubernetes, containers: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
         count(PIN_RECORDS_MAX),
         'those of the longest unused are forgotten',
         FIXED,
       ],
       [
-        'Kubernetes: time that digests outlast their service',
+        'Kubernetes, containers: time that digests outlast their service',
         `${count(PIN_UNUSED_MS_MAX / 86_400_000)} days`,
-        'its next pod uses the tag again',
+        'its next instance uses the tag again',
         FIXED,
       ],
       ['Kubernetes: one call to the API', duration(CALL_MS_MAX), 'the call fails', FIXED],

@@ -264,7 +264,7 @@ const DECLARATIONS: Declarations = {
   image: {
     ...TEXT,
     check: nameText(1024),
-    about: 'The container image, with Kubernetes or Mesos. Services that run as processes have none.',
+    about: 'The [container image](../guides/images.md). It needs Docker, Podman, Kubernetes or Mesos.',
   },
   'instance-expiry-mins': {
     ...OVERRIDABLE,
