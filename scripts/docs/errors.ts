@@ -23,6 +23,8 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_RESPONSE_TIMEOUT: '504. The instance did not answer in time (`socket-timeout-ms`).',
     WTR_STREAM_TIMEOUT: '503. The instance did not read the request body in time (`streaming-timeout-ms`).',
     WTR_TOTAL_TIMEOUT: '504. The request took longer than `x-waiter-total-timeout`.',
+    WTR_SESSION_UNKNOWN:
+      '503. No leader could say which instance has the session. The request was not sent: send it again.',
     WTR_STOPPING: '503. Waiter is stopping. The request was not sent: send it again.',
     WTR_STARTING: '503. The router has just started. Try again.',
     WTR_BODY_MALFORMED: '400. The request body breaks the rules of HTTP.',

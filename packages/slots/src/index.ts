@@ -67,7 +67,7 @@ export {
   type ReservationMachineOptions,
   type Suspicion,
 } from './reservation/reservation-machine.ts'
-export { SESSION_PATIENCE_MS, SessionKeeper } from './sessions/session-keeper.ts'
+export { SessionKeeper } from './sessions/session-keeper.ts'
 export { SESSION_QUESTIONS_MAX, SessionReplica } from './sessions/session-replica.ts'
 export { type HeldSessions, SessionTable } from './sessions/session-table.ts'
 export { SESSIONS_MAX, type SessionPlace, type SessionQuestion, type SessionUpdate } from './sessions/session-types.ts'

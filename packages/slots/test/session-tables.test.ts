@@ -1,6 +1,5 @@
 import { createPrng } from '@waiter/base'
 import {
-  SESSION_PATIENCE_MS,
   SESSION_QUESTIONS_MAX,
   SESSIONS_MAX,
   SessionKeeper,
@@ -146,7 +145,7 @@ t.test('T2 a session is called new only when no router has it, or the others hav
   world.routers[0]!.isHung = true
   const unknown = world.ask(1, 'unknown')
   world.settle()
-  world.nowMs += SESSION_PATIENCE_MS
+  world.nowMs += 3_000
   world.settle()
   const next = world.ask(1, 'next')
   world.settle()

@@ -13,7 +13,7 @@ import type { VersionChooser } from '../versions/version-chooser.ts'
 import { type Lookup, RoutedSession, type SessionSteps, type Sought, sessionKeyOf } from './routed-session.ts'
 
 /** How long a request waits for the leader's answer about its session. This covers the election of a new leader. */
-export const SESSION_LOOKUP_MS = 10_000
+const SESSION_LOOKUP_MS = 10_000
 /** A request with short time-outs still waits this long for the answer. */
 const LOOKUP_MS_MIN = 1_000
 /** Limits how often one request looks for its session again, because the instance that it got has gone. */

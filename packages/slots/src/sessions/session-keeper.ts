@@ -11,7 +11,7 @@ import {
 } from './session-types.ts'
 
 /** How long the leader waits for a router that may know a session, before it answers that the session is new. */
-export const SESSION_PATIENCE_MS = 3_000
+const SESSION_PATIENCE_MS = 3_000
 
 /** `Router` stands for one connection of a router. A router that reconnects is another object. */
 export interface SessionKeeperOptions<Router> {
