@@ -204,6 +204,7 @@ t.test('status and deployments', async t => {
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
   const build = { token: 'shown', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: { mem: 64 } }
   await check(t, { ...post('/builds', build), status: 404 })
+  await check(t, { ...post('/image-check', { token: 'shop', image: 'shop', description: {} }), status: 400 })
   await check(t, { ...post('/release-check', { description: {} }), status: 204 })
   await check(t, { path: `/release-archives/${build.source}`, status: 404 })
   await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })

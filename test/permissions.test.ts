@@ -96,6 +96,7 @@ const RELEASE = `sha256:${'0'.repeat(64)}`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
   '/registry-logins': { username: 'robot', password: SECRET },
+  '/image-check': { token: 'hers', image: 'shop', description: hers },
   '/builds': { token: 'hers', source: RELEASE, command: 'true', description: hers },
   '/eject': { instance: { id: instance.id, 'service-id': serviceId }, 'period-in-ms': 1, reason: 'test' },
   '/metrics/external': {

@@ -1,5 +1,6 @@
 import { BUILD_COMMAND_CHARS_MAX } from '../../packages/api/src/releases/build-routes.ts'
 import { DOWNLOADS_MAX } from '../../packages/api/src/releases/platform-release-routes.ts'
+import { BUILD_CACHE_KEPT_MS } from '../../packages/drivers/src/containers/builds/open-image-builds.ts'
 import {
   DOWNLOAD_ATTEMPTS_MAX,
   DOWNLOAD_SILENCE_SECS,
@@ -11,8 +12,9 @@ import {
   BUILDS_PER_OWNER_MAX,
   BUILDS_RUNNING_MAX,
 } from '../../packages/drivers/src/process/releases/builds.ts'
+import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/fetch-attempts.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
-import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/release-step.ts'
+import { BASE_IMAGES_MAX, DOCKERFILE_CHARS_MAX } from '../../packages/services/src/builds/dockerfile.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 
 const TIMEOUT = 'scheduler-config.process.build-timeout-secs'
@@ -23,6 +25,8 @@ export const BUILD_SECTION: LimitSection = {
   title: 'Builds',
   rows: [
     ['command of a build', `${count(BUILD_COMMAND_CHARS_MAX)} characters`, '400', FIXED],
+    ['Dockerfile', `${count(DOCKERFILE_CHARS_MAX)} characters; ${BASE_IMAGES_MAX} images`, '400', FIXED],
+    ['time that the layers of a Dockerfile stay cached', duration(BUILD_CACHE_KEPT_MS), 'they are built again', FIXED],
     ['time of a build', duration(numberOf(TIMEOUT) * 1000), FAILS, linkTo(TIMEOUT)],
     ['output of a build', bytes(BUILD_OUTPUT_BYTES_MAX), FAILS, FIXED],
     ['time of a build without a client', duration(UNFOLLOWED_MS_MAX), 'it is stopped', FIXED],

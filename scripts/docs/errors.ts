@@ -83,7 +83,9 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
       'The user in `run-as-user` has no account on the host ([security.md](../operations/security.md#accounts-of-services)).',
     WTR_UNFIT_HOST:
       'The release was [built for another architecture or path](../guides/builds.md#where-a-built-release-runs). Deploy it again.',
-    WTR_BUILD_FAILED: 'The command of a [build](../guides/builds.md#builds) failed or broke a limit. Read its output.',
+    WTR_BUILD_FAILED:
+      'The command or Dockerfile of a [build](../guides/builds.md#builds) failed or broke a limit. Read its output.',
+    WTR_NO_ENGINE: '503. No host has a container engine that answers, so none can build a Dockerfile or pull an image.',
     WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
     WTR_BUILD_INTERRUPTED: '503. The host of a build stopped or is unreachable. Try again.',
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',

@@ -1,7 +1,9 @@
+import { join } from 'node:path'
 import { startWaiter } from '@waiter/testkit'
 import { startFakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 
 const SERVER =
   "require('http').createServer((q, s) => s.end(process.env.COLOUR)).listen(process.env.PORT, process.env.HOST)"
@@ -10,7 +12,7 @@ const waiter = await startWaiter({
   args: ['--nodes', '1', '--workers', '1'],
   config: { 'scheduler-config': { kind: 'kubernetes', kubernetes: { kubeconfig: cluster.kubeconfigPath } } },
 })
-const { runHere: run, remove } = createCommandLine(waiter.url)
+const { runHere: run, directory, remove } = createCommandLine(waiter.url)
 t.teardown(async () => {
   await waiter.stop()
   await cluster[Symbol.asyncDispose]()
@@ -21,8 +23,23 @@ t.test('an image runs on Kubernetes under its own name', async t => {
   const first = await run(['deploy', '--image', 'team/shop:1', '--env', 'COLOUR=red', '--public'])
   t.strictSame([first.code, first.stdout], [0, `http://shop.localhost:${waiter.port}/\n`], 'it prints the URL', first)
   t.equal((await waiter.request({ path: '/', headers: { host: `shop.localhost:${waiter.port}` } })).text, 'red')
+  t.match(
+    await run(['deploy', '--image', 'team/shop:1', '--watch-secs', '0']),
+    { code: 0, stderr: /Always/ },
+    'the nodes ask for the tag again',
+  )
   const missing = await run(['deploy', '--image', 'team/gone:1'])
   t.match(missing, { code: 1, stdout: /^$/, stderr: /gone:1/ })
+})
+
+t.test('without an engine, a folder is read as if it had no Dockerfile', async t => {
+  writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
+  t.match(await run(['deploy', 'site', '--dry-run']), { code: 0, stderr: /Found index.html.*Dockerfile is not used/s })
+  t.match(await run(['deploy', 'site', '--port', '80']), { code: 2, stderr: /--port is for images/ })
+  writeFiles(join(directory, 'site'), { 'waiter-app.yaml': { dockerfile: 'Dockerfile' } })
+  t.match(await run(['deploy', 'site']), { code: 1, stderr: /needs a container engine.*unchanged/s })
+  writeFiles(join(directory, 'only'), { Dockerfile: 'FROM nginx' })
+  t.match(await run(['deploy', 'only']), { code: 1, stderr: /needs a container engine.*deploy --image/s })
 })
 
 t.test('a wrong command line is refused', async t => {

@@ -1,7 +1,11 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { readFlagKeys } from '../src/deploy/flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from '../src/deploy/image-name.ts'
+import { planDeployment } from '../src/deploy/plan.ts'
+import { readProject } from '../src/deploy/read-project.ts'
 import { composeBody, composeImageBody } from '../src/deploy/token-body.ts'
+import type { JsonObject } from '../src/documents/json-document.ts'
+import { createFolder, type Files } from './support/folders.ts'
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`
 const DEFAULTS = {
@@ -66,4 +70,70 @@ t.test('a token changes between an image and a folder', async t => {
     { ...DEFAULTS, cmd: 'x', env: { A: 'b' } },
     'a process gets neither the image nor its port',
   )
+})
+
+t.test('an exposed port applies unless the user has set one', async t => {
+  const input = { image: 'shop:1', version: '1', user: 'al', flagKeys: {} }
+  const first = composeImageBody({ ...input, stored: {}, port: 80 })
+  const portOf = (body: JsonObject) => [body['env'], body['deploy-keys']]
+  t.strictSame(portOf(first), [{ PORT: '80' }, ['env.PORT', 'image']])
+  t.strictSame(composeImageBody({ ...input, stored: first, port: 81 })['env'], { PORT: '81' })
+  const flagged = composeImageBody({ ...input, stored: first, port: 80, flagKeys: { env: { PORT: '90' } } })
+  t.strictSame(portOf(composeImageBody({ ...input, stored: flagged, port: 80 })), [{ PORT: '90' }, ['image']])
+})
+
+const read = (t: Test, files: Files, mayUse = true) => readProject(createFolder(t, files), '.', async () => mayUse)
+
+t.test('a Dockerfile is used unless the settings or the cluster rule it out', async t => {
+  const files = { Dockerfile: 'FROM a', 'index.html': '', 'web/Other': 'FROM b' }
+  for (const [settings, mayUse, start] of [
+    [{}, true, { dockerfile: 'Dockerfile' }],
+    [{}, false, { static: '.' }],
+    [{ dockerfile: false }, true, { static: '.' }],
+    [{ cmd: 'x' }, true, { cmd: 'x' }],
+    [{ dockerfile: 'web/Other', cmd: 'x' }, false, { dockerfile: 'web/Other' }],
+  ] as const)
+    t.strictSame(planDeployment(await read(t, { ...files, 'waiter-app.yaml': settings }, mayUse)).start, start)
+  await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: '../x' } }), /inside the folder/)
+  await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x', build: 'y' } }), /not both/)
+  await t.rejects(read(t, { 'waiter-app.yaml': { dockerfile: 'x' } }), /cannot read x/)
+  const plan = planDeployment(await read(t, files))
+  const input = { token: 'shop', plan, fileKeys: {}, user: 'al', routerUrl: 'http://localhost', port: 80 }
+  const body = composeBody({ ...input, stored: { cmd: 'npm start' } })
+  t.strictSame(body, {
+    ...DEFAULTS,
+    env: { PORT: '80' },
+    image: 'waiter.invalid/built',
+    'deploy-keys': ['env.PORT', 'image'],
+  })
+  t.strictSame(composeBody({ ...input, stored: body }), body, 'a second deployment changes nothing')
+})
+
+t.test('.dockerignore has the rules of Docker, and replaces .gitignore', async t => {
+  const paths = ['a.log', 'dist/a.js', 'dist/b.log', 'src/deep/c.js', 'src/deep/c.md']
+  const files = {
+    Dockerfile: '',
+    '.gitignore': 'dist',
+    '.env': '',
+    ...Object.fromEntries(paths.map(path => [path, ''])),
+  }
+  const choose = async (more: Files) =>
+    [...(await read(t, { ...files, ...more })).chosen.files].filter(path => [...paths, '.env'].includes(path)).sort()
+  t.strictSame(await choose({}), ['a.log', 'src/deep/c.js', 'src/deep/c.md'], 'without it, .gitignore applies')
+  for (const [rules, leftOut] of [
+    ['', []],
+    ['*.log', ['a.log']],
+    ['**/*.log', ['a.log', 'dist/b.log']],
+    ['**.log', ['a.log', 'dist/b.log']],
+    ['# dist\r\n/src/\r\n./dist/[a-a].j?', ['dist/a.js', 'src/deep/c.js', 'src/deep/c.md']],
+    ['deep', []],
+    ['*\n!src/*/*.js\n!.env', ['a.log', 'dist/a.js', 'dist/b.log', 'src/deep/c.md']],
+    ['!a.log\n*.log', ['a.log']],
+  ] as [string, string[]][])
+    t.strictSame(
+      await choose({ '.dockerignore': rules }),
+      paths.filter(path => !leftOut.includes(path)),
+      JSON.stringify(rules),
+    )
+  await t.rejects(choose({ '.dockerignore': '[z-a]' }), /invalid range/)
 })

@@ -27,6 +27,7 @@ export interface ArchiveFacts extends ArchiveContent {
 }
 
 const BLOCK_BYTES = 512
+export const TAR_END: Uint8Array = Buffer.alloc(2 * BLOCK_BYTES)
 const PIECE_BYTES = 256 * 1024
 /** Higher levels take several times as long, and save about a tenth. */
 const GZIP_LEVEL = 3
@@ -86,9 +87,14 @@ function* writeTar({ directory, paths, extraFiles = {} }: PackOptions, rules: En
     yield* writeHeader(entry)
     if (extra !== undefined) yield extra
     else if (entry.kind === 'file') yield* readContent(directory, entry)
-    yield Buffer.alloc((BLOCK_BYTES - (entry.bytes % BLOCK_BYTES)) % BLOCK_BYTES)
+    yield padContent(entry.bytes)
   }
-  yield Buffer.alloc(2 * BLOCK_BYTES)
+  yield TAR_END
+}
+
+/** Returns the zeros that follow the content of a file. */
+export function padContent(bytes: number): Uint8Array {
+  return Buffer.alloc((BLOCK_BYTES - (bytes % BLOCK_BYTES)) % BLOCK_BYTES)
 }
 
 function describeFile(directory: string, path: string): Entry {
@@ -100,7 +106,7 @@ function describeFile(directory: string, path: string): Entry {
   return { ...empty, kind: 'file', bytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 }
 }
 
-function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry): Generator<Uint8Array> {
+export function* writeHeader({ path, kind, bytes, isExecutable, target }: Entry): Generator<Uint8Array> {
   const names = { path: kind === 'directory' ? `${path}/` : path, ...(target === '' ? {} : { linkpath: target }) }
   const mode = isExecutable ? 0o755 : 0o644
   const header = new Header({ ...names, type: TYPES[kind], size: bytes, mode, uid: 0, gid: 0, mtime: FIXED_TIME })

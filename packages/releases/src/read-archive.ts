@@ -40,6 +40,16 @@ export async function readArchive(
   visit: (part: Entry | Buffer) => void,
 ): Promise<ArchiveContent> {
   const rules = new EntryRules(limits)
+  for await (const part of readParts(archive, limits, rules)) visit(part)
+  return rules.content
+}
+
+/** Yields each entry that keeps the rules, and then the pieces of its content. */
+export async function* readParts(
+  archive: Bytes,
+  limits: ArchiveLimits,
+  rules: EntryRules = new EntryRules(limits),
+): AsyncGenerator<Entry | Buffer> {
   // The parser calls its listeners during `write`. They only queue, so that no error is thrown through the parser.
   const parts: (ReadEntry | Buffer | Error)[] = []
   let isComplete = false
@@ -62,7 +72,7 @@ export async function readArchive(
     if (!isComplete) parser.write(piece)
     for (const part of parts.splice(0)) {
       if (part instanceof Error) throw notAnArchive(part.message, part)
-      visit(Buffer.isBuffer(part) ? part : rules.admit(toEntry(part)))
+      yield Buffer.isBuffer(part) ? part : rules.admit(toEntry(part))
     }
     tarBytes += piece.length
     const { entries, unpackedBytes } = rules.content
@@ -71,7 +81,6 @@ export async function readArchive(
     }
   }
   if (!isComplete) throw notAnArchive('its end is missing')
-  return rules.content
 }
 
 /** Passes the pieces on, and throws WTR_RELEASE_TOO_LARGE as soon as they exceed `bytesMax`. */

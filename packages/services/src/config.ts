@@ -48,6 +48,8 @@ export interface ServicesConfig extends PodFieldsConfig {
   readonly imagePlatform?: string | undefined
   /** Set if Waiter's own hosts run images. */
   readonly containers?: { readonly allowsCommands: boolean } | undefined
+  /** The platforms of the kind `kubernetes`. */
+  readonly podPlatforms?: readonly string[]
   /** The remote platforms that have a `release-url`, from which their pods or tasks download releases. */
   readonly platformsWithReleases?: readonly string[]
   /** The platforms that cannot keep secrets. */

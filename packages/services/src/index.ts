@@ -71,10 +71,19 @@ export {
 } from './access/permissions.ts'
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
-export type { BuildEvent, BuildOrder, BuildResult } from './builds/build-order.ts'
+export type {
+  BuildEvent,
+  BuildOrder,
+  BuildResult,
+  DockerfileOrder,
+  EngineOrder,
+  HostOrder,
+  PullOrder,
+} from './builds/build-order.ts'
 export { BUILT_IMAGE } from './builds/built-image.ts'
 export { findDeployProblem } from './builds/deploy-problem.ts'
-export { planBuild } from './builds/plan-build.ts'
+export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile, renderDockerfile } from './builds/dockerfile.ts'
+export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
 export {
   createServicesConfig,
   type MetricGroupMapping,

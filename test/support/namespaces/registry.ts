@@ -5,6 +5,11 @@ import { assertIsolated } from './keeper.ts'
 
 const OCI = 'application/vnd.oci.image'
 const MANIFEST = `${OCI}.manifest.v1+json`
+const DOCKER_TYPES: Readonly<Record<string, string>> = {
+  [MANIFEST]: 'application/vnd.docker.distribution.manifest.v2+json',
+  [`${OCI}.config.v1+json`]: 'application/vnd.docker.container.image.v1+json',
+  [`${OCI}.layer.v1.tar`]: 'application/vnd.docker.image.rootfs.diff.tar',
+}
 
 interface Descriptor {
   readonly mediaType: string
@@ -27,6 +32,8 @@ export interface Registry {
 export interface ImageContent {
   /** An image of the registry to begin with. */
   readonly from?: string
+  /** Docker's format of manifests keeps fields that OCI does not know, such as `OnBuild`. */
+  readonly format?: 'docker'
   /** Tar archives. */
   readonly layers?: readonly Buffer[]
   /** Fields of the OCI configuration, such as `Entrypoint`, `Cmd` and `User`. `Env` adds to the variables. */
@@ -41,7 +48,7 @@ export interface ImageContent {
 export async function pushImage(
   registry: Registry,
   image: string,
-  { from, layers = [], config = {} }: ImageContent,
+  { from, layers = [], config = {}, format }: ImageContent,
 ): Promise<string> {
   const { repository, tag } = parseName(registry, image)
   const base = from === undefined ? undefined : await borrowImage(registry, from, repository)
@@ -52,6 +59,8 @@ export async function pushImage(
     architecture: process.arch === 'x64' ? 'amd64' : process.arch,
     config: { ...base?.config, ...config, Env: [...(base?.config.Env ?? []), ...(config.Env ?? [])] },
     rootfs: { type: 'layers', diff_ids: all.map(layer => layer.digest) },
+    // Buildah builds only on an image whose history lists its layers.
+    history: all.map(() => ({ created: '2000-01-01T00:00:00Z', created_by: 'test' })),
   }
   const descriptor = await pushBlob(
     registry,
@@ -59,10 +68,12 @@ export async function pushImage(
     `${OCI}.config.v1+json`,
     Buffer.from(JSON.stringify(description)),
   )
-  const body = JSON.stringify({ schemaVersion: 2, mediaType: MANIFEST, config: descriptor, layers: all })
+  const typeOf = (oci: string): string => (format === 'docker' ? (DOCKER_TYPES[oci] ?? oci) : oci)
+  const manifest = { schemaVersion: 2, mediaType: MANIFEST, config: descriptor, layers: all }
+  const body = JSON.stringify(manifest, (key, value) => (key === 'mediaType' ? typeOf(value) : value))
   await call(registry, `/v2/${repository}/manifests/${tag}`, {
     method: 'PUT',
-    headers: { 'content-type': MANIFEST },
+    headers: { 'content-type': typeOf(MANIFEST) },
     body,
   })
   return digestOf(body)

@@ -1,12 +1,16 @@
 import { WaiterError } from '@waiter/base'
 import { isReleaseId } from '@waiter/releases'
 import {
+  type BuildContext,
   type BuildEvent,
-  type BuildOrder,
+  DOCKERFILE_CHARS_MAX,
   dataKeyOf,
+  type HostOrder,
   type JsonObject,
   parseDataRecord,
   planBuild,
+  planDockerfileBuild,
+  planPull,
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
@@ -17,6 +21,7 @@ import { tokenFailure } from '../writers/token-service.ts'
 import { requireOwnRelease, requireReleases } from './release-access.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
+const IMAGE_CHARS_MAX = 1024
 const LINES = 'application/x-ndjson'
 
 const buildRequest = z.strictObject({
@@ -27,12 +32,21 @@ const buildRequest = z.strictObject({
   command: z
     .string({ error: 'command must be a shell command.' })
     .max(BUILD_COMMAND_CHARS_MAX, `command may have at most ${BUILD_COMMAND_CHARS_MAX} characters.`)
-    .refine(text => text.trim() !== '' && !text.includes('\0'), 'command must not be empty or contain a null byte.'),
+    .refine(text => text.trim() !== '' && !text.includes('\0'), 'command must not be empty or contain a null byte.')
+    .optional(),
+  dockerfile: z
+    .string({ error: 'dockerfile must be the text of a Dockerfile.' })
+    .max(DOCKERFILE_CHARS_MAX, `dockerfile may have at most ${DOCKERFILE_CHARS_MAX} characters.`)
+    .optional(),
   description: z.looseObject({}, { error: 'description must be the token that will name the result.' }),
   mem: z.number({ error: 'mem must be a number of MiB.' }).optional(),
 })
 
-/** Registers `/builds`. */
+const imageRequest = buildRequest.pick({ token: true, description: true }).extend({
+  image: z.string({ error: 'image must be the name of an image.' }).min(1).max(IMAGE_CHARS_MAX),
+})
+
+/** Registers `/builds` and `/image-check`. */
 export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
@@ -40,30 +54,27 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/builds',
       summary: 'Build an uploaded release for a token, or join the build that has the same inputs',
       description:
-        'The command runs with the `run-as-user`, `env` and `mem` of `description`; the key `mem` replaces that limit. It does not change the token.',
+        'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user`, `env` and `mem` of `description`; the key `mem` replaces that limit. It does not change the token.',
       tag: 'tokens',
       access: 'change-token',
       body: buildRequest,
       answers: {
         200: {
           description:
-            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`) or `failed` (`code`, `message`, `retryable`).',
+            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`, and the `port` that an image exposes) or `failed` (`code`, `message`, `retryable`).',
           media: [LINES],
         },
       },
     },
     async ({ call, body }) => {
-      const { services: config, entitlements } = parts.options
-      const order = planBuild(
-        { ...body, description: body.description as JsonObject },
-        {
-          existing: (await parts.tokenService.read(body.token)).record,
-          requester: call.env.requester,
-          countLiveTokens: owner => parts.tokens.usageOf(owner).liveTokens,
-          entitlements,
-          config,
-        },
-      )
+      const { command, dockerfile } = body
+      if ((command === undefined) === (dockerfile === undefined)) throw badRequest('Give either command or dockerfile.')
+      const request = { ...body, description: body.description as JsonObject }
+      const context = await readContext(call, parts, body.token)
+      const order =
+        dockerfile === undefined
+          ? planBuild({ ...request, command: command! }, context)
+          : planDockerfileBuild({ ...request, dockerfile }, context)
       if (!order.ok) throw tokenFailure(order.error)
       await requireReleases(parts)
       const source = await requireOwnRelease(call, parts, body.token, body.source)
@@ -72,10 +83,46 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return takenOver()
     },
   )
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/image-check',
+      summary: 'Pull an image for a token on one host, and report its digest and port',
+      description: 'The pull uses the logins of the `run-as-user` of `description`. It does not change the token.',
+      tag: 'tokens',
+      access: 'change-token',
+      body: imageRequest,
+      answers: {
+        200: {
+          description:
+            'Events as for `/builds`. The last is `pulled` (`image` with its digest, `port`), `failed`, or `unchecked` (`pods`) if another platform runs the image.',
+          media: [LINES],
+        },
+      },
+    },
+    async ({ call, body }) => {
+      const request = { ...body, description: body.description as JsonObject }
+      const order = planPull(request, await readContext(call, parts, body.token))
+      if (!order.ok) throw tokenFailure(order.error)
+      if ('kind' in order.value) return call.body(`${JSON.stringify(order.value)}\n`, 200, { 'content-type': LINES })
+      await streamBuild(call, parts, order.value)
+      return takenOver()
+    },
+  )
+}
+
+async function readContext(call: ApiCall, parts: ApiParts, token: string): Promise<BuildContext> {
+  return {
+    existing: (await parts.tokenService.read(token)).record,
+    requester: call.env.requester,
+    countLiveTokens: owner => parts.tokens.usageOf(owner).liveTokens,
+    entitlements: parts.options.entitlements,
+    config: parts.options.services,
+  }
 }
 
 /** Responds once a host has accepted the build, so that a refusal is an ordinary error. */
-async function streamBuild(call: ApiCall, parts: ApiParts, order: BuildOrder): Promise<void> {
+async function streamBuild(call: ApiCall, parts: ApiParts, order: HostOrder): Promise<void> {
   const { cluster, store, log } = parts.options
   const { exchange, context } = call.env
   if (cluster === undefined) throw badRequest('This router is not connected to a host that builds.')

@@ -2,6 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
 import { isReleaseId, type ReleaseId, type ReleaseRecord, releaseNotFound } from '@waiter/releases'
 import {
+  BUILT_IMAGE,
   findDeployProblem,
   isPermitted,
   type JsonObject,
@@ -16,6 +17,8 @@ import { tokenFailure } from '../writers/token-service.ts'
 
 /** How many releases one call asks for. Each costs the control process a read of the store. */
 const IDS_PER_CALL = 100
+
+const DEPLOY_DOCKERFILE = 'Run waiter deploy in a folder with a Dockerfile.'
 
 /** The parts of the router that the checks of this file use. */
 interface ReleaseParts extends Pick<ApiParts, 'tokenService' | 'rollouts'> {
@@ -87,24 +90,40 @@ export async function requireUsableRelease(
   body: JsonObject,
 ): Promise<void> {
   const { release, deleted } = body
-  // The validation of the token refuses a malformed id. A deleted token, which an administrator may copy, runs nothing.
-  if (!isReleaseId(release) || deleted === true) return
+  // A deleted token, which an administrator may copy, runs nothing.
+  if (deleted === true) return
+  if (release === undefined && body['image'] === BUILT_IMAGE)
+    throw tokenFailure({
+      status: 400,
+      message: `The image ${BUILT_IMAGE} needs a release. ${DEPLOY_DOCKERFILE}`,
+      details: { token },
+    })
+  if (!isReleaseId(release)) return // The validation of the token refuses a malformed id.
   await refuseMisplacedBuild(parts, release, body)
   const live = await readLive(parts, token)
-  if (live?.release === release) return
-  if ((await claimRelease(parts, { requester, token, live }, release)) !== undefined) return
+  const isImage = body['image'] === BUILT_IMAGE
+  if (live?.release === release && (live.image === BUILT_IMAGE) === isImage) return
   const details = { token, release }
+  const record = await claimRelease(parts, { requester, token, live }, release)
+  if (record !== undefined) {
+    if ((record.build?.image !== undefined) === isImage) return
+    const message = isImage
+      ? `The release is not an image. ${DEPLOY_DOCKERFILE}`
+      : `The release was built from a Dockerfile, so image must be ${BUILT_IMAGE}. To run another image, use waiter deploy --image.`
+    throw tokenFailure({ status: 400, message, details })
+  }
   if (live !== undefined && listReleases(parts, token, live).includes(release) && mayChange(parts, requester, live))
     throw tokenFailure({ status: 409, message: `This version of ${token} cannot run. ${RELEASE_GONE}`, details })
   const message = `You have not uploaded the release ${release} to this cluster. Upload the folder with waiter deploy.`
   throw tokenFailure({ status: 400, message, details })
 }
 
-/** @throws WaiterError WTR_TOKEN_REFUSED if the release is the result of a build, and the token runs as pods or tasks */
+/** @throws WaiterError WTR_TOKEN_REFUSED if a command has built the release, and the token cannot run such a result */
 async function refuseMisplacedBuild(parts: ReleaseParts, id: ReleaseId, body: JsonObject): Promise<void> {
   const problem = findDeployProblem(body, true, parts.options.services)
-  if (problem !== undefined && (await releasesOf(parts).find([id])).get(id)?.build !== undefined)
-    throw tokenFailure(problem)
+  if (problem === undefined) return
+  const build = (await releasesOf(parts).find([id])).get(id)?.build
+  if (build !== undefined && build.image === undefined) throw tokenFailure(problem)
 }
 
 /** Explains a version whose archive no host has. */

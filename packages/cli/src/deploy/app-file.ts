@@ -22,6 +22,8 @@ export interface AppFile {
   readonly buildMem?: number | undefined
   /** The directory to serve as a static site, relative to the folder. */
   readonly static?: string | undefined
+  /** The path of the Dockerfile, relative to the folder. False means that the folder's Dockerfile is not used. */
+  readonly dockerfile?: string | false | undefined
   /** All other keys, which go into the token as they are. */
   readonly keys: JsonObject
 }
@@ -42,19 +44,28 @@ export function parseAppFile(file: DocumentFile): AppFile {
     const shown = problems.toSorted((a, b) => a.line - b.line).slice(0, PROBLEMS_SHOWN_MAX)
     throw cliError('document', shown.map(one => printable(`${renderPlace(one)}: ${one.message}`)).join('\n'))
   }
-  const { token, cmd, build, 'build-mem': buildMem, static: directory, ...keys } = (map?.value ?? {}) as JsonObject
+  const {
+    token,
+    cmd,
+    build,
+    'build-mem': buildMem,
+    static: directory,
+    dockerfile,
+    ...keys
+  } = (map?.value ?? {}) as JsonObject
   return {
     token: token as string | undefined,
     cmd: cmd as string | undefined,
     build: typeof build === 'string' && build.trim() !== '' ? build : build === undefined ? undefined : false,
     buildMem: buildMem as number | undefined,
     static: typeof directory === 'string' ? posix.normalize(`${directory}/`).slice(0, -1) : undefined,
+    dockerfile: dockerfile as string | false | undefined,
     keys,
   }
 }
 
 function findProblems(map: WrittenMap): readonly DocumentProblem[] {
-  const { token, build, 'build-mem': buildMem, static: directory, release, ...body } = map.value
+  const { token, build, 'build-mem': buildMem, static: directory, dockerfile, release, ...body } = map.value
   const problems = [...checkDocument({ ...map, token: '', body })]
   const refuse = (key: string, message: string): void =>
     void problems.push({ ...map.placeOf([key]), message: `${key}: ${message}` })
@@ -67,11 +78,21 @@ function findProblems(map: WrittenMap): readonly DocumentProblem[] {
   if (buildMem !== undefined && !(typeof buildMem === 'number' && buildMem > 0))
     refuse('build-mem', 'write a number of MiB, such as 2048')
   if (release !== undefined) refuse('release', 'waiter deploy writes this itself; leave it out')
+  if (dockerfile !== undefined && dockerfile !== false) {
+    if (!isInnerPath(dockerfile))
+      refuse('dockerfile', 'name a file inside the folder, such as Dockerfile, or write false')
+    const other = ['build', 'static', 'image'].find(key => map.value[key] !== undefined)
+    if (other !== undefined) refuse('dockerfile', `write either dockerfile or ${other}, not both`)
+  }
   if (directory === undefined) return problems
-  if (typeof directory !== 'string' || directory === '' || /^\/|(?:^|\/)\.\.(?:\/|$)/.test(directory))
+  if (!isInnerPath(directory))
     refuse('static', 'name a directory inside the folder, such as dist, or . for the folder itself')
   if (body['cmd'] !== undefined) refuse('static', 'write either static or cmd, not both')
   return problems
+}
+
+function isInnerPath(path: unknown): boolean {
+  return typeof path === 'string' && path !== '' && !/^\/|(?:^|\/)\.\.(?:\/|$)/.test(path)
 }
 
 /** Renders the file for `waiter deploy --init`. */

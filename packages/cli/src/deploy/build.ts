@@ -11,7 +11,9 @@ import { withRetries } from './retry.ts'
 export interface BuildRequest {
   readonly token: string
   readonly source: ReleaseId
-  readonly command: string
+  /** A build has either a command or the text of a Dockerfile. */
+  readonly command?: string
+  readonly dockerfile?: string
   /** The token that will be written. The build runs with its user, `env` and limits. */
   readonly description: Json
   /** The memory limit in MiB, if it is not the token's `mem`. */
@@ -22,6 +24,15 @@ export interface Built {
   readonly release: ReleaseId
   /** True if an earlier build had the same inputs, so that nothing ran. */
   readonly isCached: boolean
+  /** The port that a built image exposes. */
+  readonly port: number | undefined
+}
+
+export interface CheckedImage {
+  /** The reference, with its digest if Waiter's hosts run the image. */
+  readonly image: string
+  readonly port: number | undefined
+  readonly runsAsPods: boolean
 }
 
 export interface BuildListener {
@@ -34,15 +45,34 @@ export interface BuildListener {
 const SILENCE_MS = 60_000
 const EVENT_CHARS_MAX = 16 * 1024 * 1024
 const LINE_CHARS_MAX = 4_096
+const RESULTS: readonly unknown[] = ['built', 'pulled', 'unchecked', 'failed']
 const OK = 200
 const SERVICE_UNAVAILABLE = 503
 
 /** Runs a build on the cluster and follows its output. A repeated request joins the build that is running. */
 export async function runBuild(api: WaiterApi, request: BuildRequest, listener: BuildListener): Promise<Built> {
-  return await withRetries(listener.tell, () => followBuild(api, request, listener))
+  const last = await withRetries(listener.tell, () => follow(api, '/builds', request, listener))
+  const { release, cached } = last
+  if (!isReleaseId(release)) throw cliError('unreachable', 'The build ended without a release.')
+  return { release, isCached: cached === true, port: portOf(last) }
 }
 
-async function followBuild(api: WaiterApi, request: BuildRequest, { tell, show }: BuildListener): Promise<Built> {
+/** Has one of Waiter's hosts pull an image, unless another platform will run it. */
+export async function checkImage(
+  api: WaiterApi,
+  request: Pick<BuildRequest, 'token' | 'description'> & { readonly image: string },
+  listener: BuildListener,
+): Promise<CheckedImage> {
+  const last = await withRetries(listener.tell, () => follow(api, '/image-check', request, listener))
+  return { image: textOf(last, 'image') || request.image, port: portOf(last), runsAsPods: last['pods'] === true }
+}
+
+function portOf({ port }: Json): number | undefined {
+  return typeof port === 'number' ? port : undefined
+}
+
+/** Shows the events of a build or a pull, and returns the last one. @throws WaiterError if that is a failure */
+async function follow(api: WaiterApi, path: string, request: object, { tell, show }: BuildListener): Promise<Json> {
   let last: Json = {}
   const output = splitLines(LINE_CHARS_MAX, line => show(cleanLine(line)))
   const events = splitLines(EVENT_CHARS_MAX, line => {
@@ -50,12 +80,12 @@ async function followBuild(api: WaiterApi, request: BuildRequest, { tell, show }
     const { kind } = event
     if (kind === 'started') tell('Building.')
     if (kind === 'output') output.write(textOf(event, 'text'))
-    if (kind === 'built' || kind === 'failed') last = event
+    if (RESULTS.includes(kind)) last = event
   })
   const decoder = new StringDecoder()
   const call: ApiRequest = {
     method: 'POST',
-    path: '/builds',
+    path,
     body: JSON.stringify(request),
     readTimeoutMs: SILENCE_MS,
     download: async piece => events.write(decoder.write(piece)),
@@ -65,9 +95,9 @@ async function followBuild(api: WaiterApi, request: BuildRequest, { tell, show }
     output.end()
   })
   if (answer.status !== OK) throw refusal(api.cluster, call, answer)
-  const { kind, release, cached, retryable } = last
-  if (kind === 'built' && isReleaseId(release)) return { release, isCached: cached === true }
-  if (kind !== 'failed') throw cliError('unreachable', 'The connection ended before the build did.')
+  const { kind, retryable } = last
+  if (kind === undefined) throw cliError('unreachable', 'The connection ended before the result came.')
+  if (kind !== 'failed') return last
   throw new WaiterError(textOf(last, 'message'), {
     code: textOf(last, 'code'),
     ...(retryable === true && { status: SERVICE_UNAVAILABLE }),

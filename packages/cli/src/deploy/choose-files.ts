@@ -1,9 +1,10 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { type Dirent, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { decodeText } from '@waiter/base'
 import { UPLOAD_LIMITS } from '@waiter/releases'
 import { FILE_BYTES_MAX } from '../documents/read-text.ts'
 import { APP_FILES } from './app-file.ts'
+import type { DockerIgnore } from './docker-ignore.ts'
 import { type IgnoreFiles, IgnoreRules } from './ignore-rules.ts'
 
 export interface ChosenFiles {
@@ -26,29 +27,35 @@ const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env
  * Lists the content of a folder that belongs in its release. Links are not followed.
  *
  * @param leftOut further patterns that apply unless `.waiterignore` overrides them
+ * @param docker the rules that replace those of Git
  */
-export function chooseFiles(folder: string, leftOut: readonly string[]): ChosenFiles {
-  const { prefix, rules } = readRepositoryRules(folder)
+export function chooseFiles(folder: string, leftOut: readonly string[], docker?: DockerIgnore): ChosenFiles {
+  const obeysGit = docker === undefined
+  const { prefix, rules } = readRepositoryRules(folder, obeysGit)
   const paths: string[] = []
   const files = new Set<string>()
   const envFiles: string[] = []
+  const take = (entry: Dirent, path: string): void => {
+    const isFile = entry.isFile() || entry.isSymbolicLink()
+    if (isFile || entry.isDirectory()) paths.push(path)
+    if (isFile) files.add(path)
+  }
   const pending = [{ parent: '', inherited: rules.withDefaults(prefix, leftOut) }]
   // One path beyond the limit is enough for `packFiles` to refuse the list.
   while (pending.length > 0 && paths.length <= UPLOAD_LIMITS.entriesMax) {
     const { parent, inherited } = pending.pop()!
-    const own = inherited.with(prefix + parent, readIgnoreFiles(join(folder, parent)))
+    const own = inherited.with(prefix + parent, readIgnoreFiles(join(folder, parent), obeysGit))
     for (const entry of readdirSync(join(folder, parent), { withFileTypes: true })) {
       const path = parent + entry.name
       const isDirectory = entry.isDirectory()
       if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || own.ignores(prefix + path + (isDirectory ? '/' : ''))) {
         if (!isDirectory && ENV_FILE.test(entry.name)) envFiles.push(path)
-      } else if (isDirectory) {
-        paths.push(path)
-        pending.push({ parent: `${path}/`, inherited: own })
-      } else if (entry.isFile() || entry.isSymbolicLink()) {
-        paths.push(path)
-        files.add(path)
+        continue
       }
+      const isIncluded = docker?.ignores(path) !== true
+      if (isDirectory && (isIncluded || docker?.mayIncludeBelow(path)))
+        pending.push({ parent: `${path}/`, inherited: own })
+      if (isIncluded) take(entry, path)
     }
   }
   return { paths: paths.sort(), files, envFiles: envFiles.sort() }
@@ -58,8 +65,12 @@ export function chooseFiles(folder: string, leftOut: readonly string[]): ChosenF
  * Reads the `.gitignore` files above a folder in a Git repository, and returns the folder's path in the repository.
  * They do not apply if they ignore the folder itself, as they often do with `dist`.
  */
-function readRepositoryRules(folder: string): { readonly prefix: string; readonly rules: IgnoreRules } {
+function readRepositoryRules(
+  folder: string,
+  obeysGit: boolean,
+): { readonly prefix: string; readonly rules: IgnoreRules } {
   const alone = { prefix: '', rules: IgnoreRules.none() }
+  if (!obeysGit) return alone
   const above: string[] = []
   let root = folder
   while (!existsSync(join(root, '.git'))) {
@@ -75,8 +86,8 @@ function readRepositoryRules(folder: string): { readonly prefix: string; readonl
   return root === folder || rules.ignores(prefixOf(folder)) ? alone : { prefix: prefixOf(folder), rules }
 }
 
-function readIgnoreFiles(directory: string): IgnoreFiles {
-  return { git: readRules(directory, '.gitignore'), waiter: readRules(directory, '.waiterignore') }
+function readIgnoreFiles(directory: string, obeysGit: boolean): IgnoreFiles {
+  return { git: obeysGit ? readRules(directory, '.gitignore') : '', waiter: readRules(directory, '.waiterignore') }
 }
 
 function readRules(directory: string, name: string): string {

@@ -7,13 +7,14 @@ import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
 import type { Outcome } from '../status/wait.ts'
 import { APP_FILE, renderAppFile } from './app-file.ts'
+import { chooseProject } from './choose-project.ts'
+import { listImageHints } from './deploy-image.ts'
 import { readFlagKeys } from './flag-keys.ts'
-import { type Plan, planDeployment } from './plan.ts'
+import type { Plan } from './plan.ts'
 import { composeFor, makeRelease } from './publish.ts'
-import { type ReadProject, readProject } from './read-project.ts'
+import type { ReadProject } from './read-project.ts'
 import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
 import { quoteWord } from './shell.ts'
-import { deriveTokenName } from './token-name.ts'
 import { openTarget } from './write-version.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
@@ -27,15 +28,9 @@ export async function deployFolder(
 ): Promise<number> {
   const { io } = context
   const flagKeys = readFlagKeys(options)
-  const project = await readProject(io.workingDirectory, folder)
-  const token = options.name ?? project.file.token ?? deriveTokenName(project.folderName)
-  if (options.init === true && project.appFileName !== undefined)
-    throw cliError(
-      'notDone',
-      `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
-    )
-  const plan = planDeployment(project)
-  if (options.port !== undefined)
+  const { token, project, plan } = await chooseProject(context, folder, options)
+  const isImage = 'dockerfile' in plan.start
+  if (options.port !== undefined && !isImage)
     throw cliError(
       'usage',
       '--port is for images. This folder runs as a process, which must listen on the port in $PORT.',
@@ -62,8 +57,12 @@ export async function deployFolder(
   const made = await explainingEnd(io, `The token ${token} is unchanged.`, () => makeRelease(target, stored))
   Object.assign(report, made)
   const version: NewVersion = {
-    compose: body => ({ version: shortReleaseId(made.release), ...composeFor(target, body), release: made.release }),
-    listHints: (body, outcome) => listHints(plan, body, outcome),
+    compose: body => ({
+      version: shortReleaseId(made.release),
+      ...composeFor(target, body, made.port),
+      release: made.release,
+    }),
+    listHints: (body, outcome) => (isImage ? listImageHints(body, outcome) : listHints(plan, body, outcome)),
   }
   return await serve(target, version, options, report)
 }
@@ -78,7 +77,7 @@ function describePlan(
   return [
     `${token}: Found ${source}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
-    'cmd' in start ? `  cmd: ${start.cmd}` : `  static: ${start.static}`,
+    ...Object.entries(start).map(([key, value]) => `  ${key}: ${value}`),
     ...notes.map(note => `${token}: ${note}`),
     ...(envFiles.length === 0
       ? []

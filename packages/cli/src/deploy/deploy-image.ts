@@ -1,35 +1,53 @@
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { Outcome } from '../status/wait.ts'
+import { checkImage } from './build.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
-import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
+import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
 import { composeImageBody } from './token-body.ts'
 import { openTarget } from './write-version.ts'
 
 /** Runs an image from a registry. Returns the exit code. */
 export async function deployImage(
   context: CommandContext,
-  image: string,
+  given: string,
   options: DeployOptions,
   report: Report,
 ): Promise<number> {
-  const name = parseImageName(image)
+  const name = parseImageName(given)
   const flagKeys = readFlagKeys(options)
   const token = options.name ?? tokenNameOf(name)
-  Object.assign(report, { token, image })
+  Object.assign(report, { token, image: given })
   const target = await openTarget(context, token)
-  report['cluster'] = target.api.cluster.name
-  const version = nameImageVersion(name, new Date())
+  const { io, api, user, tell } = target
+  report['cluster'] = api.cluster.name
+  const description = composeImageBody({ image: given, version: '1', flagKeys, stored: target.stored, user })
+  const { image, port, runsAsPods } = await explainingEnd(io, `The token ${token} is unchanged.`, () =>
+    checkImage(api, { token, image: given, description }, { tell, show: tell }),
+  )
+  report['image'] = image
+  const version = nameImageVersion(parseImageName(image), new Date())
+  // Without a policy, a node of Kubernetes asks the registry again only for the tag `latest`.
+  const mayBeStale = runsAsPods && name.hash === undefined && (name.tag ?? 'latest') !== 'latest'
   const written: NewVersion = {
-    compose: stored => composeImageBody({ image, version, flagKeys, stored, user: target.user }),
+    compose: stored =>
+      composeImageBody({
+        image,
+        version,
+        port,
+        flagKeys,
+        stored,
+        user,
+        pullsAlways: mayBeStale && stored['image'] === image,
+      }),
     listHints: listImageHints,
   }
   return await serve(target, written, options, report)
 }
 
 /** Returns advice for an image that does not answer at the expected port. */
-function listImageHints(_: JsonObject, { reason, advice }: Outcome): readonly string[] {
+export function listImageHints(_: JsonObject, { reason, advice }: Outcome): readonly string[] {
   const isPortWrong = /\$PORT|env\.PORT|listen|ECONNREFUSED/.test(`${reason} ${advice}`)
   return isPortWrong ? ['If the image listens on another port, deploy it again with --port PORT.'] : []
 }

@@ -11,8 +11,8 @@ import {
 } from './node-project.ts'
 import { composeProcfileCommand, parseProcfile } from './procfile.ts'
 
-/** Either the command of a server, or the directory of a static site. */
-export type Start = { readonly cmd: string } | { readonly static: string }
+/** The command of a server, the directory of a static site, or the path of a Dockerfile. */
+export type Start = { readonly cmd: string } | { readonly static: string } | { readonly dockerfile: string }
 
 /** How a folder is built and run. */
 export interface Plan {
@@ -33,6 +33,8 @@ export interface Project {
   readonly file: AppFile
   /** The content of `package.json`, if the folder has one. */
   readonly manifest: JsonObject | undefined
+  /** The Dockerfile, if the folder is built with one. */
+  readonly dockerfile?: { readonly path: string; readonly text: string } | undefined
 }
 
 const PYTHON_BUILD = 'python3 -m venv .venv && .venv/bin/pip install -r requirements.txt'
@@ -57,7 +59,8 @@ const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
  * @throws WaiterError that says which line to write, if the folder is not recognised
  */
 export function planDeployment(project: Project): Plan {
-  const { folder, file, manifest } = project
+  const { folder, file, manifest, dockerfile } = project
+  if (dockerfile !== undefined) return planDockerfile(dockerfile)
   const processes = parseProcfile(folder.has('Procfile') ? folder.read('Procfile') : '')
   const { source, start } = chooseStart(project, processes)
   const build = chooseBuild(project, start)
@@ -85,6 +88,25 @@ export function planDeployment(project: Project): Plan {
     defaults: { ...chooseDefaults(start, manifest), ...(isProcfile && processes.has('release') && SLOW_START) },
     checksHostName: 'cmd' in start && folder.has('manage.py'),
     notes: notes.filter(note => note !== false),
+  }
+}
+
+/** The values for an image's keys that neither a flag, the folder nor the token sets. */
+export const IMAGE_DEFAULTS: JsonObject = {
+  'concurrency-level': 80,
+  cpus: 0.5,
+  mem: 512,
+  'termination-grace-period-secs': 30,
+}
+
+function planDockerfile({ path }: { readonly path: string }): Plan {
+  return {
+    source: path,
+    start: { dockerfile: path },
+    build: undefined,
+    defaults: IMAGE_DEFAULTS,
+    checksHostName: false,
+    notes: [],
   }
 }
 

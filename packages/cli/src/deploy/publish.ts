@@ -1,4 +1,4 @@
-import { countOf } from '@waiter/base'
+import { countOf, type WaiterError } from '@waiter/base'
 import { formatBytes, type ReleaseId } from '@waiter/releases'
 import type { JsonObject } from '../documents/json-document.ts'
 import { refusal } from '../http/problems.ts'
@@ -21,6 +21,8 @@ export interface MadeRelease {
   readonly release: ReleaseId
   readonly uploaded: boolean
   readonly built: boolean
+  /** The port that a built image exposes. */
+  readonly port?: number | undefined
 }
 
 const BAD_REQUEST = 400
@@ -29,32 +31,55 @@ const BAD_REQUEST = 400
 export async function makeRelease(target: FolderTarget, stored: JsonObject): Promise<MadeRelease> {
   const { io, api, token, project, plan, tell } = target
   const description = composeFor(target, stored)
-  await checkPlatform(target, description)
+  const recipe = project.dockerfile
+    ? { dockerfile: project.dockerfile.text }
+    : plan.build === undefined
+      ? undefined
+      : { command: plan.build }
+  const refused = await findPlatformRefusal(target, description, recipe !== undefined)
+  if (refused !== undefined) throw refused
   const extraFiles =
     'static' in plan.start ? { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT } : {}
   const archive = await packArchive({ directory: project.directory, paths: project.chosen.paths, extraFiles })
   tell(`Packed ${countOf(project.chosen.files.size, 'file')} into ${formatBytes(archive.bytes)}.`)
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
-  if (plan.build === undefined) return { release: archive.id, uploaded, built: false }
-  const request = { token, source: archive.id, command: plan.build, description, mem: project.file.buildMem }
-  const { release, isCached } = await runBuild(api, request, { tell, show: line => io.err(`  | ${line}`.trimEnd()) })
+  if (recipe === undefined) return { release: archive.id, uploaded, built: false }
+  const request = { token, source: archive.id, ...recipe, description, mem: project.file.buildMem }
+  const { release, isCached, port } = await runBuild(api, request, {
+    tell,
+    show: line => io.err(`  | ${line}`.trimEnd()),
+  })
   tell(isCached ? 'These files are built already.' : 'The build succeeded.')
-  return { release, uploaded, built: !isCached }
+  return { release, uploaded, built: !isCached, port }
 }
 
-/** Throws if the token's platform cannot run the release. The upload reports every other problem with the cluster. */
-async function checkPlatform({ api, plan, tell }: FolderTarget, description: JsonObject): Promise<void> {
-  const body = JSON.stringify({ description, build: plan.build !== undefined })
+/** Returns an error if the token's platform cannot run the release. The upload reports every other problem with the cluster. */
+export async function findPlatformRefusal(
+  { api, tell }: Target,
+  description: JsonObject,
+  build: boolean,
+): Promise<WaiterError | undefined> {
+  const body = JSON.stringify({ description, build })
   const request = { method: 'POST', path: '/release-check', body } as const
   const answer = await withRetries(tell, () => api.send(request))
-  if (answer.status === BAD_REQUEST) throw refusal(api.cluster, request, answer)
+  return answer.status === BAD_REQUEST ? refusal(api.cluster, request, answer) : undefined
 }
 
 /** Computes the token to write, without `release` and the default `version`. */
 export function composeFor(
   { api, token, user, project, plan, flagKeys }: FolderTarget,
   stored: JsonObject,
+  port?: number,
 ): JsonObject {
-  return composeBody({ token, plan, fileKeys: project.file.keys, flagKeys, stored, user, routerUrl: api.cluster.url })
+  return composeBody({
+    token,
+    plan,
+    fileKeys: project.file.keys,
+    flagKeys,
+    stored,
+    port,
+    user,
+    routerUrl: api.cluster.url,
+  })
 }

@@ -6,8 +6,9 @@ import { parseJsonText } from '../documents/json-text.ts'
 import type { DocumentFile } from '../documents/read-maps.ts'
 import { readTextFile } from '../documents/read-text.ts'
 import { cliError } from '../errors.ts'
-import { APP_FILES, parseAppFile } from './app-file.ts'
+import { APP_FILES, type AppFile, parseAppFile } from './app-file.ts'
 import { type ChosenFiles, chooseFiles } from './choose-files.ts'
+import { DockerIgnore } from './docker-ignore.ts'
 import { needsInstall } from './node-project.ts'
 import type { Project } from './plan.ts'
 
@@ -22,13 +23,23 @@ export interface ReadProject extends Project {
 /** Lock files are the largest files that are read. */
 const TEXT_BYTES_MAX = 64 * 1024 * 1024
 
+const DOCKERFILES = ['Dockerfile', 'Containerfile']
+
+/** Decides whether to use a Dockerfile that the settings do not ask for. */
+export type MayUseDockerfile = (found: Pick<ReadProject, 'file' | 'folderName'>) => Promise<boolean>
+
 /** @param name the folder as the user wrote it */
-export async function readProject(workingDirectory: string, name: string): Promise<ReadProject> {
+export async function readProject(
+  workingDirectory: string,
+  name: string,
+  mayUse: MayUseDockerfile = async () => true,
+): Promise<ReadProject> {
   try {
     const path = resolve(workingDirectory, name)
     if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
       throw cliError('usage', `${name} is not a folder. Name the folder of the application; --name names its token.`)
-    return { ...(await readFolder(realpathSync(path), name)), folderName: basename(path) }
+    const folderName = basename(path)
+    return { ...(await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }))), folderName }
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw unreadableFolder(error)
@@ -40,7 +51,11 @@ export function unreadableFolder(cause: unknown): WaiterError {
   return cliError('document', `cannot read a part of the folder: ${(cause as Error).message}. ${advice}`, cause)
 }
 
-async function readFolder(directory: string, name: string): Promise<Omit<ReadProject, 'folderName'>> {
+async function readFolder(
+  directory: string,
+  name: string,
+  mayUse: (file: AppFile) => Promise<boolean>,
+): Promise<Omit<ReadProject, 'folderName'>> {
   const read = (path: string): string => {
     try {
       return readTextFile(join(directory, path), TEXT_BYTES_MAX)
@@ -51,13 +66,37 @@ async function readFolder(directory: string, name: string): Promise<Omit<ReadPro
   const open = (path: string) => ({ name: join(name, path), text: read(path) })
   const exists = (path: string): boolean => existsSync(join(directory, path))
   const appFileName = APP_FILES.find(exists)
-  const file = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
+  const file: AppFile = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
+  const found = describesStart(file) ? undefined : DOCKERFILES.find(exists)
+  const path = file.dockerfile ?? (found !== undefined && (await mayUse(file)) && found)
+  if (path !== false) {
+    const dockerfile = { path, text: read(path) }
+    const ignoreFile = [`${path}.dockerignore`, '.containerignore', '.dockerignore'].find(exists)
+    const chosen = chooseFiles(directory, [], ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile)))
+    // With a Dockerfile, `cmd` is an ordinary key, which replaces the image's command.
+    const keys = { ...file.keys, ...(file.cmd !== undefined && { cmd: file.cmd }) }
+    const folder = { has: (one: string) => chosen.files.has(one), read }
+    return { directory, appFileName, chosen, folder, file: { ...file, keys }, manifest: undefined, dockerfile }
+  }
   const manifest = exists('package.json') ? await parseManifest(open('package.json')) : undefined
   // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
   const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
   const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [])
   const folder = { has: (path: string) => chosen.files.has(path), read }
   return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
+}
+
+/** Whether the settings say how to build or run the folder without a Dockerfile. */
+function describesStart({ cmd, static: directory, build, keys }: AppFile): boolean {
+  return [cmd, directory, build, keys['image']].some(value => value !== undefined)
+}
+
+function parseIgnoreFile({ name, text }: DocumentFile): DockerIgnore {
+  try {
+    return new DockerIgnore(text)
+  } catch (error) {
+    throw cliError('document', `${name}: a pattern has an invalid range in [ ]`, error)
+  }
 }
 
 async function parseManifest(file: DocumentFile): Promise<JsonObject> {

@@ -1,7 +1,7 @@
-import { hostEntriesOf, tokenUrls } from '@waiter/services'
+import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import type { Plan } from './plan.ts'
+import { IMAGE_DEFAULTS, type Plan } from './plan.ts'
 import { quoteWord } from './shell.ts'
 
 export interface BodyInput {
@@ -13,6 +13,8 @@ export interface BodyInput {
   readonly flagKeys?: JsonObject
   /** The token as it is stored. Empty for a new token. */
   readonly stored: JsonObject
+  /** The port that the image exposes. */
+  readonly port?: number | undefined
   readonly user: string
   readonly routerUrl: string
 }
@@ -24,6 +26,8 @@ export const STATIC_SERVER = '.waiter/serve.mjs'
 const MERGED_MAPS = ['env', 'metadata']
 /** The token key that lists the keys which the folder has set. It is no service parameter, so it restarts nothing. */
 const RECORD = 'deploy-keys'
+const PORT = 'env.PORT'
+const PULL_ALWAYS = { 'pod-template': { spec: { containers: [{ name: 'app', imagePullPolicy: 'Always' }] } } }
 /**
  * The keys that keep their last value when they leave the file. `--init` writes most of them, and its file must describe
  * the same service as no file.
@@ -43,12 +47,23 @@ const UNRECORDED = [
  * Computes the token to write, without `release` and the default `version`. The folder wins over the stored token, and
  * the stored token over the defaults. A key that the folder set at the last deployment, and does not set now, is removed.
  */
-export function composeBody({ token, plan, fileKeys, flagKeys = {}, stored, user, routerUrl }: BodyInput): JsonObject {
+export function composeBody({
+  token,
+  plan,
+  fileKeys,
+  flagKeys = {},
+  stored,
+  port,
+  user,
+  routerUrl,
+}: BodyInput): JsonObject {
+  // The command of a process would replace the image's own.
+  const replaced = 'dockerfile' in plan.start && stored['image'] === undefined ? ['cmd'] : []
   const {
     release: _release,
     version: _version,
     ...kept
-  } = withoutKeys(withoutSystemKeys(stored), [RECORD, ...readRecord(stored)])
+  } = withoutKeys(withoutSystemKeys(stored), [RECORD, ...readRecord(stored), ...replaced])
   const wanted = { ...kept, ...fileKeys, ...flagKeys }
   const host = hostEntriesOf(wanted).find(({ name }) => !name.startsWith('*'))
   const checkedHost = host?.name ?? URL.parse(tokenUrls(token, undefined, routerUrl)[0])?.hostname ?? token
@@ -57,33 +72,56 @@ export function composeBody({ token, plan, fileKeys, flagKeys = {}, stored, user
     ...chooseCommonDefaults(wanted, user),
     ...(plan.checksHostName && { 'health-check-host': checkedHost }),
   }
-  const folderKeys = {
+  const folderKeys = overlay(chooseExposedPort(port, [kept, fileKeys, flagKeys]), {
+    ...('dockerfile' in plan.start && { image: BUILT_IMAGE }),
     ...('static' in plan.start && { 'health-check-url': '/' }),
     ...(plan.checksHostName &&
       (flagKeys['hosts'] ?? fileKeys['hosts']) !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
-  }
+  })
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
-  const base = withoutImagePort(kept, stored, wanted['image'] !== undefined)
-  return [base, folderKeys, flagKeys, record, { cmd: commandOf(plan) }].reduce(overlay, defaults)
+  const base = withoutImagePort(kept, stored, (folderKeys['image'] ?? kept['image']) !== undefined)
+  return [base, folderKeys, flagKeys, record, commandOf(plan)].reduce(overlay, defaults)
 }
 
-export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user'> {
+export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user' | 'port'> {
+  /** True if Kubernetes must ask the registry even if a node has the tag. */
+  readonly pullsAlways?: boolean
   readonly image: string
   readonly version: string
   readonly flagKeys: JsonObject
 }
 
-/** The values for an image's keys that neither a flag nor the token sets. */
-const IMAGE_DEFAULTS: JsonObject = { 'concurrency-level': 80, cpus: 0.5, mem: 512, 'termination-grace-period-secs': 30 }
-
 /** Computes the token for `--image`. The image replaces the code and the command of a folder, and all other keys stay. */
-export function composeImageBody({ image, version, flagKeys, stored, user }: ImageBodyInput): JsonObject {
-  const kept = withoutKeys(withoutSystemKeys(stored), stored['release'] === undefined ? [] : ['release', 'cmd'])
+export function composeImageBody({
+  image,
+  version,
+  port,
+  pullsAlways,
+  flagKeys,
+  stored,
+  user,
+}: ImageBodyInput): JsonObject {
+  const before = readRecord(stored)
+  // A port that the last deployment took from an image does not apply to this one. A file's port is recorded alike.
+  const isPortStale = port !== undefined && before.includes(PORT)
+  const replaced = [...(stored['release'] === undefined ? [] : ['release', 'cmd']), ...(isPortStale ? [PORT] : [])]
+  const kept = withoutKeys(withoutSystemKeys(stored), replaced)
   const defaults = { ...IMAGE_DEFAULTS, ...chooseCommonDefaults(kept, user) }
-  const record = { [RECORD]: [...new Set([...readRecord(stored), 'image'])].toSorted() }
-  return [kept, flagKeys, record, { image, version }].reduce(overlay, defaults)
+  const imageKeys = {
+    image,
+    ...chooseExposedPort(port, [kept, flagKeys]),
+    ...(pullsAlways === true && kept['pod-template'] === undefined && PULL_ALWAYS),
+  }
+  const flagged = listKeys(flagKeys)
+  const recorded = [...new Set([...before, ...listKeys(imageKeys)])].filter(key => !flagged.includes(key))
+  return [kept, imageKeys, flagKeys, { [RECORD]: recorded.toSorted(), version }].reduce(overlay, defaults)
+}
+
+/** Returns the variable for the port that an image exposes, unless one of the bodies sets it. */
+function chooseExposedPort(port: number | undefined, bodies: readonly JsonObject[]): JsonObject {
+  return port === undefined || bodies.flatMap(listKeys).includes(PORT) ? {} : { env: { PORT: String(port) } }
 }
 
 function chooseCommonDefaults(wanted: JsonObject, user: string): JsonObject {
@@ -95,11 +133,12 @@ function chooseCommonDefaults(wanted: JsonObject, user: string): JsonObject {
 
 /** Removes the port of an image that a folder replaces. A process would listen on it instead of its own port. */
 function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolean): JsonObject {
-  return stored['image'] === undefined || hasImage ? kept : withoutKeys(kept, ['env.PORT'])
+  return stored['image'] === undefined || hasImage ? kept : withoutKeys(kept, [PORT])
 }
 
-function commandOf({ start }: Pick<Plan, 'start'>): string {
-  return 'cmd' in start ? start.cmd : `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${quoteWord(start.static)}`
+function commandOf({ start }: Pick<Plan, 'start'>): JsonObject {
+  if ('static' in start) return { cmd: `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${quoteWord(start.static)}` }
+  return 'cmd' in start ? { cmd: start.cmd } : {}
 }
 
 /** Lists the URLs of a token, with the one that is most likely to work from this machine first. */

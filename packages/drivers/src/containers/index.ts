@@ -1,4 +1,6 @@
 /** Runs services with an `image` on a host's Docker or Podman. `api/` calls the engine, and `run/` has the instances. */
+
+export { openImageBuilds } from './builds/open-image-builds.ts'
 export { type HostEngine, openHostEngine } from './host-engine.ts'
 export { HostImages } from './images/host-images.ts'
 export { pullFailed } from './images/pull-errors.ts'

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
-import type { BuildEvent, BuildOrder } from '@waiter/services'
+import type { BuildEvent, HostOrder } from '@waiter/services'
 import {
   type BuildResponse,
   BuildServiceClient,
@@ -23,7 +23,7 @@ const SILENT_MS_MAX = 30_000
 type BuildControl = Pick<MemberAddress, 'id' | 'hostId' | 'grpc'>
 
 export interface BuildCall {
-  readonly order: BuildOrder
+  readonly order: HostOrder
   /** The host to ask first. */
   readonly preferredHost?: string | undefined
   /** Ends the call. The build goes on for a while, so that the client can join it again. */
@@ -34,7 +34,7 @@ export interface BuildCall {
 export function serveBuilds(host: {
   readonly hostId: string
   drains(): boolean
-  follow(order: BuildOrder, signal: AbortSignal): AsyncIterable<BuildEvent>
+  follow(order: HostOrder, signal: AbortSignal): AsyncIterable<BuildEvent>
 }): RpcService {
   const handlers: BuildServiceServer = {
     build: call =>

@@ -161,6 +161,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
     imagePlatform: imagePlatformOf(settings),
     containers: containers && { allowsCommands: containers['allow-commands'] },
+    podPlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'kubernetes' ? [name] : [])),
     platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
     platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
       kind === 'mesos' || kind === 'marathon' ? [name] : [],

@@ -114,7 +114,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const engineSettings = message.settings['scheduler-config'].containers
   const stopping = new AbortController()
-  const imageParts = { store, peek: (key: string) => member.store.peek(key), signal: stopping.signal, log }
+  const imageParts = { store, peek: (key: string) => member.store.peek(key), signal: stopping.signal, runner, log }
   const containers =
     engineSettings?.socket === undefined
       ? undefined
@@ -183,7 +183,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         },
       },
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
-      serveBuilds({ hostId, drains, follow: (order, signal) => runner.builds.follow(order, signal) }),
+      serveBuilds({
+        hostId,
+        drains,
+        follow: (order, signal) => runner.builds.follow(order, signal, containers?.buildOffer),
+      }),
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
     ],
     auth,

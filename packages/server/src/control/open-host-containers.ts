@@ -1,5 +1,11 @@
-import { type HostEngine, type HostImages, openHostEngine, prepareContainers } from '@waiter/drivers/containers'
-import type { OpenContainers, StartStep } from '@waiter/drivers/process'
+import {
+  type HostEngine,
+  type HostImages,
+  openHostEngine,
+  openImageBuilds,
+  prepareContainers,
+} from '@waiter/drivers/containers'
+import type { BuildOffer, OpenContainers, ReleaseRunner, StartStep } from '@waiter/drivers/process'
 import type { ContainerSettings } from '../config/containers-schema.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { type ImageParts, openHostImages } from './open-host-images.ts'
@@ -9,6 +15,7 @@ export interface HostContainers {
   readonly engine: HostEngine
   readonly images: HostImages
   readonly open: OpenContainers
+  readonly buildOffer: BuildOffer
   /** The steps that provide the image of a service. */
   readonly startSteps: readonly StartStep[]
 }
@@ -17,7 +24,7 @@ export interface HostContainers {
 export function openHostContainers(
   message: ControlStart,
   settings: ContainerSettings & { readonly socket: string },
-  parts: ImageParts,
+  parts: ImageParts & { readonly runner: ReleaseRunner },
 ): HostContainers {
   const engine = openHostEngine(settings.socket, { hostId: message.host.hostId, directory: message.schedulerDirectory })
   const images = openHostImages(message, settings, engine, parts)
@@ -26,5 +33,8 @@ export function openHostContainers(
     pidsMax: settings['pids-max'],
     clusterName: message.settings['cluster-config'].name,
   })
-  return { engine, images, open, startSteps: [images.startStep] }
+  const options = { pulls: images, localImages: settings['local-images'], pidsMax: settings['pids-max'] }
+  const { builder, startStep } = openImageBuilds(engine, parts.runner.host, options)
+  const buildOffer = { builder, allowsCommands: settings['allow-commands'] }
+  return { engine, images, open, buildOffer, startSteps: [images.startStep, startStep] }
 }

@@ -12,15 +12,34 @@ export interface BuildOrder {
   readonly memMb: number
 }
 
+/** A build of a container image. The uploaded release is the context, and `env` has the values for `ARG`. */
+export interface DockerfileOrder extends Omit<BuildOrder, 'command'> {
+  /** The text of the Dockerfile. */
+  readonly dockerfile: string
+}
+
+/** An order to pull an image with the logins of `user`, and to report its digest and port. */
+export interface PullOrder extends Pick<BuildOrder, 'token' | 'owner' | 'user'> {
+  readonly image: string
+}
+
+/** The orders that need a host with a container engine. */
+export type EngineOrder = DockerfileOrder | PullOrder
+export type HostOrder = BuildOrder | EngineOrder
+
 export type BuildResult =
-  /** `cached` is true if an earlier build had the same inputs, so that nothing ran. */
-  | { readonly kind: 'built'; readonly release: string; readonly cached: boolean }
+  /** `cached` is true if an earlier build had the same inputs, so that nothing ran. `port` is the one that an image exposes. */
+  | { readonly kind: 'built'; readonly release: string; readonly cached: boolean; readonly port?: number }
+  /** `image` is the reference with its digest. */
+  | { readonly kind: 'pulled'; readonly image: string; readonly port?: number }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly retryable: boolean }
 
-/** One line of the response to `POST /builds`. */
+/** One line of the response to `POST /builds` or `POST /image-check`. */
 export type BuildEvent =
   | { readonly kind: 'waiting' }
   | { readonly kind: 'started'; readonly host: string }
   /** A piece of the command's stdout and stderr. It may end within a line. */
   | { readonly kind: 'output'; readonly text: string }
+  /** The image will be pulled by another platform, so Waiter's hosts have not checked it. */
+  | { readonly kind: 'unchecked'; readonly pods: boolean }
   | BuildResult

@@ -1,5 +1,30 @@
+import type { ServicesConfig } from '../config.ts'
+import type { ServiceDescription } from '../description/description.ts'
+import { mergeDefaults } from '../description/effective-description.ts'
+
 /**
  * The `image` of a token whose `release` is an image that was built from a Dockerfile. No registry can have this name,
  * because the top-level domain `invalid` is reserved.
  */
 export const BUILT_IMAGE = 'waiter.invalid/built'
+
+/** Returns the platform on which a token runs if it has an image. */
+export function findImagePlatform(token: ServiceDescription, config: ServicesConfig): string | undefined {
+  const { scheduler } = mergeDefaults(token, config)
+  return config.platforms?.find(one => one === scheduler) ?? config.imagePlatform
+}
+
+/** Returns the platform of Waiter's own hosts if they run images. */
+export function findEnginePlatform({ containers, platforms, remotePlatforms }: ServicesConfig): string | undefined {
+  return containers && platforms?.find(name => remotePlatforms?.includes(name) !== true)
+}
+
+/** Explains why a token cannot run an image that Waiter builds. Returns undefined if it can. */
+export function explainNoDockerfile(token: ServiceDescription, config: ServicesConfig): string | undefined {
+  const enginePlatform = findEnginePlatform(config)
+  const needs = "A Dockerfile needs a container engine on Waiter's own hosts"
+  if (enginePlatform === undefined) return `${needs} (scheduler-config.containers), and this cluster has none.`
+  const platform = findImagePlatform(token, config)
+  if (platform === enginePlatform) return undefined
+  return `${needs}, but the token would run on the platform ${platform}. Set scheduler to ${enginePlatform}.`
+}

@@ -1,10 +1,12 @@
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
+import { mergeDefaults } from '../description/effective-description.ts'
 import { explainNoBuild, explainOwnHostsOnly, findRemotePlace } from '../description/own-hosts.ts'
 import type { TokenError } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { validateTokenBody } from '../tokens/validate-token-body.ts'
 import type { JsonObject } from '../values/json.ts'
+import { BUILT_IMAGE } from './built-image.ts'
 
 /** The keys of a token that choose its platform. */
 const PLATFORM_KEYS = ['image', 'profile', 'scheduler']
@@ -16,8 +18,21 @@ export function findDeployProblem(token: JsonObject, isBuilt: boolean, config: S
   const body = Object.fromEntries(Object.entries(token).filter(([key]) => PLATFORM_KEYS.includes(key)))
   const validated = validateTokenBody({ ...body, release: ANY_RELEASE }, config)
   if (!validated.ok) return validated.error
-  const where = findRemotePlace(validated.value as ServiceDescription, config)
-  if (where === undefined) return undefined
-  const problem = isBuilt ? explainNoBuild(where) : explainOwnHostsOnly(token as ServiceDescription, where)
+  if (body['image'] === BUILT_IMAGE) return undefined
+  const placed = validated.value as ServiceDescription
+  const where = findRemotePlace(placed, config)
+  const problem = isBuilt
+    ? explainNoCommandBuild(placed, config)
+    : where && explainOwnHostsOnly(token as ServiceDescription, where)
   return problem === undefined ? undefined : tokenError(400, problem, {})
+}
+
+/** Explains why no command may build a token's release on a host. Returns undefined if one may. */
+export function explainNoCommandBuild(token: ServiceDescription, config: ServicesConfig): string | undefined {
+  // The command runs outside of the image, so its result may not work there, even on the same host.
+  const hasImage = mergeDefaults(token, config).image !== undefined
+  const where = findRemotePlace(token, config) ?? (hasImage ? 'with an image' : undefined)
+  if (where !== undefined) return explainNoBuild(where)
+  if (config.containers?.allowsCommands !== false) return undefined
+  return 'This cluster runs only containers, because scheduler-config.containers.allow-commands is false. Build with a Dockerfile.'
 }

@@ -4,26 +4,31 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
-import { explainNoBuild, findRemotePlace } from '../description/own-hosts.ts'
+import { HOW_TO_RUN_IMAGES } from '../description/own-hosts.ts'
 import { refuseOtherWriter } from '../objects/object-token.ts'
 import type { TokenError, TokenRecord } from '../tokens/token.ts'
 import { authorizeTokenPost } from '../tokens/token-authorization.ts'
 import { checkTokenName, tokenError } from '../tokens/token-name.ts'
 import { validateTokenBody } from '../tokens/validate-token-body.ts'
 import type { JsonObject } from '../values/json.ts'
-import type { BuildOrder } from './build-order.ts'
+import type { BuildEvent, BuildOrder, DockerfileOrder, PullOrder } from './build-order.ts'
+import { explainNoDockerfile, findEnginePlatform, findImagePlatform } from './built-image.ts'
+import { explainNoCommandBuild } from './deploy-problem.ts'
+import { readDockerfile } from './dockerfile.ts'
 
 /** The keys of a token that affect its build. */
-const BUILD_KEYS = ['cpus', 'env', 'image', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
+const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
 
-export interface BuildRequest {
+interface TokenRequest {
   readonly token: string
-  readonly source: string
-  readonly command: string
   /** The token as the client is about to write it. */
   readonly description: JsonObject
   /** Replaces the token's `mem` for the build. */
   readonly mem?: number | undefined
+}
+
+export interface BuildRequest extends TokenRequest {
+  readonly source: string
 }
 
 export interface BuildContext {
@@ -36,13 +41,79 @@ export interface BuildContext {
   readonly config: ServicesConfig
 }
 
-/**
- * Decides as whom and within which limits a build runs. A build is allowed only if the requester could write the same
- * description into the token, and so could run any command in the same way.
- */
-export function planBuild(request: BuildRequest, context: BuildContext): Result<BuildOrder, TokenError> {
-  const { existing, requester, entitlements, config } = context
+/** Decides as whom and within which limits a build's command runs. */
+export function planBuild(
+  request: BuildRequest & { readonly command: string },
+  context: BuildContext,
+): Result<BuildOrder, TokenError> {
   const { token, source, command } = request
+  const planned = planLimits(request, context)
+  if (!planned.ok) return planned
+  const { description, ...order } = planned.value
+  const { image } = request.description
+  const placed = { ...description, ...(typeof image === 'string' && { image }) }
+  const problem = explainNoCommandBuild(placed, context.config)
+  return problem === undefined ? ok({ ...order, source, command }) : refuse(token, problem)
+}
+
+/** Decides with whose logins and within which limits a Dockerfile is built. */
+export function planDockerfileBuild(
+  request: BuildRequest & { readonly dockerfile: string },
+  context: BuildContext,
+): Result<DockerfileOrder, TokenError> {
+  const { token, source, dockerfile } = request
+  const planned = planLimits(request, context)
+  if (!planned.ok) return planned
+  const { description, ...order } = planned.value
+  const problem = explainNoDockerfile(description, context.config)
+  if (problem !== undefined) return refuse(token, problem)
+  const read = readDockerfile(dockerfile, order.env)
+  if (!read.ok) return refuse(token, `Line ${read.error.line} of the Dockerfile: ${read.error.message}`)
+  return ok({ ...order, source, dockerfile, env: read.value.args })
+}
+
+/** Decides with whose logins an image is pulled. Returns the only event if another platform will pull it. */
+export function planPull(
+  request: TokenRequest & { readonly image: string },
+  context: BuildContext,
+): Result<PullOrder | BuildEvent, TokenError> {
+  const { token, image } = request
+  const { config } = context
+  const allowed = authorize(request, context)
+  if (!allowed.ok) return allowed
+  const { description, owner, user } = allowed.value
+  const platform = findImagePlatform(description, config)
+  if (platform !== undefined && platform === findEnginePlatform(config)) return ok({ token, owner, user, image })
+  if (platform !== undefined && config.remotePlatforms?.includes(platform) === true)
+    return ok({ kind: 'unchecked', pods: config.podPlatforms?.includes(platform) === true })
+  return refuse(token, `The token's platform runs no images. ${HOW_TO_RUN_IMAGES}`)
+}
+
+interface Allowed extends Pick<BuildOrder, 'owner' | 'user'> {
+  readonly description: ServiceDescription
+}
+
+function planLimits(
+  request: BuildRequest,
+  context: BuildContext,
+): Result<Allowed & Omit<BuildOrder, 'source' | 'command'>, TokenError> {
+  const { token } = request
+  const allowed = authorize(request, context)
+  if (!allowed.ok) return allowed
+  const { cpus = 0, mem, env = {} } = mergeDefaults(allowed.value.description, context.config)
+  if (mem === undefined) return refuse(token, 'A build needs a memory limit. Set mem.')
+  const oversize = describeOversize({ cpus, mem }, allowed.value.user, context.config.resourceLimits)
+  if (oversize !== undefined) return refuse(token, `The build is too large. ${oversize}`)
+  return ok({ token, ...allowed.value, env, memMb: mem })
+}
+
+/**
+ * An order is allowed only if the requester could write the same description into the token, and so could run any
+ * command or image in the same way.
+ */
+function authorize(request: TokenRequest, context: BuildContext): Result<Allowed, TokenError> {
+  const { existing, requester, entitlements, config } = context
+  const { token } = request
   const name = checkTokenName(token, config)
   if (!name.ok) return name
   const otherWriter = refuseOtherWriter(token, existing)
@@ -59,12 +130,9 @@ export function planBuild(request: BuildRequest, context: BuildContext): Result<
   if (refusal !== undefined) return err(refusal)
   // Without a fixed user, each requester's service runs as that requester.
   const user = runAsUser === undefined || runAsUser === '*' ? entitlements.nameOf(requester) : runAsUser
-  const { cpus = 0, mem, env = {} } = mergeDefaults(description, config)
-  const refuse = (message: string) => err(tokenError(400, message, { token }))
-  if (mem === undefined) return refuse('A build needs a memory limit. Set mem.')
-  const where = findRemotePlace(description, config)
-  if (where !== undefined) return refuse(explainNoBuild(where))
-  const oversize = describeOversize({ cpus, mem }, user, config.resourceLimits)
-  if (oversize !== undefined) return refuse(`The build is too large. ${oversize}`)
-  return ok({ token, owner: entitlements.nameOf(requester), user, source, command, env, memMb: mem })
+  return ok({ description, owner: entitlements.nameOf(requester), user })
+}
+
+function refuse(token: string, message: string): Result<never, TokenError> {
+  return err(tokenError(400, message, { token }))
 }

@@ -1,3 +1,4 @@
+import { BUILT_IMAGE, explainNoDockerfile } from '../builds/built-image.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
@@ -73,6 +74,7 @@ function findDownloadProblem(token: ServiceDescription, where: string, config: S
 
 /** Returns a sentence if the token needs Waiter's own hosts but would run on another platform. */
 export function findPlatformProblems(token: ServiceDescription, config: ServicesConfig): readonly string[] {
+  if (token.image === BUILT_IMAGE) return [explainNoDockerfile(token, config) ?? []].flat()
   const where = findRemotePlace(token, config)
   const problem = where && (explainOwnHostsOnly(token, where) ?? findDownloadProblem(token, where, config))
   if (problem === undefined) return []

@@ -43,6 +43,14 @@ export function buildFailed(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_BUILD_FAILED', status: 422 })
 }
 
+export function describeFlood(): WaiterError {
+  return buildFailed(`The build printed more than ${BUILD_OUTPUT_BYTES_MAX / BYTES_PER_MIB} MiB. Make it less verbose.`)
+}
+
+export function describeTimeout(buildMsMax: number): WaiterError {
+  return buildFailed(`The build took more than ${buildMsMax / 1000} s (scheduler-config.process.build-timeout-secs).`)
+}
+
 /**
  * Runs a build's command in its directory, as the service's user and within its limits. None of its processes is left
  * when this returns or throws.
@@ -137,15 +145,13 @@ async function supervise(host: ReleaseHost, build: BuildCommand, { child, tree, 
   child.stdout!.setEncoding('utf8').on('data', (text: string) => {
     outputBytes += Buffer.byteLength(text)
     if (outputBytes <= BUILD_OUTPUT_BYTES_MAX) return build.onOutput(text)
-    end(buildFailed(`The build printed more than ${BUILD_OUTPUT_BYTES_MAX / BYTES_PER_MIB} MiB. Make it less verbose.`))
+    end(describeFlood())
   })
   child.stdin!.on('error', () => undefined) // The shell has ended, which its exit reports.
   child.once('exit', (code, signalName) => end(code === 0 ? undefined : describeExit(host, build, code, signalName)))
   const onAbort = (): void => end(signal.reason)
   signal.addEventListener('abort', onAbort)
-  const cancelTimer = clock.schedule(buildMsMax, () =>
-    end(buildFailed(`The build took more than ${buildMsMax / 1000} s (scheduler-config.process.build-timeout-secs).`)),
-  )
+  const cancelTimer = clock.schedule(buildMsMax, () => end(describeTimeout(buildMsMax)))
   let usedBytes: number | null = null
   try {
     // Outside its cgroup, the build is held to its limit by the measurement below.

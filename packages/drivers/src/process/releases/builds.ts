@@ -3,10 +3,10 @@ import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
-import type { BuildEvent, BuildOrder, BuildResult } from '@waiter/services'
+import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder } from '@waiter/services'
 import { type Cgroups, openCgroups } from '../cgroups.ts'
 import { runArchiveJob } from './archive-worker.ts'
-import { runBuildCommand } from './build-command.ts'
+import { buildFailed, runBuildCommand } from './build-command.ts'
 import { BuildProgress } from './build-progress.ts'
 import { Lanes } from './lanes.ts'
 import type { HeldDirectory } from './release-directories.ts'
@@ -21,10 +21,27 @@ export const BUILDS_PER_OWNER_MAX: number = 8
 /** The file that Waiter adds to a built release, so that other inputs give another release id. */
 const INPUTS_FILE = '.waiter-build'
 
-interface Build {
-  readonly order: BuildOrder
+/** A build that runs or waits. */
+export interface Build {
+  readonly owner: string
   readonly progress: BuildProgress
   readonly signal: AbortSignal
+  /** Runs the costly part of the build when the host has room for it. */
+  inLane<T>(task: () => Promise<T>): Promise<T>
+}
+
+/** The port through which orders reach the host's container engine. */
+export interface EngineBuilder {
+  /** @throws WaiterError WTR_NO_ENGINE if the engine does not answer */
+  requireEngine(): Promise<void>
+  run(order: EngineOrder, build: Build): Promise<BuildResult>
+}
+
+/** The kinds of orders that a host takes. */
+export interface BuildOffer {
+  readonly builder?: EngineBuilder | undefined
+  /** False if no command may run on the host outside of a container. */
+  readonly allowsCommands?: boolean | undefined
 }
 
 /** Runs builds on this host. The same inputs are built once: a client joins a running build, or gets the stored result. */
@@ -43,16 +60,17 @@ export class Builds {
   /**
    * Starts or joins a build, and yields its events. The last one is its result.
    *
-   * @throws WaiterError WTR_NO_ACCOUNT or WTR_BUILD_BUSY before the first event; another host may take the build then
+   * @throws WaiterError WTR_NO_ACCOUNT, WTR_NO_ENGINE or WTR_BUILD_BUSY before the first event; another host may take
+   * the build then
    */
-  async *follow(order: BuildOrder, signal: AbortSignal): AsyncGenerator<BuildEvent> {
-    await this.#host.findIdentity(order.user)
+  async *follow(order: HostOrder, signal: AbortSignal, offer: BuildOffer = {}): AsyncGenerator<BuildEvent> {
+    const { inputs, work } = await this.#admit(order, offer)
     this.#host.signal.throwIfAborted()
     // A router that has stopped waiting has asked another host, which then runs the build.
     if (signal.aborted) return
-    const key = `${order.owner} ${this.#hashInputs(order)}`
+    const key = `${order.owner} ${inputs}`
     const known = this.#builds.get(key)
-    yield* (known?.signal.aborted === false ? known : this.#begin(key, order)).progress.follow(signal)
+    yield* (known?.signal.aborted === false ? known : this.#begin(key, order, work)).progress.follow(signal)
   }
 
   /** Resolves when all builds have ended. */
@@ -60,21 +78,46 @@ export class Builds {
     await Promise.all(this.#runs)
   }
 
-  #begin(key: string, order: BuildOrder): Build {
+  /** Checks that this host can take an order. Returns the hash of its inputs, and the function that carries it out. */
+  async #admit(order: HostOrder, { builder, allowsCommands }: BuildOffer): Promise<{ inputs: string; work: Work }> {
+    const { hostId, findIdentity } = this.#host
+    if ('command' in order) {
+      if (allowsCommands === false)
+        throw buildFailed(
+          `The host ${hostId} runs only containers (scheduler-config.containers.allow-commands). Add a Dockerfile.`,
+        )
+      await findIdentity(order.user)
+      return { inputs: this.#hashInputs(order), work: build => this.#run(order, build) }
+    }
+    if (builder === undefined) {
+      const message = `The host ${hostId} has no container engine. An administrator must set scheduler-config.containers.`
+      throw new WaiterError(message, { code: 'WTR_NO_ENGINE', status: 503 })
+    }
+    await builder.requireEngine()
+    return { inputs: hash('sha256', JSON.stringify(order)), work: build => builder.run(order, build) }
+  }
+
+  #begin(key: string, order: HostOrder, work: Work): Build {
     const { hostId, clock, log } = this.#host
-    const owned = [...this.#builds.values()].filter(build => build.order.owner === order.owner)
+    const owned = [...this.#builds.values()].filter(build => build.owner === order.owner)
     if (this.#builds.size >= BUILDS_MAX || owned.length >= BUILDS_PER_OWNER_MAX) {
       const message = `Too many builds are waiting on the host ${hostId}. Try again later.`
       throw new WaiterError(message, { code: 'WTR_BUILD_BUSY', status: 503, retryable: true })
     }
     const unfollowed = new AbortController()
     const progress = new BuildProgress(clock, () => unfollowed.abort(buildInterrupted('no client followed it')))
-    const build = { order, progress, signal: AbortSignal.any([this.#host.signal, unfollowed.signal]) }
+    const signal = AbortSignal.any([this.#host.signal, unfollowed.signal])
+    const inLane = <T>(task: () => Promise<T>): Promise<T> => {
+      if (this.#lanes.isFull) progress.print('Waiting for other builds to finish.\n')
+      return this.#lanes.run(signal, task)
+    }
+    const build = { owner: order.owner, progress, signal, inLane }
     this.#builds.set(key, build)
-    const run = this.#run(build)
+    const run = work(build)
       .catch((cause): BuildResult => {
         const { code, message, retryable } = describeHostTrouble(this.#host, 'build the release', cause)
-        log.info({ token: order.token, source: order.source, code, why: message }, 'a build failed')
+        const source = 'source' in order ? order.source : undefined
+        log.info({ token: order.token, source, code, why: message }, 'a build failed')
         return { kind: 'failed', code, message, retryable }
       })
       .then(result => {
@@ -86,20 +129,19 @@ export class Builds {
     return build
   }
 
-  async #run(build: Build): Promise<BuildResult> {
-    const { order, progress, signal } = build
+  async #run(order: BuildOrder, build: Build): Promise<BuildResult> {
+    const { signal } = build
     const { directories, releases, findIdentity } = this.#host
     const { inputsHash, name, release } = await this.#findEarlier(order)
     if (release !== undefined) return { kind: 'built', release, cached: true }
-    if (this.#lanes.isFull) progress.print('Waiting for other builds to finish.\n')
-    return await this.#lanes.run(signal, () =>
+    return await build.inLane(() =>
       directories.claims.hold(name, signal, async (claim): Promise<BuildResult> => {
         // Another control process of this host may have built it while this one waited for the claim.
         const meanwhile = await releases.findBuilt(inputsHash, order.owner)
         if (meanwhile !== undefined) return { kind: 'built', release: meanwhile, cached: true }
         const held = { name, claim, identity: await findIdentity(order.user) }
         try {
-          return { kind: 'built', release: await this.#build(build, held, inputsHash), cached: false }
+          return { kind: 'built', release: await this.#build(order, build, held, inputsHash), cached: false }
         } catch (error) {
           directories.discard(name, claim)
           throw error
@@ -119,7 +161,12 @@ export class Builds {
     return isUsable ? { inputsHash, name, release } : await this.#findEarlier(order, directories.root)
   }
 
-  async #build({ order, progress, signal }: Build, held: HeldDirectory, inputsHash: string): Promise<ReleaseId> {
+  async #build(
+    order: BuildOrder,
+    { progress, signal }: Build,
+    held: HeldDirectory,
+    inputsHash: string,
+  ): Promise<ReleaseId> {
     const { directories, releases, hostId, architecture, cgroupPlace, log } = this.#host
     const { token, source, user } = order
     const { identity, claim } = held
@@ -151,6 +198,8 @@ export class Builds {
   }
 }
 
+type Work = (build: Build) => Promise<BuildResult>
+
 interface Earlier {
   readonly inputsHash: string
   /** The name of the build's directory. */
@@ -168,6 +217,6 @@ export function buildInterrupted(why: string): WaiterError {
 }
 
 /** Opens the file only when it is read, so that a refusal before that leaves no open descriptor. */
-async function* readLazily(path: string): AsyncGenerator<Uint8Array> {
+export async function* readLazily(path: string): AsyncGenerator<Uint8Array> {
   yield* createReadStream(path)
 }

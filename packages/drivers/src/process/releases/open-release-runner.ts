@@ -5,7 +5,7 @@ import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
 import { findShell } from '../machine-needs.ts'
 import type { StartStep } from '../start-steps.ts'
 import { selectStarterEnvironment } from '../starter-environment.ts'
-import { buildInterrupted, Builds } from './builds.ts'
+import { Builds, buildInterrupted } from './builds.ts'
 import { readDownloadSettings } from './download-settings.ts'
 import { ReleaseDirectories } from './release-directories.ts'
 import type { ReleaseHost } from './release-host.ts'
@@ -24,6 +24,8 @@ export type ReleaseRunnerOptions = Pick<ReleaseHost, Needed> &
 
 /** Runs and builds releases on this host. It outlives the host's schedulers, so a change of leader stops no build. */
 export interface ReleaseRunner {
+  /** The parts that builds in a container engine need, too. */
+  readonly host: ReleaseHost
   readonly startStep: StartStep
   readonly builds: Pick<Builds, 'follow'>
   /** Stops all builds and downloads. Instances keep running. */
@@ -72,6 +74,7 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
   })
   const builds = new Builds(host)
   return {
+    host,
     startStep: new ReleaseStep(host),
     builds,
     close: async () => {

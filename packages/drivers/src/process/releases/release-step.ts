@@ -1,33 +1,28 @@
-import { BoundedMap, type Millis, WaiterError } from '@waiter/base'
+import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
 import type { PendingStart, StartAdditions, StartStep } from '../start-steps.ts'
+import { FetchAttempts } from './fetch-attempts.ts'
 import { offerNode } from './release-environment.ts'
-import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
+import type { ReleaseHost } from './release-host.ts'
 import { explainMisfit, nameReleaseDirectory, tenantOf } from './release-place.ts'
 
-/** How long one attempt to download and unpack a release may take. */
-export const FETCH_MS_MAX: number = 15 * 60_000
 /** How long a host looks for a release's record before it accepts a service. The leader waits five seconds. */
 const CHECK_MS_MAX = 2_000
-/** After a failure the next attempt waits this many times as long as the failed one took, up to the maximum. */
-const PAUSE_FACTOR = 4
-const PAUSE_MS_MAX = 60_000
-const FAILURES_MAX = 1_000
 
 /** Makes the instances of a service with a `release` start in its directory. The first start unpacks it. */
 export class ReleaseStep implements StartStep {
   readonly #host: ReleaseHost
-  /** The latest failure of each service. The scheduler retries every second, too often to fill a disk each time. */
-  readonly #failures = new BoundedMap<string, { readonly error: WaiterError; readonly untilMs: Millis }>(FAILURES_MAX)
+  readonly #attempts: FetchAttempts
 
   constructor(host: ReleaseHost) {
     this.#host = host
+    this.#attempts = new FetchAttempts(host)
   }
 
   appliesTo({ effective }: ServiceDefinition): boolean {
-    return effective.release !== undefined
+    return effective.release !== undefined && effective.image !== BUILT_IMAGE
   }
 
   /** Refuses a release that was built for another architecture or path. If the store is silent, `prepare` does that. */
@@ -35,34 +30,15 @@ export class ReleaseStep implements StartStep {
     const id = definition.effective.release!
     const tenant = tenantOf(definition)
     if (this.#host.directories.find(tenant, id) !== undefined) return
-    let record: ReleaseRecord | undefined
-    const lookUp = async (): Promise<void> => {
-      record = await this.#host.findRecord(id).catch(() => undefined)
-    }
-    await waitAtMost(this.#host.clock, CHECK_MS_MAX, lookUp())
+    const record = await peekRecord(this.#host, id)
     if (record !== undefined) this.#place(tenant, id, record)
   }
 
   async prepare(start: PendingStart): Promise<StartAdditions> {
-    const { clock } = this.#host
     const { id: serviceId, effective } = start.definition
     const id = effective.release!
-    const beganMs = clock.nowMs()
-    const failure = this.#failures.get(serviceId)
-    if (failure !== undefined && beganMs < failure.untilMs) throw failure.error
-    this.#failures.delete(serviceId)
-    const late = new AbortController()
-    const cancelTimer = clock.schedule(FETCH_MS_MAX, () => late.abort(new Error('it takes too long')))
-    try {
-      return await this.#provide(start, id, AbortSignal.any([this.#host.signal, late.signal]))
-    } catch (cause) {
-      const error = describeHostTrouble(this.#host, `unpack the release ${shortReleaseId(id)}`, cause)
-      const pauseMs = Math.min(PAUSE_MS_MAX, (clock.nowMs() - beganMs) * PAUSE_FACTOR)
-      this.#failures.set(serviceId, { error, untilMs: clock.nowMs() + pauseMs })
-      throw error
-    } finally {
-      cancelTimer()
-    }
+    const action = `unpack the release ${shortReleaseId(id)}`
+    return await this.#attempts.run(serviceId, action, signal => this.#provide(start, id, signal))
   }
 
   async #provide({ definition, identity }: PendingStart, id: ReleaseId, signal: AbortSignal): Promise<StartAdditions> {
@@ -98,4 +74,14 @@ export class ReleaseStep implements StartStep {
     if (misfit !== undefined) throw new WaiterError(misfit, { code: 'WTR_UNFIT_HOST', status: 503 })
     return name
   }
+}
+
+/** Reads a release's record before a host accepts a service. Returns undefined also if the store is slow or fails. */
+export async function peekRecord(host: ReleaseHost, id: ReleaseId): Promise<ReleaseRecord | undefined> {
+  let record: ReleaseRecord | undefined
+  const lookUp = async (): Promise<void> => {
+    record = await host.findRecord(id).catch(() => undefined)
+  }
+  await waitAtMost(host.clock, CHECK_MS_MAX, lookUp())
+  return record
 }

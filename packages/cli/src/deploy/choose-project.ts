@@ -1,0 +1,68 @@
+import { join } from 'node:path'
+import { WaiterError } from '@waiter/base'
+import { BUILT_IMAGE } from '@waiter/services'
+import type { CommandContext } from '../context.ts'
+import { cliError } from '../errors.ts'
+
+import { type Plan, planDeployment } from './plan.ts'
+import { findPlatformRefusal } from './publish.ts'
+import { type ReadProject, readProject } from './read-project.ts'
+import type { DeployOptions } from './serve.ts'
+import { deriveTokenName } from './token-name.ts'
+import { openTarget } from './write-version.ts'
+
+export interface ChosenProject {
+  readonly token: string
+  readonly project: ReadProject
+  readonly plan: Plan
+}
+
+/**
+ * Reads a folder, and chooses how to run it. A Dockerfile that the settings do not ask for is used only if the cluster
+ * can build it. Otherwise the folder is read as if it had none.
+ */
+export async function chooseProject(
+  context: CommandContext,
+  folder: string,
+  options: DeployOptions,
+): Promise<ChosenProject> {
+  const { workingDirectory } = context.io
+  const named = ({ file, folderName }: Pick<ReadProject, 'file' | 'folderName'>): string =>
+    options.name ?? file.token ?? deriveTokenName(folderName)
+  let refusal: string | undefined
+  const project = await readProject(workingDirectory, folder, async found => {
+    refusal = await askCluster(context, named(found), found.file).catch(error => {
+      // `--init` and `--dry-run` also work without a cluster.
+      if (!(error instanceof WaiterError && (options.init === true || options.dryRun === true))) throw error
+      return undefined
+    })
+    return refusal === undefined
+  })
+  const token = named(project)
+  if (options.init === true && project.appFileName !== undefined)
+    throw cliError(
+      'notDone',
+      `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
+    )
+  if (refusal === undefined) return { token, project, plan: planDeployment(project) }
+  const note = `The Dockerfile is not used. ${refusal}`
+  try {
+    const plan = planDeployment(project)
+    return { token, project, plan: { ...plan, notes: [note, ...plan.notes] } }
+  } catch (error) {
+    if (!(error instanceof WaiterError)) throw error
+    const advice = 'You can build the image yourself, and deploy it with waiter deploy --image.'
+    throw cliError('document', [note, advice, error.message].join('\n'), error)
+  }
+}
+
+/** Returns the reason why the cluster cannot build a Dockerfile for the token. */
+async function askCluster(
+  context: CommandContext,
+  token: string,
+  { keys }: ReadProject['file'],
+): Promise<string | undefined> {
+  const target = await openTarget(context, token)
+  const refusal = await findPlatformRefusal(target, { ...target.stored, ...keys, image: BUILT_IMAGE }, true)
+  return refusal?.message
+}

@@ -1,0 +1,111 @@
+import { Readable } from 'node:stream'
+import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
+import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../process/releases/build-command.ts'
+import type { EngineCall, EngineClient } from '../api/engine-client.ts'
+import { EngineError } from '../api/engine-error.ts'
+import type { HostEngine } from '../host-engine.ts'
+import { withStepGuard } from './step-guard.ts'
+
+const BYTES_PER_MIB = 1024 * 1024
+/** A tenth of the default weight, as for other builds. */
+const CPU_SHARES = 102
+const OPEN_FILES = 4_096
+const MESSAGE_CHARS_MAX = 1_000
+const KILLED = /(?:code:?|status:?) 137\b|container exited on killed/
+
+export interface EngineBuild {
+  /** The tar archive with the files and the Dockerfile. */
+  readonly context: Bytes
+  readonly args: Readonly<Record<string, string>>
+  readonly memMb: number
+  readonly pidsMax: number
+  readonly guardLabels: Readonly<Record<string, string>>
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
+  onOutput(text: string): void
+}
+
+interface BuildLine {
+  readonly stream?: string
+  readonly error?: string
+  readonly aux?: { readonly ID?: string }
+}
+
+/**
+ * Builds an image with Docker's classic builder or Podman's Buildah, and returns its id.
+ *
+ * @throws WaiterError WTR_BUILD_FAILED, an `EngineError` without a status, or the reason of the signal
+ */
+export async function runEngineBuild(engine: HostEngine, build: EngineBuild): Promise<string> {
+  const { client } = engine
+  const { args, memMb, pidsMax, guardLabels, timeoutMs } = build
+  const memory = Math.ceil(memMb * BYTES_PER_MIB)
+  const common = {
+    dockerfile: CONTEXT_DOCKERFILE,
+    buildargs: args,
+    rm: 1,
+    forcerm: 1,
+    memory,
+    memswap: memory,
+    cpushares: CPU_SHARES,
+  }
+  if ((await client.version()).kind === 'docker')
+    return await follow(client, { ...common, version: '1', networkmode: 'bridge' }, build)
+  const ulimits = [`nofile=${OPEN_FILES}:${OPEN_FILES}`, `nproc=${pidsMax}:${pidsMax}`]
+  return await withStepGuard(engine, { labels: guardLabels, lifeMs: timeoutMs }, pidNamespace => {
+    // Buildah may use the host's network unless it is asked for a namespace.
+    const nsoptions = [
+      { Name: 'network', Host: false },
+      { Name: 'pid', Host: false, Path: pidNamespace },
+    ]
+    return follow(client, { ...common, layers: 1, httpproxy: 0, nsoptions, ulimits }, build)
+  })
+}
+
+async function follow(
+  client: EngineClient,
+  query: NonNullable<EngineCall['query']>,
+  build: EngineBuild,
+): Promise<string> {
+  const { timeoutMs, signal } = build
+  const body = Readable.from(build.context, { objectMode: false })
+  let id: string | undefined
+  let outputBytes = 0
+  let lastOutput = ''
+  try {
+    for await (const line of client.lines<BuildLine>({
+      method: 'POST',
+      path: '/build',
+      query,
+      body,
+      timeoutMs,
+      signal,
+    })) {
+      const { stream = '', error, aux } = line
+      if (error !== undefined) throw describeFailure(error, build, lastOutput)
+      // Docker reports the id of each stage. The output of a step cannot forge this field.
+      id = aux?.ID ?? id
+      outputBytes += Buffer.byteLength(stream)
+      if (outputBytes > BUILD_OUTPUT_BYTES_MAX) throw describeFlood()
+      if (stream === '') continue
+      lastOutput = stream
+      build.onOutput(stream)
+    }
+  } catch (error) {
+    throw error instanceof EngineError && error.httpStatus !== 0 ? describeFailure(error.reason, build) : error
+  } finally {
+    body.destroy()
+  }
+  if (id === undefined) throw buildFailed('The container engine ended the build without an image.')
+  return id
+}
+
+function describeFailure(reason: string, { memMb }: EngineBuild, lastOutput = ''): Error {
+  const text = reason.trim()
+  // The engines quote the whole instruction first, and the reason last.
+  const shown = text.length > MESSAGE_CHARS_MAX ? `…${text.slice(-MESSAGE_CHARS_MAX)}` : text
+  const advice = KILLED.test(`${text}\n${lastOutput}`)
+    ? `\nThe step was killed, probably at its limit of ${memMb} MiB of memory. Raise build-mem or mem.`
+    : ''
+  return buildFailed(`The build failed: ${shown}${advice}`)
+}
