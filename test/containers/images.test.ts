@@ -161,6 +161,10 @@ t.test("the operator's images run only if they are listed, and Waiter removes on
       async () => t.strictSame(await listImages(), wanted),
     )
   await untilImages([`${operator} waiter`, 'waiter', 'waiter', 'waiter', 'waiter'])
+  const all: { Id: string; RepoTags: string[] }[] = await engine.api('GET', '/images/json')
+  const exact = all.find(({ RepoTags }) => RepoTags.some(name => name.includes(digest.slice('sha256:'.length))))
+  await engine.api('DELETE', `/images/${exact?.Id}`)
+  t.equal(await call('alice', 'exact'), 'exact', 'an image that the operator has deleted is pulled again')
   for (const token of ['shop', 'hers', 'exact', 'same', 'operator', 'listed']) {
     await run('alice', `kill ${token} --force`)
     await run('alice', `delete ${token}`)

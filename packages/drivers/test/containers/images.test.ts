@@ -1,7 +1,7 @@
 import { parseImageReference } from '@waiter/services/images'
 import t from 'tap'
 import { contentKeyOf, isListedLocal, planRestore } from '../../src/containers/images/image-names.ts'
-import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../src/containers/images/image-puller.ts'
+import { PULLS_MAX } from '../../src/containers/images/image-puller.ts'
 import { explainPull } from '../../src/containers/images/pull-errors.ts'
 import { listUsedImages } from '../../src/containers/images/token-images.ts'
 import { createWorld, define, digestOf, idOf } from './images-world.ts'
@@ -85,7 +85,7 @@ t.test('pulls are limited in number, time, size and disk use', async t => {
     })
   const [first] = begin('alice')
   await w.clock.settle()
-  t.equal(w.registry.pulls.length, PULLS_PER_OWNER_MAX)
+  t.equal(w.registry.pulls.length, 2)
   for (const owner of ['bob', 'carol']) void begin(owner)
   await w.clock.settle()
   t.equal(w.registry.pulls.length, PULLS_MAX)

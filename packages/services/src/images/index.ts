@@ -8,5 +8,4 @@ export {
   PASSWORD_BYTES_MAX,
   type RegistryLogin,
   renewLogins,
-  type StoredLogin,
 } from './registry-logins.ts'

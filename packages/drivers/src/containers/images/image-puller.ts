@@ -20,7 +20,7 @@ import { type PullLine, PullProgress } from './pull-progress.ts'
 
 export const PULLS_MAX = 4
 /** One user's slow registry must leave room for the pulls of others. */
-export const PULLS_PER_OWNER_MAX = 2
+const PULLS_PER_OWNER_MAX = 2
 const OWNERS_MAX = 1_000
 
 export interface ImagePullerOptions {
