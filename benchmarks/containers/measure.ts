@@ -16,30 +16,36 @@ const PORT = 8080
 
 const runs = Number(process.argv[2])
 await using waiter = await startWaiterWithEngine()
-await postToken(waiter, 'bench', imageService(IMAGES.fixedPort, { env: { PORT: String(PORT) } }))
+await postToken(waiter, 'bench', imageService(IMAGES.fixedPort, { cpus: 1, env: { PORT: String(PORT) } }))
 
 // The first start pulls the image and creates the network. It also shows how Waiter creates a container.
-const { inspected } = await startThroughWaiter('first')
-const series = { waiter: [] as number[], hand: [] as number[] }
+const { inspected } = await startThroughWaiter({})
+const ways = {
+  hand: startByHand,
+  waiter: async () => (await startThroughWaiter({})).ms,
+  newVersion: async (run: number) => (await startThroughWaiter({ 'x-waiter-env-run': String(run) })).ms,
+}
+const series = { hand: [] as number[], waiter: [] as number[], newVersion: [] as number[] }
+const names = Object.keys(ways) as (keyof typeof ways)[]
 for (let run = 0; run < runs; run++) {
-  for (const way of run % 2 === 0 ? (['waiter', 'hand'] as const) : (['hand', 'waiter'] as const)) {
+  const first = run % names.length
+  for (const name of [...names.slice(first), ...names.slice(0, first)]) {
     await delay(REST_MS)
-    series[way].push(way === 'hand' ? await startByHand() : (await startThroughWaiter(String(run))).ms)
+    series[name].push(await ways[name](run))
   }
 }
 
-const [waiterMs, handMs] = [percentileOf(series.waiter, 50), percentileOf(series.hand, 50)]
-const addedMs = waiterMs - handMs
-const isMet = addedMs <= Math.max(GOAL.ms, GOAL.share * handMs)
+const handMs = percentileOf(series.hand, 50)
+const isMet = percentileOf(series.waiter, 50) - handMs <= Math.max(GOAL.ms, GOAL.share * handMs)
 console.log(`${engine.kind}: ${runs} starts each, load ${loadavg()[0]?.toFixed(1)}`)
 console.log(`  by hand         ${describe(series.hand)}`)
-console.log(`  through Waiter  ${describe(series.waiter)}`)
-console.log(`  Waiter adds     ${addedMs.toFixed(1)} ms, ${((100 * addedMs) / handMs).toFixed(1)} %`)
+console.log(`  through Waiter  ${describe(series.waiter)}, ${compare(series.waiter)}`)
+console.log(`  a new version   ${describe(series.newVersion)}, ${compare(series.newVersion)}`)
 console.log(`  The goal of at most ${GOAL.share * 100} % or ${GOAL.ms} ms is ${isMet ? 'met' : 'MISSED'}.`)
 
-/** Sends the first request to a service that has never run, and deletes the service afterwards. */
-async function startThroughWaiter(run: string) {
-  const headers = { 'x-waiter-token': 'bench', 'x-waiter-env-run': run, 'x-waiter-debug': '1' }
+/** Sends a request to a service that does not run, and deletes the service afterwards. */
+async function startThroughWaiter(changes: Readonly<Record<string, string>>) {
+  const headers = { 'x-waiter-token': 'bench', 'x-waiter-debug': '1', ...changes }
   const startedMs = performance.now()
   const answer = await waiter.request({ headers })
   const ms = performance.now() - startedMs
@@ -54,7 +60,8 @@ async function startThroughWaiter(run: string) {
 /** Creates and starts a container like Waiter's, and polls it until it answers. A fixed address saves an inspection. */
 async function startByHand(): Promise<number> {
   const { Config, HostConfig, Image, NetworkSettings } = inspected
-  const [network, { IPAddress }] = Object.entries(NetworkSettings.Networks)[0] as [string, { IPAddress: string }]
+  const [network = ''] = Object.keys(NetworkSettings.Networks)
+  const { IPAddress, MacAddress } = NetworkSettings.Networks[network]
   const { Init, Memory, MemorySwap, CpuShares, PidsLimit, Ulimits, SecurityOpt, CapDrop, LogConfig } = HostConfig
   const body = {
     Image,
@@ -65,7 +72,7 @@ async function startByHand(): Promise<number> {
       Ulimits: Ulimits.map((it: { Name: string }) => ({ ...it, Name: it.Name.replace('RLIMIT_', '').toLowerCase() })),
       LogConfig: { Type: LogConfig.Type },
     },
-    NetworkingConfig: { EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: IPAddress } } } },
+    NetworkingConfig: { EndpointsConfig: { [network]: { IPAMConfig: { IPv4Address: IPAddress }, MacAddress } } },
   }
   const startedMs = performance.now()
   const { Id } = await engine.api('POST', '/containers/create', body)
@@ -79,4 +86,9 @@ async function startByHand(): Promise<number> {
 function describe(values: readonly number[]): string {
   const [low, median, high] = [25, 50, 75].map(rank => percentileOf(values, rank).toFixed(1))
   return `${median} ms (quartiles ${low} and ${high})`
+}
+
+function compare(values: readonly number[]): string {
+  const addedMs = percentileOf(values, 50) - handMs
+  return `${addedMs.toFixed(1)} ms or ${((100 * addedMs) / handMs).toFixed(1)} % more`
 }
