@@ -9,7 +9,10 @@ import type { EngineKind } from './layout.ts'
 const PROGRAMS = {
   docker: ['dockerd', 'containerd', 'runc', 'docker-init'],
   podman: ['podman', 'conmon', 'crun', 'catatonit'],
-  both: ['docker-registry', 'busybox', 'perl', 'ip', 'iptables', 'unshare', 'nsenter'],
+  both: [
+    ...['docker-registry', 'busybox', 'perl', 'ip', 'iptables', 'unshare', 'nsenter'],
+    ...['pebble', 'curl', 'openssl', 'systemd-analyze'],
+  ],
 }
 /** With these variables, a program would look for another engine, another login or a proxy. */
 const LEADS_OUTSIDE = /^(?:DOCKER_|CONTAINERS?_|REGISTRY_|XDG_RUNTIME_DIR$|(?:https?|all)_proxy$)/i
