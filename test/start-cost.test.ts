@@ -2,7 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
 
 /** Every module costs time and memory in every process, and one careless import adds a hundred of them. */
-const OPTIONAL = /\/(acme|croner|kubernetes|@kubernetes|mesos|marathon|composite|redis|ioredis|@opentelemetry)\//
+const OPTIONAL =
+  /\/(acme|containers|croner|kubernetes|@kubernetes|mesos|marathon|composite|redis|ioredis|@opentelemetry)\//
 
 for (const [program, unwanted] of [
   ['server/src/launch.ts', /\/(@grpc|hono|raft-ts|proxy|fleet)\//],

@@ -45,7 +45,11 @@ t.test('an image runs on the host that has an engine, with its secrets, at the a
 })
 
 t.test("a wrong port is named as the container knows it, although the engine's proxy accepts connections", async t => {
-  await write('wrong', { env: { FIXED_PORT: '3000' }, 'grace-period-secs': 4 })
+  await write('wrong', {
+    env: { FIXED_PORT: '3000' },
+    'grace-period-secs': 4,
+    'health-check-max-consecutive-failures': 1,
+  })
   const { text } = await call('wrong')
   t.match(text, /The container listens on port 3000, not on \$PORT0 \(8080\)/)
   t.match(text, /Set env\.PORT to 3000/)

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
+import { idOf, makeArchive } from '../../packages/releases/test/make-archive.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
 import { engine, IMAGES, pushImage } from './fixture.ts'
 
@@ -36,11 +37,21 @@ const remove = async (token: string) => {
 const untilContainers = (count: number) =>
   eventually(async () => (await engine.containers()).length === count || undefined, `${count} containers`)
 
-t.test('a container gets the variables of a pod, its limits and its data directory, and no privileges', async t => {
+t.test('a container gets the variables of a pod, its limits and its directories, and no privileges', async t => {
   const image = 'registry.test:5000/with-volume:1'
   await pushImage(image, { from: IMAGES.shell, config: { Volumes: { '/cache': {} } } })
+  const archive = makeArchive([{ path: 'page', content: 'uploaded' }])
+  const release = idOf(archive)
+  await waiter.request({ method: 'PUT', path: `/releases/${release}?token=shop`, body: archive })
   const env = { PORT: '3000' }
-  await write('shop', { image, cmd: 'FROM_CMD=$PORT1 exec perl /server.pl', env, ports: 2, 'data-directory': true })
+  await write('shop', {
+    image,
+    release,
+    cmd: 'FROM_CMD=$PORT1 exec perl /server.pl',
+    env,
+    ports: 2,
+    'data-directory': true,
+  })
   const lines = (await call('shop', '/env')).text.split('\n')
   const expected = ['PORT=3000', 'PORT0=3000', 'FROM_CMD=3001', 'WAITER_DATA=/waiter/data']
   t.strictSame(
@@ -48,6 +59,8 @@ t.test('a container gets the variables of a pod, its limits and its data directo
     [],
   )
   t.equal((await call('shop', '/write?/waiter/data/kept', 'kept')).text, 'written')
+  t.equal((await call('shop', '/read?page')).text, 'uploaded')
+  t.match((await call('shop', '/write?page', 'changed')).text, /Read-only file system/)
 
   const [listed] = await engine.containers()
   const { HostConfig, Mounts } = await engine.api('GET', `/containers/${listed?.Id}/json`)
@@ -57,7 +70,7 @@ t.test('a container gets the variables of a pod, its limits and its data directo
     [],
   )
   t.match((await call('shop', '/read?/proc/self/status')).text, /NoNewPrivs:\s+1/)
-  const { Source } = Mounts.find(({ Type }: { Type: string }) => Type === 'bind')
+  const { Source } = Mounts.find(({ Destination }: { Destination: string }) => Destination === '/waiter/data')
   t.equal(readFileSync(join(Source, 'kept'), 'utf8'), 'kept')
   t.equal(statSync(join(Source, 'kept')).uid, statSync(Source).uid)
 

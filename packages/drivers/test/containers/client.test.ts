@@ -22,7 +22,8 @@ t.test("the client tells a refusal, in the engine's words, from an engine that h
   const get = (path: string, timeoutMs = 30_000) => client.json({ method: 'GET', path, timeoutMs })
   await t.rejects(get('/x'), { code: 'WTR_PLATFORM_UNREACHABLE', message: /socket does not exist/ })
   const server = createServer(({ url }, response) => {
-    response.writeHead(url === '/v1.41/missing' ? 404 : 200, { 'content-type': 'application/json' })
+    // Like some answers of Podman, these have no content-type.
+    response.writeHead(url === '/v1.41/missing' ? 404 : 200)
     if (url === '/v1.41/stalls') response.write('{')
     else if (url !== '/v1.41/hangs') response.end(JSON.stringify({ ApiVersion: '1.41', message: url }))
   }).listen(client.socket)

@@ -96,9 +96,9 @@ export class EngineClient {
     const response = await this.#send(call, prefix, true)
     try {
       const text = await readText(response)
-      return (
-        text !== '' && response.headers['content-type']?.includes('json') ? JSON.parse(text) : undefined
-      ) as Answer
+      // Podman 4 sends the statistics of a container without a type.
+      const isJson = response.headers['content-type']?.includes('json') ?? text.startsWith('{')
+      return (isJson && text !== '' ? JSON.parse(text) : undefined) as Answer
     } catch (cause) {
       throw this.#explain(call, cause)
     }

@@ -105,7 +105,8 @@ export class EngineWatch {
       await sleep(context.clock, PING_EVERY_MS, signal)
       await client.json({ method: 'GET', path: '/_ping', timeoutMs: PING_MS_MAX, signal })
       onPing()
-      if (pings % PINGS_PER_LIST === 0) await list()
+      // The next ping tells whether a failure of this list was an outage.
+      if (pings % PINGS_PER_LIST === 0) await list().catch(() => undefined)
     }
   }
 
