@@ -124,6 +124,11 @@ t.test('a window is open for its duration, and the largest open one counts', asy
   }
 })
 
+t.test('a window that opens again before it ends lasts from its latest time', async t => {
+  const run = new Run({ cron: '* 8-17 * * *', instances: 1, 'duration-mins': 600 }, '2027-01-01T20:00')
+  t.equal(short(run.state.until), '01-02T03:59')
+})
+
 t.test('a bad entry is refused with its place', async t => {
   const window = { cron: '@daily', instances: 1, 'duration-mins': 5 }
   for (const [schedule, expected] of [

@@ -87,8 +87,7 @@ async function sendOn(slot: Slot, call: OutgoingCall): Promise<Attempt> {
       timeoutMs: Math.max(1, deadlineMs - sentAtMs),
     })
     runtime.metrics.onStatus(status)
-    // A job's duration says nothing about a new version's latency, so only its failure counts for the version.
-    if (status >= 500) runtime.record(true, performance.now() - sentAtMs)
+    runtime.record(status >= 500, performance.now() - sentAtMs)
     runtime.release(slot, status === 503 ? 'instance-busy' : 'success')
     return { state: 'answered', status }
   } catch (error) {

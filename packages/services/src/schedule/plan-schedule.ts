@@ -63,8 +63,8 @@ export function planSchedule(
 function planWindow(entry: WindowEntry, { maintenance }: ScheduledToken, nowMs: Millis): EntryRecord {
   const nextTime = timesOf(entry)
   const durationMs = entry['duration-mins'] * MINUTE_MS
-  const openedMs = nextTime(nowMs - durationMs)
-  const isOpen = openedMs <= nowMs && maintenance === undefined
+  const openedMs = findLatest(nextTime, nowMs - durationMs, nowMs)
+  const isOpen = openedMs !== undefined && maintenance === undefined
   return { next: finite(nextTime(nowMs)), until: isOpen ? openedMs + durationMs : undefined }
 }
 
@@ -77,7 +77,8 @@ function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecor
   const waitingMs = last?.state === 'pending' ? last.due : undefined
   if (waitingMs !== undefined) last = undefined
   const firstMs = waitingMs ?? nextTime(settled)
-  const dueMs = firstMs <= nowMs ? findLatest(nextTime, firstMs, nowMs) : undefined
+  const dueMs =
+    firstMs <= nowMs ? findLatest(nextTime, Math.max(firstMs - 1, nowMs - CALL_LATE_MS_MAX), nowMs) : undefined
   if (firstMs <= nowMs && dueMs !== firstMs) skipped = { due: firstMs, reason: SKIPPED.late }
   if (dueMs !== undefined) {
     if (token.maintenance !== undefined) skipped = { due: dueMs, reason: SKIPPED.maintenance }
@@ -88,13 +89,16 @@ function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecor
   return { next: finite(nextTime(Math.max(settled, nowMs))), settled, last, skipped }
 }
 
-/** Returns the latest time from `firstMs` up to now, unless even that one is too late for a call. */
-function findLatest(nextTime: NextTime, firstMs: Millis, nowMs: Millis): Millis | undefined {
-  const earliestMs = nowMs - CALL_LATE_MS_MAX
-  let latestMs: Millis | undefined
-  // The loop ends after 61 steps at most, because an expression names one time a minute at most.
-  for (let atMs = firstMs > earliestMs ? firstMs : nextTime(earliestMs); atMs <= nowMs; atMs = nextTime(atMs))
-    latestMs = atMs
+/** Returns the latest time after `afterMs` up to now, if there is one. It bisects, because a week can have thousands. */
+function findLatest(nextTime: NextTime, afterMs: Millis, nowMs: Millis): Millis | undefined {
+  let latestMs = nextTime(afterMs)
+  if (latestMs > nowMs) return undefined
+  for (let limitMs = nowMs; limitMs - latestMs >= MINUTE_MS; ) {
+    const middleMs = (latestMs + limitMs) / 2
+    const foundMs = nextTime(middleMs)
+    if (foundMs <= nowMs) latestMs = foundMs
+    else limitMs = middleMs
+  }
   return latestMs
 }
 
