@@ -127,6 +127,8 @@ t.test('a build cannot leave its limits', async t => {
     code: 1,
     stderr: /limit of 64 MiB/,
   })
+  const copied = await build('bob', 'his', [from, 'COPY http://registry.test:5000/v2/ /'])
+  t.match(copied, { code: 1, stderr: /can't be a URL/ }, 'the engine itself refuses a URL in COPY')
   const triggers = `${OPEN_REGISTRY.name}/triggers:1`
   await pushImage(triggers, { from: IMAGES.shell, config: { OnBuild: ['RUN true'] }, format: 'docker' })
   t.match(await build('bob', 'his', [`FROM ${triggers}`]), { code: 1, stderr: /has ONBUILD instructions/ })
