@@ -17,6 +17,7 @@ import { readContainerListeners } from './kernel-facts.ts'
 const LAST_OUTPUT_MS_MAX = 2_000
 /** The time that the engine gets for a stop, beyond the grace period. */
 const STOP_SLACK_MS = 15_000
+const STATS_MS_MAX = 4_000
 const NS_PER_MS = 1_000_000
 
 /** The parts that all containers of a scheduler share. */
@@ -281,8 +282,12 @@ export class ContainerWorkload implements Workload {
     return removeContainer(this.#shared.client, this.#setup.container.name, this.#detached.signal)
   }
 
-  #readStats(): Promise<Stats | undefined> {
-    return this.#call<Stats>('GET', '/stats', { query: { stream: false, 'one-shot': true } }).catch(() => undefined)
+  /** Reads the answer as a line of JSON, because Podman does not mark it as JSON. Returns undefined after a failure. */
+  async #readStats(): Promise<Stats | undefined> {
+    const signal = AbortSignal.any([this.#detached.signal, AbortSignal.timeout(STATS_MS_MAX)])
+    const query = { stream: false, 'one-shot': true }
+    const lines = this.#shared.client.lines<Stats>({ method: 'GET', path: `${this.#path}/stats`, query, signal })
+    return (await Array.fromAsync(lines).catch(() => []))[0]
   }
 
   #inspect(): Promise<Inspection | undefined> {
