@@ -33,7 +33,7 @@ export async function runLive(applications: readonly Application[], rounds: numb
   await using waiter = await startWaiter({ config: { scaling: { 'standby-mem': budgetMb } } })
   for (const application of applications)
     for (let copy = 0; copy < COPIES; copy++) await register(waiter, application, copy)
-  const peak = { reportedMb: 0, measuredMb: 0 }
+  const peak = { services: 0, reportedMb: 0, measuredMb: 0 }
   const answers: Answer[] = []
   const lastInstances = new Map<string, unknown>()
   const visit = async ({ name: application }: Application, copy: number): Promise<void> => {
@@ -59,7 +59,8 @@ export async function runLive(applications: readonly Application[], rounds: numb
   }
   const sampling = async (): Promise<void> => {
     for (; !isOver; await sleep(SAMPLE_MS)) {
-      const { reportedMb, measuredMb } = await sampleMemory(waiter)
+      const { services, reportedMb, measuredMb } = await sampleMemory(waiter)
+      peak.services = Math.max(peak.services, services)
       peak.reportedMb = Math.max(peak.reportedMb, reportedMb)
       peak.measuredMb = Math.max(peak.measuredMb, measuredMb)
     }
@@ -116,7 +117,9 @@ async function untilAsleep(waiter: StartedWaiter): Promise<readonly Row[]> {
 }
 
 /** Returns the memory on standby as Waiter reports it, and as `/proc` shows it for the processes of those services. */
-async function sampleMemory(waiter: StartedWaiter): Promise<{ reportedMb: number; measuredMb: number }> {
+async function sampleMemory(
+  waiter: StartedWaiter,
+): Promise<{ services: number; reportedMb: number; measuredMb: number }> {
   const { text } = await waiter.request({ path: '/metrics?format=prometheus' })
   const series = [...text.matchAll(/^waiter_standby_memory_bytes\{service="([^"]+)"\} ([1-9]\d*)$/gm)]
   const ids = new Set(series.map(([, id]) => id))
@@ -124,7 +127,7 @@ async function sampleMemory(waiter: StartedWaiter): Promise<{ reportedMb: number
   for (const { pid, serviceId } of waiter.instanceProcesses())
     if (ids.has(serviceId)) measuredBytes += readOwnBytes(pid)
   const reportedBytes = series.reduce((sum, [, , bytes]) => sum + Number(bytes), 0)
-  return { reportedMb: reportedBytes / MIB, measuredMb: measuredBytes / MIB }
+  return { services: ids.size, reportedMb: reportedBytes / MIB, measuredMb: measuredBytes / MIB }
 }
 
 function readOwnBytes(pid: number): number {
