@@ -1,9 +1,13 @@
+import { STICKY } from './operator.ts'
 import type { TokenWorld } from './token-world.ts'
 
 const OPEN_MAX = 12
 /** The mean gaps between requests. A token gets no requests for about a third of the time. */
 const GAPS_MS = [undefined, undefined, 1_500, 1_500, 400, 80]
 const MOOD_MS_MAX = 8_000
+/** So many sessions are in use at a time, and one of them is replaced at this interval. */
+const SESSIONS = 8
+const SESSION_EVERY_MS = 4_000
 
 /** Sends the requests for one token: idle times, steady traffic and bursts. One request in thirty takes seconds. */
 export class Clients {
@@ -32,7 +36,9 @@ export class Clients {
   send(tookMs: number): void {
     const token = this.#token
     const router = this.#world.pick(this.#world.readyRouters())
-    router?.send({ method: 'GET', path: '/', token, tookMs }, this.#world.checks.requested(token, router))
+    const { time, random } = this.#world
+    const session = token === STICKY ? `s${Math.floor(time.nowMs / SESSION_EVERY_MS) + random.below(SESSIONS)}` : undefined
+    router?.send({ method: 'GET', path: '/', token, tookMs, session }, this.#world.checks.requested(token, router))
   }
 
   #arrive(gapMs: number, endMs: number): void {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { findFirstFailure, parseCount, parseMutant, parseOrExplain, searchMutants } from '@waiter/testkit/simulation'
-import { TOKENS } from './operator.ts'
+import { STICKY, TOKENS } from './operator.ts'
 import { simulateTokens } from './simulate-tokens.ts'
 import { TOKEN_MUTANTS, type TokenMutant } from './token-mutants.ts'
 
@@ -51,8 +51,8 @@ function parseOptions() {
     },
   })
   const tokens = values.tokens?.split(',')
-  if (tokens?.some(token => !Object.hasOwn(TOKENS, token)))
-    throw new Error(`--tokens takes ${Object.keys(TOKENS).join(', ')}`)
+  const names = [...Object.keys(TOKENS), STICKY]
+  if (tokens?.some(token => !names.includes(token))) throw new Error(`--tokens takes ${names.join(', ')}`)
   const [first, count] = [parseCount('--seed', values.seed), parseCount('--seeds', values.seeds)]
   return { values, first, count, planted: parseMutant(TOKEN_MUTANTS, values.mutant), tokens }
 }

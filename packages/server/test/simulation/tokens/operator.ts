@@ -12,6 +12,9 @@ export const TOKENS: Readonly<Record<string, Body>> = {
   single: { 'single-instance': true, 'concurrency-level': 8 },
   always: { 'always-on': true, 'min-instances': 1, 'idle-timeout-mins': 0 },
 }
+/** A token that is simulated only if it is named. It gets only good versions, so that its sessions may last. */
+export const STICKY = 'sticky'
+const STICKY_KEYS: Body = { affinity: 'header:x-session', 'session-idle-secs': 20, 'concurrency-level': 2 }
 const COMMON: Body = {
   'cmd-type': 'shell',
   cpus: 0.1,
@@ -59,7 +62,7 @@ export class Operator {
     this.#world = world
     this.token = token
     const periods = { 'fallback-period-secs': 5 + random.below(30), 'stale-timeout-mins': random.below(2) }
-    this.#settings = { ...COMMON, ...periods, ...TOKENS[token] }
+    this.#settings = { ...COMMON, ...periods, ...(token === STICKY ? STICKY_KEYS : TOKENS[token]) }
   }
 
   /** Performs the next action, and schedules the one after it. */
@@ -95,6 +98,7 @@ export class Operator {
   #requestOf(action: Action): ClientRequest | undefined {
     const present = this.#world.checks.tokens.editableOf(this.token)
     const write = (body: Body): ClientRequest => ({ method: 'POST', path: '/token', body })
+    if (this.token === STICKY && action !== 'good') return undefined
     if (action === 'good' || action === 'broken' || action === 'failing') return write(this.#nextVersion(action))
     if (present === undefined)
       return this.#world.happens(200)

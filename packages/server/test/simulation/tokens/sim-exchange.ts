@@ -9,6 +9,8 @@ export interface ClientRequest {
   readonly path: string
   readonly query?: string
   readonly token?: string
+  /** The value of the header `x-session`. */
+  readonly session?: string | undefined
   readonly body?: unknown
   /** How long an instance works on it. */
   readonly tookMs?: number
@@ -75,6 +77,7 @@ export class SimExchange {
       return
     }
     const { program, requests } = instance
+    if (this.#request.session !== undefined) this.#world.checks.reached(this.#request.session, instance)
     const breakOff = (): void => {
       cancel()
       const retryable = target.isRepeated !== true
@@ -93,12 +96,13 @@ export class SimExchange {
   }
 }
 
-function headOf({ method, path, query, token, body }: ClientRequest): RequestHead {
+function headOf({ method, path, query, token, session, body }: ClientRequest): RequestHead {
   const fields = new Map([
     ['host', 'localhost'],
     ['accept', 'application/json'],
   ])
   if (token !== undefined) fields.set('x-waiter-token', token)
+  if (session !== undefined) fields.set('x-session', session)
   if (body !== undefined) fields.set('content-type', 'application/json')
   return {
     method,

@@ -17,7 +17,12 @@ const FIRST_LISTING_MS = 800
 /** Orders that were sent while a host was unreachable have arrived after this time. */
 const ORDERS_MS = 1_000
 
-/** The rules T1 to T4 of README.md, which hold at every step. */
+/** An instance that has lost its sessions has been stopped after this time, even if a leader had to be elected. */
+const STOPPED_MS = 45_000
+/** A version that is this many writes old has left the token's history. */
+const HISTORY_WRITES = 5
+
+/** The rules T1 to T4 and T7 of README.md, which hold at every step. */
 export class TokenChecks {
   readonly tokens: TokenLog
   violation: Finding | undefined
@@ -33,6 +38,7 @@ export class TokenChecks {
   readonly #exempt = new Map<ServiceId, Set<SimMachine>>()
   /** When each node was last paused, or unable to read the store. */
   readonly #laggedAtMs = new Map<SimProcess, number>()
+  readonly #sessions = new Map<string, SimInstance>()
   #sampledAtMs = 0
 
   constructor(world: TokenWorld) {
@@ -95,7 +101,7 @@ export class TokenChecks {
       const isPaused =
         record?.maintenance !== undefined ||
         (maintenanceAtMs !== undefined && !this.#knows(router.process, maintenanceAtMs))
-      const isExcused = status === 0 || status === 502 || isPaused
+      const isExcused = status === 0 || status === 502 || isPaused || text.includes('which instance has this session')
       if (!isOwed || isExcused) return
       // A router that deletes a token refuses its waiting requests before the log of tokens has seen the write.
       time.after(0, () => {
@@ -108,6 +114,23 @@ export class TokenChecks {
   /** Whether a node has been able to follow the store for long enough since a write. */
   #knows(process: SimProcess, writtenAtMs: number): boolean {
     return this.#world.time.nowMs >= Math.max(writtenAtMs, this.#laggedAtMs.get(process) ?? 0) + NEWS_MS
+  }
+
+  // -- T7: sessions ----------------------------------------------------------------------------------------------------
+
+  /** A request of a session has reached an instance. */
+  reached(session: string, instance: SimInstance): void {
+    const { time } = this.#world
+    const before = this.#sessions.get(session)
+    this.#sessions.set(session, instance)
+    if (before === undefined || before === instance || this.#awayAtMs.has(before.machine)) return
+    const numberOf = (version: unknown): number => Number(String(version).slice(1))
+    const latest = this.tokens.find(before.program.token)?.record?.version
+    if (numberOf(latest) - numberOf(before.program.version) >= HISTORY_WRITES) return
+    const atMs = time.nowMs
+    time.after(STOPPED_MS, () => {
+      if (before.isActive) this.fail('session', `${session} moved at ${atMs} from ${before}, which stays, to ${instance}`)
+    })
   }
 
   // -- T2: deleted tokens ----------------------------------------------------------------------------------------------

@@ -1,0 +1,122 @@
+import { once } from 'node:events'
+import { createServer, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { createSealedBox } from '@waiter/auth'
+import type { Descriptor } from '@waiter/services'
+import type { SessionPlace } from '@waiter/slots'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { SESSION_COOKIE_CHARS_MAX, SessionCookies } from '../src/request/session-cookies.ts'
+import { exampleView, startTestRouter } from './support/started-router.ts'
+
+const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }
+
+/** Starts a router with the token `shop` and two instances of one slot, `a` and `b`. The test plays the leader. */
+async function begin(t: Test, affinity: string) {
+  const { router, call, link } = await startTestRouter(t)
+  const { table } = router
+  const held: ServerResponse[] = []
+  const ports = new Map<string, number>()
+  for (const name of ['a', 'b']) {
+    const backend = createServer(({ url }, response) => (url === '/hold' ? held.push(response) : response.end(name)))
+    await once(backend.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => void backend.close().closeAllConnections())
+    ports.set(name, (backend.address() as AddressInfo).port)
+  }
+  const write = async (changes: object = {}): Promise<void> => {
+    const body = JSON.stringify({ ...SERVICE, affinity, ...changes })
+    const headers = { 'content-type': 'application/json' }
+    const answer = await call({ method: 'POST', path: '/token?token=shop', headers, body })
+    if (answer.status !== 200) throw new Error(answer.text)
+  }
+  const ask = (headers: Record<string, string> = {}, path = '/', signal = new AbortController().signal) =>
+    call({ path, signal, headers: { host: 'shop', ...headers } })
+  await write()
+  const first = ask()
+  const runtime = await eventually(() => [...table.values()].find(one => one.isNeeded), 'the service')
+  const assign = (names: readonly string[]): void => {
+    const lease = { host: '127.0.0.1', slots: 1, startedAtMs: 0, expired: false, extraPorts: [], logDirectory: null }
+    const leases = names.map(instanceId => ({ ...lease, instanceId, port: ports.get(instanceId)! }))
+    const sessionInstances = names.map(instanceId => ({ instanceId, lenderIds: [] }))
+    const upserts = [{ definition: runtime.definition, leases, summary: exampleView('x').summary, sessionInstances }]
+    table.applyAssignment({ isFull: true, upserts, removals: [] })
+  }
+  assign(['a'])
+  const cookie = (await first).headers['set-cookie']?.[0]?.split(';')[0] ?? ''
+  const nextQuery = () => eventually(() => table.sessions.collect()?.queries[0], 'a question to the leader')
+  const reply = (queryId: number, instanceId?: string): void => {
+    const place = instanceId === undefined ? undefined : { serviceId: runtime.id, instanceId }
+    table.sessions.receive({ round: 0, bindings: [], wantedServiceIds: [], queries: [], answers: [{ queryId, place }] })
+  }
+  return { link, runtime, held, cookie, write, ask, assign, nextQuery, reply }
+}
+
+t.test('a cookie is bound to its cluster and its token, and is Secure over HTTPS', async t => {
+  const cookiesOf = (secret: string) =>
+    new SessionCookies(createSealedBox({ secrets: [secret], clusterName: 'c', purpose: 'p', charsMax: SESSION_COOKIE_CHARS_MAX }))
+  const [shop, blog] = ['shop', 'blog'].map(token => ({ tokens: [{ token }] })) as unknown as [Descriptor, Descriptor]
+  const cookies = cookiesOf('one')
+  const place: SessionPlace = { serviceId: 's', instanceId: 'i' }
+  const [[, line]] = cookies.write(place, shop, true) as [[string, string]]
+  const [name, value] = line.split(';')[0]!.split('=')
+  const blogName = cookies.write(place, blog, true)[0]![1].split('=')[0]
+  t.match(line, /; Path=\/; HttpOnly; Secure; SameSite=None$/)
+  t.equal(cookies.read(`${name}=planted; a=b; ${name}=${value}`, shop)?.instanceId, 'i')
+  t.equal(cookies.read(`${blogName}=${value}`, blog), undefined)
+  t.equal(cookiesOf('two').read(`${name}=${value}`, shop), undefined)
+})
+
+t.test('a cookie skips no check, and reaches no version that has another affinity', async t => {
+  const { link, cookie, write, ask, runtime } = await begin(t, 'cookie')
+  t.equal((await ask({ cookie })).text, 'a')
+  await write({ 'permitted-user': 'bob' })
+  t.equal((await ask({ cookie })).status, 403)
+  await write({ maintenance: { message: 'Back soon' } })
+  t.equal((await ask({ cookie })).status, 503)
+  await write({ version: '2', 'fallback-period-secs': 0 })
+  t.equal((await ask({ cookie })).text, 'a', 'the earlier version keeps its session')
+  await write({ affinity: 'header:x-session', 'fallback-period-secs': 0 })
+  t.equal((await ask({ cookie, 'x-waiter-queue-timeout': '1' })).status, 503)
+  t.not(link.needs.at(-1), runtime.id)
+})
+
+t.test('a session that waits is no load, keeps its instance in use, and begins anew when that is gone', async t => {
+  const { runtime, held, cookie, ask, assign, nextQuery, reply } = await begin(t, 'cookie')
+  assign(['a', 'b'])
+  const [running, waiting] = [ask({ cookie }, '/hold'), eventually(() => held[0], 'a held request').then(() => ask({ cookie }))]
+  await eventually(() => runtime.machine.pinned?.length || undefined, 'a waiting request')
+  const { outstanding, waiting: count, instances } = runtime.loadRow()
+  t.strictSame([outstanding, count, instances.map(one => [one.instanceId, one.sessionIdleMs])], [1, 0, [['a', 0]]])
+  assign(['b'])
+  reply((await nextQuery()).queryId)
+  const moved = await waiting
+  t.strictSame([moved.text, moved.headers['set-cookie']?.length], ['b', 1])
+  held[0]!.end()
+  await running
+  await eventually(() => runtime.loadRow().instances.every(one => one.sessionIdleMs !== 0) || undefined, 'idle sessions')
+})
+
+t.test('a first request follows the leader, which may have given the value to another instance', async t => {
+  const { runtime, ask, assign, nextQuery, reply } = await begin(t, 'header:x-session')
+  assign(['a', 'b'])
+  const answer = ask({ 'x-session': 'secret' })
+  reply((await nextQuery()).queryId)
+  const claim = await nextQuery()
+  const other = claim.proposal?.instanceId === 'a' ? 'b' : 'a'
+  t.strictSame([runtime.machine.slotsInUse, claim.key.includes('secret')], [1, false])
+  reply(claim.queryId, other)
+  t.strictSame([(await answer).text, (await ask({ 'x-session': 'secret' })).text], [other, other])
+})
+
+t.test('a slot that waits for the leader is freed if the client leaves, and a silent leader means 503', async t => {
+  const { runtime, ask, nextQuery, reply } = await begin(t, 'header:x-session')
+  const leaving = new AbortController()
+  const left = ask({ 'x-session': 'one' }, '/', leaving.signal).catch(() => 'left')
+  reply((await nextQuery()).queryId)
+  await nextQuery()
+  leaving.abort()
+  t.equal(await left, 'left')
+  await eventually(() => !runtime.isInUse || undefined, 'the slot to be free')
+  const refused = await ask({ 'x-session': 'two', 'x-waiter-queue-timeout': '1' })
+  t.strictSame([refused.status, refused.text.includes('WTR_SESSION_UNKNOWN')], [503, true])
+})
