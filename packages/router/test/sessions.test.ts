@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createSealedBox } from '@waiter/auth'
-import type { Descriptor } from '@waiter/services'
+import { type Descriptor, STORE_PREFIXES } from '@waiter/services'
 import type { SessionPlace } from '@waiter/slots'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
@@ -13,7 +13,7 @@ const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user':
 
 /** Starts a router with the token `shop` and two instances of one slot, `a` and `b`. The test plays the leader. */
 async function begin(t: Test, affinity: string) {
-  const { router, call, link } = await startTestRouter(t)
+  const { router, call, link, store, watch } = await startTestRouter(t)
   const { table } = router
   const held: ServerResponse[] = []
   const ports = new Map<string, number>()
@@ -48,12 +48,14 @@ async function begin(t: Test, affinity: string) {
     const place = instanceId === undefined ? undefined : { serviceId: runtime.id, instanceId }
     table.sessions.receive({ round: 0, bindings: [], wantedServiceIds: [], queries: [], answers: [{ queryId, place }] })
   }
-  return { link, runtime, held, cookie, write, ask, assign, nextQuery, reply }
+  return { store, watch, link, runtime, held, cookie, write, ask, assign, nextQuery, reply }
 }
 
 t.test('a cookie is bound to its cluster and its token, and is Secure over HTTPS', async t => {
   const cookiesOf = (secret: string) =>
-    new SessionCookies(createSealedBox({ secrets: [secret], clusterName: 'c', purpose: 'p', charsMax: SESSION_COOKIE_CHARS_MAX }))
+    new SessionCookies(
+      createSealedBox({ secrets: [secret], clusterName: 'c', purpose: 'p', charsMax: SESSION_COOKIE_CHARS_MAX }),
+    )
   const [shop, blog] = ['shop', 'blog'].map(token => ({ tokens: [{ token }] })) as unknown as [Descriptor, Descriptor]
   const cookies = cookiesOf('one')
   const place: SessionPlace = { serviceId: 's', instanceId: 'i' }
@@ -83,7 +85,10 @@ t.test('a cookie skips no check, and reaches no version that has another affinit
 t.test('a session that waits is no load, keeps its instance in use, and begins anew when that is gone', async t => {
   const { runtime, held, cookie, ask, assign, nextQuery, reply } = await begin(t, 'cookie')
   assign(['a', 'b'])
-  const [running, waiting] = [ask({ cookie }, '/hold'), eventually(() => held[0], 'a held request').then(() => ask({ cookie }))]
+  const [running, waiting] = [
+    ask({ cookie }, '/hold'),
+    eventually(() => held[0], 'a held request').then(() => ask({ cookie })),
+  ]
   await eventually(() => runtime.machine.pinned?.length || undefined, 'a waiting request')
   const { outstanding, waiting: count, instances } = runtime.loadRow()
   t.strictSame([outstanding, count, instances.map(one => [one.instanceId, one.sessionIdleMs])], [1, 0, [['a', 0]]])
@@ -93,7 +98,10 @@ t.test('a session that waits is no load, keeps its instance in use, and begins a
   t.strictSame([moved.text, moved.headers['set-cookie']?.length], ['b', 1])
   held[0]!.end()
   await running
-  await eventually(() => runtime.loadRow().instances.every(one => one.sessionIdleMs !== 0) || undefined, 'idle sessions')
+  await eventually(
+    () => runtime.loadRow().instances.every(one => one.sessionIdleMs !== 0) || undefined,
+    'idle sessions',
+  )
 })
 
 t.test('a first request follows the leader, which may have given the value to another instance', async t => {
@@ -119,4 +127,23 @@ t.test('a slot that waits for the leader is freed if the client leaves, and a si
   await eventually(() => !runtime.isInUse || undefined, 'the slot to be free')
   const refused = await ask({ 'x-session': 'two', 'x-waiter-queue-timeout': '1' })
   t.strictSame([refused.status, refused.text.includes('WTR_SESSION_UNKNOWN')], [503, true])
+})
+
+t.test('a router whose copy of the token is behind reads it again before it calls a session new', async t => {
+  const { store, watch, runtime, ask, nextQuery, reply } = await begin(t, 'header:x-session')
+  const { value, version } = (await store.get(`${STORE_PREFIXES.tokens}shop`))!
+  const previous = JSON.parse(value)
+  watch.isDeaf = true
+  await store.compareAndSet(
+    `${STORE_PREFIXES.tokens}shop`,
+    version,
+    JSON.stringify({ ...previous, version: '2', previous }),
+  )
+  const answer = ask({ 'x-session': 'one' })
+  const first = await nextQuery()
+  reply(first.queryId)
+  const second = await nextQuery()
+  t.strictSame([first.serviceIds, second.serviceIds.length, second.proposal], [[runtime.id], 2, undefined])
+  reply(second.queryId, 'a')
+  t.equal((await answer).text, 'a')
 })

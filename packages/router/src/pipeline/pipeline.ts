@@ -64,9 +64,9 @@ export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
   readonly descriptors: Pick<DescriptorCache, 'select'>
-  readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions'>
+  readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions' | 'isOutdated'>
   readonly sessionCookies: SessionCookies
-  readonly finder: Pick<ServiceFinder, 'select'>
+  readonly finder: Pick<ServiceFinder, 'select' | 'refresh'>
   readonly admission: Pick<AdmissionGates, 'admit'>
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
   readonly entitlements: Entitlements
@@ -112,6 +112,13 @@ export class Pipeline {
       schedule: systemClock.schedule,
       start: (parts, to, open) => this.#resend(parts, to, open),
       hold: parts => this.#hold(parts),
+      finder: options.finder,
+      admitAgain: parts =>
+        this.#serveByService(
+          parts.exchange,
+          parts,
+          classifyRequest(parts.exchange.head, options.isWaiterHost).waiterHeaders,
+        ),
     })
     const responseLines = (version: string): string =>
       joinLines(options.renderHeader('via', viaOf(version, options)), options.renderHeader(...VARY))

@@ -54,6 +54,16 @@ export class ServiceFinder {
     }
   }
 
+  /** Reads these tokens from the store, in case this router's watch is behind. It keeps its copies if that fails. */
+  async refresh(tokens: readonly { readonly token: string }[]): Promise<void> {
+    const names = tokens.map(({ token }) => token).join(',')
+    try {
+      await this.#learnTokens(names)
+    } catch (cause) {
+      this.#options.log.debug({ err: cause, token: names }, 'could not read a token again; using the cached token')
+    }
+  }
+
   /** Returns the tokens and settings that the request names, or undefined if they are invalid. */
   async discover(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Discovery | undefined> {
     const { discovery } = await this.select(exchange, headers)

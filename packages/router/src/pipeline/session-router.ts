@@ -11,6 +11,7 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { type Lookup, RoutedSession, type SessionSteps, type Sought, sessionKeyOf } from './routed-session.ts'
+import type { ServiceFinder } from './service-finder.ts'
 
 /** How long a request waits for the leader's answer about its session. This covers the election of a new leader. */
 const SESSION_LOOKUP_MS = 10_000
@@ -21,7 +22,8 @@ const RESTARTS_MAX = 10
 
 export interface SessionRouterOptions {
   readonly table: Pick<ServiceTable, 'get' | 'sessions'>
-  readonly versions: Pick<VersionChooser, 'findSessionVersions'>
+  readonly versions: Pick<VersionChooser, 'findSessionVersions' | 'isOutdated'>
+  readonly finder: Pick<ServiceFinder, 'refresh'>
   readonly cookies: SessionCookies
   readonly clientFacts: Pick<ClientFacts, 'isHttps'>
   readonly renderHeader: (name: string, value: string) => string
@@ -32,6 +34,8 @@ export interface SessionRouterOptions {
     to: Descriptor,
     open: (runtime: ServiceRuntime) => RequestSession,
   ) => void
+  /** Resolves and checks the request again, because its token has changed. */
+  readonly admitAgain: (parts: ProxiedRequestParts) => void
   /** Logs the request if its client leaves. The result ends that, and answers with the error if there is one. */
   readonly hold: (parts: ProxiedRequestParts) => (error?: RequestError) => void
 }
@@ -62,14 +66,22 @@ export class SessionRouter implements SessionSteps {
       const place = table.sessions.locate(serviceIds, key)
       if (place === undefined) this.#lookUp(sought, candidates, { serviceIds, key, proposal: undefined })
       else this.#start(sought, candidates, place)
-    } else if (named === undefined || !serviceIds.includes(named.serviceId)) this.#start(sought, candidates, undefined)
+    } else if (named === undefined) this.#start(sought, candidates, undefined)
+    else if (!serviceIds.includes(named.serviceId)) this.#beginAnew(sought, this.#options.hold(parts))
     else if (table.get(named.serviceId)?.sessions?.keeps(named.instanceId)) this.#start(sought, candidates, named)
     // Another router may have learnt of a new instance before this one, so only the leader can say that it is gone.
     else this.#lookUp(sought, candidates, { serviceIds, key: '', proposal: named })
   }
 
-  ask({ parts: { timeouts } }: Sought, question: SessionQuestion, onAnswer: (lookup: Lookup) => void): () => void {
-    const { table, schedule } = this.#options
+  ask(
+    { parts: { timeouts, descriptor } }: Sought,
+    question: SessionQuestion,
+    onAnswer: (lookup: Lookup) => void,
+  ): () => void {
+    const { table, versions, schedule } = this.#options
+    // A newer version may have got the session meanwhile. The refusal of the proposal restarts the request.
+    if (question.proposal !== undefined && versions.isOutdated(descriptor))
+      return schedule(0, () => onAnswer(undefined))
     const cancelQuestion = table.sessions.ask(question, place => {
       cancelTimer()
       onAnswer(place)
@@ -97,7 +109,8 @@ export class SessionRouter implements SessionSteps {
 
   restart({ parts, restarts }: Sought, request: QueuedRequest): void {
     if (!(request instanceof ProxiedRequest) || request.leaveQueue() === undefined) return
-    if (restarts < RESTARTS_MAX) this.route(parts, restarts + 1)
+    if (this.#options.versions.isOutdated(parts.descriptor)) this.#options.admitAgain(parts)
+    else if (restarts < RESTARTS_MAX) this.route(parts, restarts + 1)
     else this.#options.hold(parts)(serviceFailureError(parts.runtime, SESSION_UNKNOWN))
   }
 
@@ -106,13 +119,25 @@ export class SessionRouter implements SessionSteps {
     const release = this.#options.hold(parts)
     this.ask(sought, question, lookup => {
       if (parts.exchange.isFinished) return
-      if (lookup === 'unknown' && key !== undefined) {
-        release(serviceFailureError(parts.runtime, SESSION_UNKNOWN))
-        return
+      if (lookup === 'unknown' && key !== undefined) release(serviceFailureError(parts.runtime, SESSION_UNKNOWN))
+      else if (lookup === undefined) this.#beginAnew(sought, release)
+      else {
+        release()
+        // Without a leader, the router's own list of instances decides about a cookie.
+        this.#start(sought, candidates, lookup === 'unknown' ? undefined : lookup)
       }
+    })
+  }
+
+  /** Begins a new session, unless the token has a version that this router did not know, and that may have the session. */
+  #beginAnew(sought: Sought, release: () => void): void {
+    const { finder, versions, admitAgain } = this.#options
+    const { parts } = sought
+    void finder.refresh(parts.descriptor.tokens).then(() => {
+      if (parts.exchange.isFinished) return
       release()
-      // Without a leader, the router's own list of instances decides about a cookie.
-      this.#start(sought, candidates, lookup === 'unknown' ? undefined : lookup)
+      if (versions.isOutdated(parts.descriptor)) admitAgain(parts)
+      else this.#start(sought, [], undefined)
     })
   }
 

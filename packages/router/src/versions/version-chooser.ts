@@ -157,6 +157,14 @@ export class VersionChooser implements VersionFacts {
     return versions.filter(version => version === chosen || !this.isWithdrawn(version))
   }
 
+  /** Returns true if one of the tokens has been written since this version was chosen. */
+  isOutdated(chosen: Descriptor): boolean {
+    const origin = this.#origins.get(chosen)
+    return (
+      origin?.latest.discovery.records.some(({ token, record }) => origin.input.findToken(token) !== record) === true
+    )
+  }
+
   #listSessionVersions(chosen: Descriptor): readonly Descriptor[] {
     const origin = this.#origins.get(chosen)
     if (origin === undefined) return [chosen]

@@ -37,7 +37,8 @@ export class Clients {
     const token = this.#token
     const router = this.#world.pick(this.#world.readyRouters())
     const { time, random } = this.#world
-    const session = token === STICKY ? `s${Math.floor(time.nowMs / SESSION_EVERY_MS) + random.below(SESSIONS)}` : undefined
+    const session =
+      token === STICKY ? `s${Math.floor(time.nowMs / SESSION_EVERY_MS) + random.below(SESSIONS)}` : undefined
     router?.send({ method: 'GET', path: '/', token, tookMs, session }, this.#world.checks.requested(token, router))
   }
 

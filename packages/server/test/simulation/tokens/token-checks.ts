@@ -129,7 +129,8 @@ export class TokenChecks {
     if (numberOf(latest) - numberOf(before.program.version) >= HISTORY_WRITES) return
     const atMs = time.nowMs
     time.after(STOPPED_MS, () => {
-      if (before.isActive) this.fail('session', `${session} moved at ${atMs} from ${before}, which stays, to ${instance}`)
+      if (before.isActive)
+        this.fail('session', `${session} moved at ${atMs} from ${before}, which stays, to ${instance}`)
     })
   }
 
