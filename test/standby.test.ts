@@ -66,11 +66,9 @@ t.test('an idle instance stays within the budget, outlasts the leader, and is no
   process.kill(pid, 'SIGKILL')
   await untilRows('both to be idle', rows => rows.every(({ state }) => state === 'idle'))
   const { instances } = await waiter.api(`/apps/${kept['service-id']}`)
-  t.strictSame(
-    [instances['active-instances'], instances['killed-instances']],
-    [[], []],
-    'no other instance has started',
-  )
+  // The instance counts as failed, or as stopped if a health check has missed it first.
+  const ended = [...instances['failed-instances'], ...instances['killed-instances']]
+  t.strictSame([instances['active-instances'], ended.length], [[], 1], 'no other instance has started')
   t.notOk(isRunning(pids.get(stopped.name)!))
   t.not(await ask(kept.name), pid)
 })
