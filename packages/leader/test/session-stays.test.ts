@@ -58,6 +58,22 @@ for (const changes of [{}, { 'scaling-policy': 'waiter', 'scale-down-factor': 0.
     )
   })
 
+t.test('an instance takes no new session while the routers together use three quarters of its slots', async t => {
+  const w = await begin(t)
+  const app = service('app', { ...SESSIONS, 'concurrency-level': 8, 'max-instances': 1 })
+  const other = w.router('other')
+  for (let count = 0; count < 3; count++) {
+    t.strictSame(markedOf(w, app), [])
+    other.request(app)
+    await w.send(1, app)
+    await w.pass(2 * SECOND)
+  }
+  t.strictSame(markedOf(w, app), idsOf(w, app))
+  await w.answer(app)
+  await w.pass(SECOND)
+  t.strictSame(markedOf(w, app), [])
+})
+
 t.test('load that returns lifts the mark instead of starting an instance', async t => {
   const { w, app, ids } = await scaleIn(t)
   await w.send(3, app)

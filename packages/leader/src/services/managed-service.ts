@@ -25,6 +25,7 @@ import {
 import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
+import { findFullInstances } from './full-instances.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import { LenderLists } from './lender-lists.ts'
@@ -38,7 +39,7 @@ import { findStaying, type Lingering, type Staying } from './staying-instances.t
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
 import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
-import { isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
+import { forgetEnded, isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
 /** How many ended instances are kept per service for display to users. */
@@ -167,6 +168,7 @@ export class ManagedService {
   #stayingNow: Staying | undefined
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #ledgerKey: unknown
+  #fullKey = ''
   #gone: PromiseWithResolvers<void> | undefined
 
   /** @param expected unattached routers that may still use the service; absent for a new service */
@@ -405,7 +407,7 @@ export class ManagedService {
       this.#fresh = withoutMember(this.#fresh, record.instanceId)
       this.#expireRequests = withoutMember(this.#expireRequests, record.instanceId)
       this.externalMetrics = withoutEntry(this.externalMetrics, record.instanceId)
-      this.#forgetEnded(record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
+      forgetEnded(this.#instances, record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
     }
   }
 
@@ -533,7 +535,10 @@ export class ManagedService {
   /** Passes the healthy instances to the slot ledger if they have changed. */
   shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
-    if (this.#ledgerKey === key && this.lost.isEmpty) return
+    const full = findFullInstances(this.definition.effective, this.loads)
+    const fullKey = full.join()
+    if (this.#ledgerKey === key && this.#fullKey === fullKey && this.lost.isEmpty) return
+    this.#fullKey = fullKey
     this.#ledgerKey = key
     const withSessions = this.lingering.filter(({ removal }) => removal.stay === 'sessions').map(({ record }) => record)
     const serving = this.deletion === undefined ? [...this.staying(), ...withSessions] : []
@@ -546,7 +551,7 @@ export class ManagedService {
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
         expired: expired.has(record.instanceId) || record.hostContact !== undefined,
         isFresh: this.#fresh.has(record.instanceId),
-        isSessionsOnly: this.#removals.has(record.instanceId),
+        isSessionsOnly: this.#removals.has(record.instanceId) || full.includes(record.instanceId),
         known: this.ledger.find(record.instanceId),
       })
     this.ledger.setInstances(shared.map(rowOf))
@@ -650,12 +655,5 @@ export class ManagedService {
     if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
     if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
     return refusal ?? this.#starts.failing ?? this.#shortage
-  }
-
-  #forgetEnded(state: InstanceRecord['state'], keep: number): void {
-    if (this.#instances.size <= keep) return
-    const ended = [...this.instances.values()].filter(record => record.state === state)
-    ended.sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
-    for (const record of ended.slice(keep)) this.#instances.delete(record.instanceId)
   }
 }

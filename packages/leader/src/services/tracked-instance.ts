@@ -1,4 +1,4 @@
-import type { Clocks, Millis } from '@waiter/base'
+import type { Clocks, InstanceId, Millis } from '@waiter/base'
 import { momentOf } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 
@@ -37,6 +37,18 @@ export function recordOf({ reported }: TrackedInstance): InstanceRecord {
 
 export function isEnded(record: InstanceRecord): boolean {
   return record.state === 'failed' || record.state === 'killed'
+}
+
+/** Drops the instances that have ended in this state, except the `keep` that ended last. */
+export function forgetEnded(
+  instances: Map<InstanceId, TrackedInstance>,
+  state: InstanceRecord['state'],
+  keep: number,
+): void {
+  if (instances.size <= keep) return
+  const ended = [...instances.values()].filter(record => record.state === state)
+  ended.sort((a, b) => (b.endedAtMs ?? 0) - (a.endedAtMs ?? 0))
+  for (const record of ended.slice(keep)) instances.delete(record.instanceId)
 }
 
 /** Returns true if the instance cannot be stopped because its host or platform is unreachable. */
