@@ -37,10 +37,10 @@ for (const [round, moment] of MOMENTS.entries()) {
       await Promise.all([written, eventually(hasBegun, 'the first container', { everyMs: 10 })])
       await crash()
 
-      t.same(...(await untilSettled(INSTANCES)))
+      t.strictSame(...(await untilSettled(INSTANCES)))
       t.match(await waiter.request({ headers: { 'x-waiter-token': token } }), { status: 200 })
       await waiter.request({ method: 'DELETE', path: `/token?token=${token}` })
-      t.same(...(await untilSettled(0)), 'nothing is left after the token is deleted')
+      t.strictSame(...(await untilSettled(0)), 'nothing is left after the token is deleted')
     })
   }
 }

@@ -4,7 +4,7 @@ import { TestEngine } from './rig/engine.ts'
 import { createHost } from './rig/hosts.ts'
 import { parseEngine } from './rig/layout.ts'
 
-export { IMAGES, pushImage, pushNodeImage } from './rig/images.ts'
+export { IMAGES, pushImage } from './rig/images.ts'
 export { OPEN_REGISTRY, PRIVATE_REGISTRY } from './rig/layout.ts'
 
 assertIsolated()

@@ -52,7 +52,7 @@ t.test('five commands lead from an empty machine to an HTTPS site from an image'
   const command = 'create plain --cmd true --version 1 --cpus 0.1 --mem 64 --run-as-user waiter --wait'
   await t.rejects(shell(`waiter --config /etc/waiter/admin.json ${command}`), /allow-commands is false/)
   await shell('waiter setup --undo --yes')
-  t.same(await engine.containers(), [])
+  t.strictSame(await engine.containers(), [])
   t.notOk(existsSync('/etc/systemd/system/waiter.service.d/containers.conf'))
 })
 

@@ -23,13 +23,13 @@ const post = () =>
 t.test('an image with a fixed port scales from 0 to 5 and back', async t => {
   await moveTag('first')
   await write('1')
-  t.same(await engine.containers(), [], 'nothing runs before the first request')
+  t.strictSame(await engine.containers(), [], 'nothing runs before the first request')
   await using clients = startClients(4 * INSTANCES)
   await eventually(async () => (await listHealthy(waiter)).length === INSTANCES || undefined, 'five instances')
   await clients.untilOnly('first')
   t.equal((await engine.containers()).length, INSTANCES)
   await clients[Symbol.asyncDispose]()
-  t.same([...new Set(clients.answers)], ['first'], `none of ${clients.answers.length} requests failed`)
+  t.strictSame([...new Set(clients.answers)], ['first'], `none of ${clients.answers.length} requests failed`)
   await untilContainers(0)
 })
 
@@ -50,7 +50,7 @@ t.test('each version keeps its image after the tag has moved, also for a rollbac
   t.match(await waiter.request({ method: 'POST', path: '/token-rollback?token=shop' }), { status: 200 })
   await clients.untilOnly('first')
   await clients[Symbol.asyncDispose]()
-  t.same([...new Set(clients.answers)], ['first', 'second'], `none of ${clients.answers.length} requests failed`)
+  t.strictSame([...new Set(clients.answers)], ['first', 'second'], `none of ${clients.answers.length} requests failed`)
 })
 
 /** Each client sends one request after the other. An answer is the version that gave it, or the failure. */

@@ -33,14 +33,6 @@ export async function pushTestImages(): Promise<void> {
   ])
 }
 
-/** Pushes `shell` with Node, and returns the name. It has over 100 MiB, so only the tests that need it push it. */
-export async function pushNodeImage(): Promise<string> {
-  const image = `${OPEN_REGISTRY.name}/node:1`
-  const node = await createLayer(root => copyProgram(process.execPath, root, 'usr/local/bin/node'))
-  await pushImage(image, { from: IMAGES.shell, layers: [node] })
-  return image
-}
-
 async function addServer(root: string): Promise<void> {
   await copyProgram('perl', root, 'usr/bin/perl')
   copyFileSync(join(import.meta.dirname, 'server.pl'), join(root, 'server.pl'))
