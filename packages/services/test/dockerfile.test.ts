@@ -72,6 +72,7 @@ t.test('an instruction that the engine must not get is refused with its line', a
     ['COPY --"from"=other / /', /is not supported/],
     ['COPY --chown=1\u00a0--FROM=other / /', /is not supported/],
     ['COPY \x85--from=other / /', /control character/],
+    ['COPY --chown=other--from / /', /is not supported/],
     ['COPY --from=0 / /', /earlier stage/],
     ['COPY --from= / /', /earlier stage/],
     ['ONBUILD COPY --from=other / /', /ONBUILD/],

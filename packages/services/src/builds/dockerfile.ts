@@ -187,7 +187,8 @@ function splitFlags(keyword: string, rest: string): { flags: ReadonlyMap<string,
   while (operands.startsWith('--')) {
     const [word = ''] = operands.split(/\s/, 1)
     const [, name = '', value = ''] = FLAG.exec(word) ?? []
-    if (!FLAGS[keyword]?.includes(name))
+    // Buildah takes the value of any flag that contains `--from` for an image, and pulls it.
+    if (!FLAGS[keyword]?.includes(name) || (name !== 'from' && value.includes('--from')))
       throw new Refusal(`${keyword} ${show(word)} is not supported. Remove the flag, ${ELSEWHERE}.`)
     flags.set(name, value)
     operands = operands.slice(word.length).trimStart()
