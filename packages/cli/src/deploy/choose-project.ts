@@ -3,7 +3,7 @@ import { WaiterError } from '@waiter/base'
 import { BUILT_IMAGE } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
-
+import { APP_FILE } from './app-file.ts'
 import { type Plan, planDeployment } from './plan.ts'
 import { findPlatformRefusal } from './publish.ts'
 import { type ReadProject, readProject } from './read-project.ts'
@@ -34,7 +34,7 @@ export async function chooseProject(
     refusal = await askCluster(context, named(found), found.file).catch(error => {
       // `--init` and `--dry-run` also work without a cluster.
       if (!(error instanceof WaiterError && (options.init === true || options.dryRun === true))) throw error
-      return undefined
+      return `The cluster did not say whether it can build one. To use it anyway, write the key dockerfile in ${APP_FILE}.`
     })
     return refusal === undefined
   })
