@@ -117,6 +117,23 @@ t.test("a user cannot use another user's built image, cache or private base imag
   t.match(await run('alice', `update shop --image ${IMAGES.web}`), { code: 1, stderr: /built from a Dockerfile/ })
 })
 
+t.test("a step has no raw sockets on the bridge of other users' containers", async t => {
+  const step = 'RUN grep CapBnd /proc/self/status; ip route; false'
+  const { stderr } = await build('bob', 'his', [`FROM ${IMAGES.shell}`, step])
+  const [, capabilities] = /CapBnd:\s*([0-9a-f]{16})/.exec(stderr) ?? []
+  const [, gateway] = /default via ([\d.]+)/.exec(stderr) ?? []
+  t.ok(gateway, 'it has a network', { stderr })
+  const netRaw = 1n << 13n
+  if (engine.kind === 'podman') t.equal(BigInt(`0x${capabilities}`) & netRaw, 0n)
+  else {
+    const networks: { Name: string }[] = await engine.api('GET', '/networks')
+    t.match(
+      networks.filter(({ Name }) => Name.startsWith('waiter-builds-')),
+      [{ IPAM: { Config: [{ Gateway: gateway }] }, Options: { 'com.docker.network.bridge.enable_icc': 'false' } }],
+    )
+  }
+})
+
 t.test('a build cannot leave its limits', async t => {
   const from = `FROM ${IMAGES.shell}`
   t.match(await build('bob', 'his', [from, 'ADD http://registry.test:5000/v2/ /']), {

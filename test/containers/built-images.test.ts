@@ -7,6 +7,7 @@ import { defineService, FakeReleases, openHost, summarize } from '../../packages
 import { engine, IMAGES } from './fixture.ts'
 
 await engine.pull(IMAGES.shell)
+const { Id: baseId } = await engine.api('GET', `/images/${IMAGES.shell}/json`)
 const releases = new FakeReleases(t)
 const source = await releases.upload({ text: 'one' })
 const { runner, clock, dataDir } = openHost(t, releases)
@@ -14,8 +15,7 @@ const { builder, startStep } = openImageBuilds(
   openHostEngine(engine.socket, { hostId: 'a', directory: dataDir }),
   runner.host,
   {
-    pulls: { pull: () => Promise.reject(new Error('The base image is local.')) },
-    localImages: [IMAGES.shell],
+    pulls: { pull: async () => ({ id: baseId, pinned: IMAGES.shell }) },
     pidsMax: 4_096,
   },
 )

@@ -124,6 +124,39 @@ t.test('only a registry gives a user an image', async t => {
   t.equal((await a.start(define('tool', 'localhost/tool:1', 'bob'))).image, idOf('tool'))
 })
 
+t.test("neither a slow registry nor the name of an interrupted pull gives a user another's image", async t => {
+  const w = createWorld(t)
+  const a = w.addHost('a')
+  const copy = define('copy', 'bob.test/copy:1', 'bob')
+  const gate = Promise.withResolvers<void>()
+  w.logins.set('alice', { username: 'alice', password: 'secret' })
+  w.push(SHOP, 'private')
+  w.push('bob.test/copy:1', 'private')
+  w.registry.gate = gate.promise
+  const slow = a.start(copy)
+  await w.clock.settle()
+  w.registry.gate = Promise.resolve()
+  await a.start(v1)
+  gate.resolve()
+  await t.rejects(slow, /is identical to/)
+  a.engine.names.set('bob.test/copy:1', idOf('private'))
+  await t.rejects(a.start(define('again', 'bob.test/copy:1', 'bob')), /is identical to/)
+  w.push('docker.io/library/shop:1', 'private')
+  const official = await a.start(define('official', 'shop:1', 'bob'))
+  t.equal(official.image, idOf('private'), 'a private copy does not block an official image')
+})
+
+t.test('builds and deployments find local images as tokens do, and only by their complete names', async t => {
+  const w = createWorld(t)
+  const a = w.addHost('a', { localImages: ['*'] })
+  const pull = (reference: string) => a.images.pull({ owner: 'bob', reference, signal: new AbortController().signal })
+  // The second name stands for the start of an id.
+  a.engine.names.set('docker.io/library/tool:1', idOf('tool')).set('ab12', idOf('private'))
+  t.strictSame(await pull('tool:1'), { id: idOf('tool'), pinned: 'tool:1' })
+  await t.rejects(pull('ab12'), /does not have the image/)
+  t.strictSame(w.registry.pulls, [])
+})
+
 t.test('an image goes when no version has used it for a while, and the names of others stay', async t => {
   const w = createWorld(t)
   const a = w.addHost('a')
@@ -175,6 +208,8 @@ t.test('each cause of a failed pull has its own message, without the password', 
     ['no basic auth credentials', undefined, /needs a login.*waiter registry login r\.test USERNAME/],
     ['unauthorized: hunter2\n\u001b[31m', login, /^r\.test refused the login of bob .*\(unauthorized: … \[31m\)/],
     ['dial tcp: lookup r.test: no such host', login, /cannot reach the registry/],
+    ['error parsing HTTP 404 response body: invalid character: "inner"', undefined, /404 response body\)/],
+    ['reading manifest 1: StatusCode: 400, inner', undefined, /StatusCode: 400\)/],
     ['toomanyrequests', undefined, /Too many images/],
   ] as const
   for (const [reason, used, message] of cases)

@@ -33,7 +33,7 @@ export function openHostContainers(
     pidsMax: settings['pids-max'],
     clusterName: message.settings['cluster-config'].name,
   })
-  const options = { pulls: images, localImages: settings['local-images'], pidsMax: settings['pids-max'] }
+  const options = { pulls: images, pidsMax: settings['pids-max'] }
   const { builder, startStep } = openImageBuilds(engine, parts.runner.host, options)
   const buildOffer = { builder, allowsCommands: settings['allow-commands'] }
   return { engine, images, open, buildOffer, startSteps: [images.startStep, startStep] }

@@ -14,12 +14,16 @@ const SECRET_BYTES = 32
 
 /** The labels by which a host keeps the build caches of its users apart, and finds what builds have left. */
 export class BuildLabels {
+  /** The name of the network in which Docker runs the steps. */
+  readonly networkName: string
   readonly #host: string
   readonly #secretFile: string
 
   /** The labels do not reveal `ownerId`, with which a Dockerfile could label its containers as instances. */
   constructor(ownerId: string, secretFile: string) {
-    this.#host = `${HOST_LABEL}=${digest(['builds', ownerId])}`
+    const id = digest(['builds', ownerId])
+    this.networkName = `waiter-builds-${id}`
+    this.#host = `${HOST_LABEL}=${id}`
     this.#secretFile = secretFile
   }
 

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream'
 import { type Bytes, CONTEXT_DOCKERFILE } from '@waiter/releases'
 import { BUILD_OUTPUT_BYTES_MAX, buildFailed, describeFlood } from '../../process/releases/build-command.ts'
 import type { EngineCall, EngineClient } from '../api/engine-client.ts'
-import { EngineError } from '../api/engine-error.ts'
+import { EngineError, hasStatus } from '../api/engine-error.ts'
 import type { HostEngine } from '../host-engine.ts'
 import { withStepGuard } from './step-guard.ts'
 
@@ -20,6 +20,7 @@ export interface EngineBuild {
   readonly memMb: number
   readonly pidsMax: number
   readonly guardLabels: Readonly<Record<string, string>>
+  readonly networkName: string
   readonly timeoutMs: number
   readonly signal: AbortSignal
   onOutput(text: string): void
@@ -50,7 +51,7 @@ export async function runEngineBuild(engine: HostEngine, build: EngineBuild): Pr
     cpushares: CPU_SHARES,
   }
   if ((await client.version()).kind === 'docker')
-    return await follow(client, { ...common, version: '1', networkmode: 'bridge' }, build)
+    return await follow(client, { ...common, version: '1', networkmode: await provideNetwork(client, build) }, build)
   const ulimits = [`nofile=${OPEN_FILES}:${OPEN_FILES}`, `nproc=${pidsMax}:${pidsMax}`]
   return await withStepGuard(engine, { labels: guardLabels, lifeMs: timeoutMs }, pidNamespace => {
     // Buildah may use the host's network unless it is asked for a namespace.
@@ -58,8 +59,30 @@ export async function runEngineBuild(engine: HostEngine, build: EngineBuild): Pr
       { Name: 'network', Host: false },
       { Name: 'pid', Host: false, Path: pidNamespace },
     ]
-    return follow(client, { ...common, layers: 1, httpproxy: 0, nsoptions, ulimits }, build)
+    // With raw sockets, a step could take the address of another user's container on the same bridge.
+    const dropcaps = ['CAP_NET_RAW']
+    return follow(client, { ...common, layers: 1, httpproxy: 0, nsoptions, ulimits, dropcaps }, build)
   })
+}
+
+/**
+ * Returns the id of Docker's network for builds, in which containers cannot reach each other. Docker gives each step raw
+ * sockets, with which it could take the address of another user's container on the default bridge.
+ */
+async function provideNetwork(client: EngineClient, { networkName, signal }: EngineBuild): Promise<string> {
+  const query = { filters: { name: [networkName] } }
+  const find = async (): Promise<string | undefined> =>
+    (await client.json<{ Id: string }[]>({ method: 'GET', path: '/networks', query, signal }))[0]?.Id
+  const body = { Name: networkName, CheckDuplicate: true, Options: { 'com.docker.network.bridge.enable_icc': 'false' } }
+  try {
+    const create = { method: 'POST', path: '/networks/create', body, signal } as const
+    return (await find()) ?? (await client.json<{ Id: string }>(create)).Id
+  } catch (error) {
+    // Another build may have been quicker.
+    const id = hasStatus(error, 409) ? await find() : undefined
+    if (id === undefined) throw error
+    return id
+  }
 }
 
 async function follow(

@@ -37,8 +37,6 @@ export interface ImageBuilderParts {
   readonly images: BuiltImages
   readonly labels: BuildLabels
   readonly pulls: Pick<HostImages, 'pull'>
-  /** The images of the engine that the operator offers to all users. */
-  readonly localImages: readonly string[]
   readonly pidsMax: number
 }
 
@@ -89,11 +87,7 @@ export class ImageBuilder implements EngineBuilder {
   }
 
   async #pull(owner: string, reference: string, { progress, signal }: Build) {
-    const { pulls, localImages, client, host } = this.#parts
-    if (localImages.includes(reference)) {
-      const facts = await inspectImage(client, reference, signal)
-      return { id: facts.Id, pinned: reference, facts }
-    }
+    const { pulls, client, host } = this.#parts
     let nextMs = 0
     const onProgress = (text: string): void => {
       if (host.clock.nowMs() < nextMs) return
@@ -160,6 +154,7 @@ export class ImageBuilder implements EngineBuilder {
       memMb,
       pidsMax,
       guardLabels: labels.forGuard,
+      networkName: labels.networkName,
       timeoutMs: host.buildMsMax,
       signal,
       onOutput: output => progress.print(output),

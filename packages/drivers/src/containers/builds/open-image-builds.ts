@@ -22,11 +22,11 @@ export interface ImageBuilds {
   readonly startStep: StartStep
 }
 
-/** Opens them, and removes unused images and what a crash has left until the host stops. */
+/** Opens the builds of images, and removes unused images and what a crash has left until the host stops. */
 export function openImageBuilds(
   engine: HostEngine,
   host: ReleaseHost,
-  options: Pick<ImageBuilderParts, 'pulls' | 'localImages' | 'pidsMax'>,
+  options: Pick<ImageBuilderParts, 'pulls' | 'pidsMax'>,
 ): ImageBuilds {
   const { clock, log, signal } = host
   const folder = join(host.directories.root, 'images')

@@ -5,11 +5,11 @@ import type { StartStep } from '../../process/start-steps.ts'
 import type { HostEngine } from '../host-engine.ts'
 import { HostPins } from './host-pins.ts'
 import { ImageCache } from './image-cache.ts'
-import { ImagePuller, type ImagePullerOptions, type PulledImage, type PullOrder } from './image-puller.ts'
+import { ImagePuller, type ImagePullerOptions, type PullOrder } from './image-puller.ts'
 import type { ImageStore } from './image-store.ts'
 import { Prefetcher } from './prefetcher.ts'
 import { PullReporter } from './pull-reporter.ts'
-import { type ImageUse, imageUseOf, ServiceImages } from './service-images.ts'
+import { type ImageUse, imageUseOf, type ProvidedImage, ServiceImages } from './service-images.ts'
 import { listUsedImages, type TokenImages } from './token-images.ts'
 
 /** The field of an instance's `extra` that has its image with the digest. */
@@ -43,7 +43,6 @@ interface Duty {
 export class HostImages {
   readonly #options: HostImagesOptions
   readonly #cache: ImageCache
-  readonly #puller: ImagePuller
   readonly #pins: HostPins
   readonly #services: ServiceImages
   readonly #tokens = new Map<string, TokenImages>()
@@ -54,10 +53,10 @@ export class HostImages {
     const { client } = engine
     this.#options = options
     this.#cache = new ImageCache(engine, clock, log)
-    this.#puller = new ImagePuller({ ...options, client, cache: this.#cache })
+    const puller = new ImagePuller({ ...options, client, cache: this.#cache })
     this.#pins = new HostPins(store, clock)
     const onNews = (): void => this.#duty?.reporter.noteChange()
-    this.#services = new ServiceImages({ ...options, client, puller: this.#puller, pins: this.#pins, onNews })
+    this.#services = new ServiceImages({ ...options, client, puller, pins: this.#pins, onNews })
     setMaxListeners(0, options.signal)
   }
 
@@ -73,9 +72,9 @@ export class HostImages {
     }
   }
 
-  /** Pulls an image that no service names, such as the base of a build. See `ImagePuller.pull`. */
-  pull(order: PullOrder): Promise<PulledImage> {
-    return this.#puller.pull(order)
+  /** Provides an image that no service names, such as the base of a build. See `ImagePuller.pull`. */
+  pull(order: PullOrder): Promise<ProvidedImage> {
+    return this.#services.provideUnpinned(order)
   }
 
   /** Notes a write of a token, and pulls its latest image. Undefined means that the token needs no images. */
@@ -102,7 +101,10 @@ export class HostImages {
     try {
       for await (const event of scheduler.watch(signal)) this.#take(duty, event)
     } catch (error) {
-      this.#options.log.warn({ err: error }, 'cannot follow the instances of this host; its images are not kept in order')
+      this.#options.log.warn(
+        { err: error },
+        'cannot follow the instances of this host; its images are not kept in order',
+      )
     }
     ended.abort()
     if (this.#duty === duty) this.#duty = undefined
@@ -177,7 +179,9 @@ export class HostImages {
     while (!signal.aborted) {
       await sleep(clock, Math.min(unusedMs / 2, SWEEP_EVERY_MS_MAX), signal)
       if (!signal.aborted)
-        await this.#sweep(duty, signal).catch(error => log.info({ cause: String(error) }, 'cannot remove unused images'))
+        await this.#sweep(duty, signal).catch(error =>
+          log.info({ cause: String(error) }, 'cannot remove unused images'),
+        )
     }
   }
 

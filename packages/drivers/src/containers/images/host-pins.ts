@@ -56,7 +56,8 @@ export class HostPins {
     let entry = await this.#store.get(key).catch(failWithoutLeader)
     for (let attempt = 1; attempt <= CONFLICTS_MAX; attempt++) {
       const stored = readPin(entry?.value, image)
-      const givesWay = stored?.isTentative && (!pin.isTentative || (stored.pinned === replaces && pin.pinned !== replaces))
+      const givesWay =
+        stored?.isTentative && (!pin.isTentative || (stored.pinned === replaces && pin.pinned !== replaces))
       if (stored !== undefined && !givesWay) return stored
       const written = this.#store.compareAndSet(key, entry?.version ?? 0, JSON.stringify(record))
       const outcome = await written.catch(failWithoutLeader)

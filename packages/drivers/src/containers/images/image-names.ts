@@ -8,6 +8,8 @@ const HASH_CHARS = 20
 const TAG = /^localhost\/waiter-\w+\/pulled:(?<owner>\w+)-(?<content>(?<repository>\w+)-\w+)-(?<access>login|open)$/
 /** The images that Waiter builds have tags in this registry, which does not exist. */
 const BUILT_REGISTRY = 'waiter.invalid'
+/** Docker Hub's official images are public, and no user can push there. */
+const OFFICIAL_IMAGES = 'docker.io/library/'
 const BUILD_LABEL = 'waiter.build'
 /** Podman reads these from the host instead of a registry, even if a port follows. */
 const LOCAL_SOURCE =
@@ -80,13 +82,16 @@ export function belongsToOthers(
   owner: string,
   repository: string,
 ): boolean {
+  if (repository.startsWith(OFFICIAL_IMAGES)) return false
+  // A registry can delay its answer until another user's pull has ended, so the tags after the pull count.
+  const tags = (pulled.RepoTags ?? []).flatMap(name => readTag(name) ?? [])
+  const isShared = (tag: TagFacts): boolean =>
+    tag.access === 'open' || tag.owner === shorten(owner) || tag.repository === shorten(repository)
+  // An interrupted pull may have left its name on the image, so other names count only for the operator's images.
+  if (tags.length > 0) return !tags.some(isShared)
+  if (pulled.Config?.Labels?.[BUILD_LABEL] !== undefined) return true
   const names = [...(before?.RepoTags ?? []), ...(before?.RepoDigests ?? [])].filter(name => !name.includes('<none>'))
-  const isShared = (name: string): boolean => {
-    const tag = readTag(name)
-    if (tag === undefined) return parseImageReference(name)?.repository === repository
-    return tag.access === 'open' || tag.owner === shorten(owner) || tag.repository === shorten(repository)
-  }
-  return !names.some(isShared) && (names.length > 0 || pulled.Config?.Labels?.[BUILD_LABEL] !== undefined)
+  return names.length > 0 && !names.some(name => parseImageReference(name)?.repository === repository)
 }
 
 /** Lists the digests that the engine knows for an image in one repository. */

@@ -4,7 +4,10 @@ import type { RegistryLogin } from '@waiter/services/images'
 import { adviseOnRegistry } from '../../images/pull-advice.ts'
 
 const REASON_CHARS_MAX = 400
-const DENIED = /unauthorized|authentication required|no basic auth|denied|forbidden|invalid username|incorrect username/i
+const DENIED =
+  /unauthorized|authentication required|no basic auth|denied|forbidden|invalid username|incorrect username/i
+/** A registry can redirect the engine to any address of the host's network, and engines quote what they get there. */
+const QUOTED_BODY = /(response body|StatusCode: \d+)[:,].*/s
 const MISSING = /manifest unknown|name unknown|not found|does not exist/i
 
 /** Creates the error with which a service's requests fail while its image is unavailable. */
@@ -24,7 +27,11 @@ export interface FailedPull {
 /** Explains the engine's reason for a failed pull. The reason may have text from the registry. */
 export function explainPull({ image, registry, owner, login }: FailedPull, reason: string): WaiterError {
   const hidden = login === undefined ? reason : reason.replaceAll(login.password, '…')
-  const words = `(${hidden.replace(/[\p{C}\s]+/gu, ' ').trim().slice(0, REASON_CHARS_MAX)})`
+  const words = `(${hidden
+    .replace(QUOTED_BODY, '$1')
+    .replace(/[\p{C}\s]+/gu, ' ')
+    .trim()
+    .slice(0, REASON_CHARS_MAX)})`
   // The name is left out of the search for a cause, because it may have a word such as "denied".
   const cause = reason.replaceAll(image.replace(/(?::[^:/@]*)?(?:@.*)?$/, ''), '')
   const trouble = adviseOnRegistry(cause, 'host')

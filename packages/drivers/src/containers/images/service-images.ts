@@ -1,11 +1,20 @@
-import { type BackoffLimits, BoundedMap, type Clock, computeRetryMs, type Logger, type Millis, type ServiceId, WaiterError } from '@waiter/base'
+import {
+  type BackoffLimits,
+  BoundedMap,
+  type Clock,
+  computeRetryMs,
+  type Logger,
+  type Millis,
+  type ServiceId,
+  WaiterError,
+} from '@waiter/base'
 import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
 import { isPinOf } from '../../images/pins.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { unlessGone } from '../api/engine-error.ts'
 import type { HostPins } from './host-pins.ts'
-import { isListedLocal, type ListedImage } from './image-names.ts'
-import { type ImagePuller, type PulledImage, requireReference } from './image-puller.ts'
+import { isListedLocal, type ListedImage, renderName } from './image-names.ts'
+import { type ImagePuller, type PulledImage, type PullOrder, requireReference } from './image-puller.ts'
 import { pullFailed } from './pull-errors.ts'
 
 /** The pauses after failed pulls. The scheduler retries every second, which is too often for a registry. */
@@ -69,6 +78,13 @@ export class ServiceImages {
     const job = this.#jobs.get(serviceId) ?? this.#run(use).finally(() => this.#jobs.delete(serviceId))
     this.#jobs.set(serviceId, job)
     return job
+  }
+
+  /** Returns an image that no service names. It is pulled unless `local-images` lists it. */
+  async provideUnpinned(order: PullOrder): Promise<ProvidedImage> {
+    const { puller, localImages } = this.#options
+    const isLocal = isListedLocal(requireReference(order.reference), localImages)
+    return await (isLocal ? this.#findLocal(order.reference) : puller.pull(order))
   }
 
   /** Describes the service's running or failed pull. A failure stays until the next try is under way. */
@@ -164,7 +180,9 @@ export class ServiceImages {
 
   async #findLocal(image: string): Promise<ProvidedImage> {
     const { client } = this.#options
-    const found = await unlessGone(client.json<ListedImage>({ method: 'GET', path: `/images/${image}/json` }))
+    // An engine would also take a short name for the start of any image's id.
+    const path = `/images/${renderName(requireReference(image))}/json`
+    const found = await unlessGone(client.json<ListedImage>({ method: 'GET', path }))
     if (found !== undefined) return { id: found.Id, pinned: image }
     throw pullFailed(
       `The engine of this host does not have the image ${image}.`,
