@@ -202,6 +202,47 @@ t.test('standby gives way on a full platform, before an idle service does', asyn
   t.strictSame([w.count(a), w.count(b), w.count(idle), w.count(other)], [1, 0, 1, 1])
 })
 
+t.test('services that need room at once get it together, and only a real shortage counts as trouble', async t => {
+  const [a, b, ...takers] = [slow('a'), slow('b'), slow('first'), slow('second'), slow('third')]
+  const w = await beginIdle(t, [a, b], { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })
+  const warn = t.capture(w.log, 'warn')
+  const stopped = Promise.withResolvers<void>()
+  const kill = w.scheduler.kill.bind(w.scheduler)
+  const kills = t.capture(w.scheduler, 'kill', (request, fence) => stopped.promise.then(() => kill(request, fence)))
+  const waiting = takers.slice(0, 2)
+  for (const taker of waiting) await w.send(1, taker)
+  await w.pass(1_000, 100)
+  t.equal(kills().length, 2)
+  const reason = 'An instance on standby is stopping to make room.'
+  for (const taker of waiting)
+    t.hasStrict(explain(w, taker).status, { state: 'starting', needsAttention: false, reason })
+  t.strictSame(warn(), [])
+
+  await w.send(1, takers[2])
+  t.match(explain(w, takers[2]).status, { needsAttention: true, reason: 'The cluster is full' })
+  t.equal(warn().length, 1)
+  stopped.resolve()
+  await w.pass(1_000, 100)
+  t.strictSame(
+    [a, b, ...takers].map(one => w.count(one)),
+    [0, 0, 1, 1, 0],
+  )
+})
+
+for (const limit of ['capacity', 'platform'])
+  t.test(`an instance that cannot stop on a lost host does not delay a service that the ${limit} refuses`, async t => {
+    const [lost, a, b, other] = [slow('lost'), slow('a', {}, 400), slow('b'), slow('other')]
+    const capacity = limit === 'capacity' && { capacity: { capacity: cpus(3), quotas: new Map() } }
+    const w = await beginIdle(t, [lost, a, b], { standbyMemMb: 300, ...capacity })
+    if (!capacity)
+      w.scheduler.machine.program.refuses = () =>
+        w.count(b) > 0 ? { place: 'hosts', resources: ['ports'] } : undefined
+    w.scheduler.setContact(idsOf(w, lost)[0]!, 'lost', 1)
+    await w.send(1, other)
+    await w.pass(10_000, 500)
+    t.strictSame([w.count(a), w.count(other)], [0, 1])
+  })
+
 t.test('a busy check comes before standby, and again before an eviction', async t => {
   const [job, b, other] = [slow('job', { 'busy-check': '/busy' }, 300), slow('b', {}, 9_000), slow('other')]
   const w = await begin(t, { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })
@@ -287,9 +328,10 @@ for (const changes of [{}, { 'single-instance': true }])
     t.strictSame(w.versions(), ['2'])
   })
 
-t.test('the deletion of a token ends its standby', async t => {
-  const w = await beginOnStandby(t)
-  await w.write('1', { deleted: true })
-  await w.pass(3_000)
-  t.strictSame(w.versions(), [])
-})
+for (const changes of [{ deleted: true }, { maintenance: { message: 'Backing up' } }])
+  t.test(`a token that takes no requests ends its standby: ${JSON.stringify(changes)}`, async t => {
+    const w = await beginOnStandby(t)
+    await w.write('1', changes)
+    await w.pass(3_000)
+    t.strictSame(w.versions(), [])
+  })

@@ -4,6 +4,7 @@ import { isBypassService } from '@waiter/services'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { STANDBY_GIVES_WAY } from '../services/standby.ts'
 import type { Lingering } from '../services/staying-instances.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
@@ -209,7 +210,7 @@ export class Autoscaler {
 
   #report(service: ManagedService, shortage: string | null): void {
     if (shortage === service.shortage) return
-    if (service.shortage === null)
+    if (isTrouble(shortage) && !isTrouble(service.shortage))
       this.#state.log.warn({ serviceId: service.id, reason: shortage }, 'a service gets fewer instances than it needs')
     service.shortage = shortage
     this.#state.touch(service)
@@ -224,6 +225,10 @@ function findUnneeded({ lingering }: ManagedService, { amount }: ScaleDecision):
   if (lingering.length === 0 || amount <= 0) return lingering
   const spared = new Set(lingering.filter(({ removal }) => !removal.isFinal).slice(0, amount))
   return lingering.filter(one => !spared.has(one))
+}
+
+function isTrouble(shortage: string | null): boolean {
+  return shortage !== null && shortage !== STANDBY_GIVES_WAY
 }
 
 function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {

@@ -1,6 +1,7 @@
 import type { Millis } from '@waiter/base'
 import { type CapacityConfig, CapacityUsage, shareInTurns } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
+import { STANDBY_GIVES_WAY } from '../services/standby.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { CallFinder } from './call-finder.ts'
 import { ShareAccount } from './share-account.ts'
@@ -58,17 +59,22 @@ export class FairShares {
     const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, fitting))
     this.#usage.set(account, Math.max(count, granted))
     const missing = Math.min(wanted, share) - Math.max(count, granted)
-    if (missing > 0 && !this.#standby.isEmpty)
-      takeCapacityFromStandby(this.#standby, { usage: this.#usage, accounts: this.#accounts }, account, missing)
+    const isRoomComing = this.#takeFromStandby(account, missing) && wanted <= share
     const isNews = waitingSinceMs === undefined || (wantedBefore === 0 && wanted > 0)
     const isNewlyWaiting = granted === 0 && activity.waitingSinceMs !== undefined && isNews
     const hasMadeWay = count < countBefore || (hadWork && !activity.hasWork)
     if (isNewlyWaiting || (hasMadeWay && this.#isAnyWaiting)) this.#rebalanceSoon()
     else if (granted < wanted || room < 0) this.#rebalanceAfter(rebalanceMsFor(this.#accounts.size))
-    return {
-      count: granted,
-      shortage: granted < wanted ? describeShortage(account, granted, inQuota <= inCluster) : null,
-    }
+    if (granted >= wanted) return { count: granted, shortage: null }
+    const shortage = isRoomComing ? STANDBY_GIVES_WAY : describeShortage(account, granted, inQuota <= inCluster)
+    return { count: granted, shortage }
+  }
+
+  /** Returns true if instances that leave standby will free the missing room. The service's own may be one of them. */
+  #takeFromStandby(account: ShareAccount, missing: number): boolean {
+    if (this.#standby.isEmpty) return false
+    if (missing <= 0) return this.#standby.isMakingRoom(account.service)
+    return takeCapacityFromStandby(this.#standby, { usage: this.#usage, accounts: this.#accounts }, account, missing)
   }
 
   forget(service: ManagedService): void {

@@ -10,7 +10,7 @@ import type { StandbyNote, StandbyRecord } from '@waiter/schedulers'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Standby } from '../services/standby.ts'
-import { isEnded, type TrackedInstance } from '../services/tracked-instance.ts'
+import { isEnded, isOutOfReach, type TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { RETRY_MS } from './scale-actions.ts'
 import { SleepLog } from './sleep-log.ts'
@@ -45,11 +45,13 @@ export class StandbyKeeper {
   }
 
   get isEmpty(): boolean {
-    return this.#members.size === 0
+    return this.#members.size === 0 && this.#leaving.size === 0
   }
 
-  get leaving(): Iterable<ManagedService> {
-    return this.#leaving.keys()
+  /** Returns true if the service's instance has left standby and is about to end. On a lost host it cannot end. */
+  isMakingRoom(service: ManagedService): boolean {
+    const instanceId = this.#leaving.get(service)
+    return instanceId !== undefined && !isOutOfReach(service.instances.get(instanceId))
   }
 
   /** Lists the services that are on standby, least useful first. */

@@ -2,6 +2,7 @@
 import type { Millis } from '@waiter/base'
 import type { CapacityUsage } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
+import { STANDBY_GIVES_WAY } from '../services/standby.ts'
 import { placeOf } from './idle-neighbours.ts'
 import type { ShareAccount } from './share-account.ts'
 import { countPlaced, noRoomOf } from './share-inputs.ts'
@@ -10,26 +11,34 @@ import type { StandbyKeeper } from './standby-keeper.ts'
 /** The time that a platform gets to use the room of stopped instances, before further ones stop. */
 const PLATFORM_RETRY_MS = 2_000
 
-/** Frees enough of the configured capacity and quota for `missing` more instances of the taker, as far as standby can. */
+/**
+ * Frees the configured capacity and quota for `missing` more instances of the taker, as far as standby can.
+ *
+ * @returns true if the room will be enough
+ */
 export function takeCapacityFromStandby(
   standby: StandbyKeeper,
   { usage, accounts }: { readonly usage: CapacityUsage; readonly accounts: ReadonlyMap<ManagedService, ShareAccount> },
   taker: ShareAccount,
   missing: number,
-): void {
-  const freed = new Map<ShareAccount, number>()
-  const free = (account: ShareAccount): void => {
-    freed.set(account, usage.countOf(account))
-    usage.set(account, 0)
+): boolean {
+  const actual = new Map<ShareAccount, number>()
+  const assume = (account: ShareAccount, count: number): void => {
+    actual.set(account, usage.countOf(account))
+    usage.set(account, count)
   }
-  // Instances that are stopping already will free their room.
-  for (const account of accounts.values()) if (account.wanted === 0 && isAboutToEnd(account.service)) free(account)
+  // Instances that are stopping already will free their room, and the services for which they stop will take it.
+  for (const account of accounts.values()) {
+    const { service, wanted } = account
+    const isChanging = wanted === 0 ? standby.isMakingRoom(service) : service.shortage === STANDBY_GIVES_WAY
+    if (isChanging && account !== taker) assume(account, wanted)
+  }
   const ranked = standby.rank().flatMap(service => accounts.get(service) ?? [])
   const stopUntil = (isEnough: () => boolean, offers: readonly ShareAccount[], limit: string): void => {
     for (const account of offers) {
       if (isEnough()) return
-      if (freed.has(account)) continue
-      free(account)
+      if (actual.has(account)) continue
+      assume(account, 0)
       standby.stop(account.service, `another service needed its room in ${limit}`)
     }
   }
@@ -37,17 +46,22 @@ export function takeCapacityFromStandby(
   stopUntil(() => usage.roomFor(taker).inQuota >= missing, ownOffers, `the quota of ${taker.user} (scaling.quotas)`)
   const allowed = Math.min(missing, usage.roomFor(taker).inQuota)
   if (allowed > 0) stopUntil(() => usage.roomFor(taker).inCluster >= allowed, ranked, 'the cluster (scaling.capacity)')
-  for (const [account, count] of freed) usage.set(account, count)
+  const isEnough = allowed === missing && usage.roomFor(taker).inCluster >= missing
+  for (const [account, count] of actual) usage.set(account, count)
+  return isEnough
 }
 
-function isAboutToEnd({ standby, removals }: ManagedService): boolean {
-  return standby === undefined && ![...removals.values()].some(({ stay }) => stay === 'busy')
+/** The instances on standby that were last stopped for a refused service. */
+interface Round {
+  readonly count: number
+  readonly victims: readonly ManagedService[]
+  untilMs: Millis
 }
 
 /** Frees room on a platform that refuses instances. The platform does not say how much it lacks, so each round stops twice as many. */
 export class PlatformStandbyRoom {
   readonly #standby: StandbyKeeper
-  readonly #rounds = new WeakMap<ManagedService, { readonly count: number; untilMs: Millis }>()
+  readonly #rounds = new WeakMap<ManagedService, Round>()
 
   constructor(standby: StandbyKeeper) {
     this.#standby = standby
@@ -62,12 +76,12 @@ export class PlatformStandbyRoom {
     const place = placeOf(refused)
     const isNeighbour = (service: ManagedService): boolean => placeOf(service) === place
     const round = known !== undefined && nowMs < known.untilMs + PLATFORM_RETRY_MS ? known : undefined
-    if (round !== undefined && [...this.#standby.leaving].some(isNeighbour)) round.untilMs = nowMs + PLATFORM_RETRY_MS
+    if (round?.victims.some(victim => this.#standby.isMakingRoom(victim))) round.untilMs = nowMs + PLATFORM_RETRY_MS
     if (round !== undefined && nowMs < round.untilMs) return true
     const count = round === undefined ? refused.requested - countPlaced(refused) : 2 * round.count
     const victims = this.#standby.rank().filter(isNeighbour).slice(0, count)
     for (const service of victims) this.#standby.stop(service, 'another service needed its room on the full platform')
-    if (victims.length > 0) this.#rounds.set(refused, { count, untilMs: nowMs + PLATFORM_RETRY_MS })
+    if (victims.length > 0) this.#rounds.set(refused, { count, victims, untilMs: nowMs + PLATFORM_RETRY_MS })
     else this.#rounds.delete(refused)
     return victims.length > 0
   }

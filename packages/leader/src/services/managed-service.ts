@@ -34,7 +34,7 @@ import type { Deletion, Removal, StartWait } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import type { Standby } from './standby.ts'
+import { STANDBY_GIVES_WAY, type Standby } from './standby.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
@@ -620,8 +620,9 @@ export class ManagedService {
     const scheduled = staying.length + this.lingering.length
     const healthy = this.#staying.healthyWithLingering
     const { outstanding, total, lastRequestMs } = this.usage()
-    // A service that waits for its lock is starting, although the scheduler has no request for an instance yet.
-    const requested = this.#lockWait === null ? this.requested : Math.max(1, this.requested)
+    // A service that waits for its lock or for standby is starting, although the scheduler has no request for it yet.
+    const wait = this.#lockWait?.message ?? (this.#shortage === STANDBY_GIVES_WAY ? STANDBY_GIVES_WAY : null)
+    const requested = wait === null ? this.requested : Math.max(1, this.requested)
     return {
       status: statusLabel({
         hasDeploymentError: this.problem !== null,
@@ -635,7 +636,7 @@ export class ManagedService {
       scalingState: this.lastDecision?.label ?? 'stable',
       problem: this.problem,
       startTrouble: this.#describeTrouble(staying.length),
-      startProgress: this.#lockWait?.message ?? this.#starts.progress,
+      startProgress: wait ?? this.#starts.progress,
       startOutput: this.#starts.output,
       recentFailure: this.#starts.recentFailure,
       startingSinceMs: healthy === 0 ? this.startingSinceMs : 0,
@@ -654,6 +655,6 @@ export class ManagedService {
     const refusal = scheduled < this.requested ? this.#startTrouble : null
     if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
     if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
-    return refusal ?? this.#starts.failing ?? this.#shortage
+    return refusal ?? this.#starts.failing ?? (this.#shortage === STANDBY_GIVES_WAY ? null : this.#shortage)
   }
 }

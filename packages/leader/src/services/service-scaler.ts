@@ -28,6 +28,8 @@ export class ServiceScaler {
   ceiling: number | undefined
   /** True if a token keeps the service from stopping for being idle, with `always-on` or a window of its schedule. */
   hasAlwaysOnToken = false
+  /** True if all tokens of the service are in maintenance. */
+  isInMaintenance = false
   /** The instances that the open windows of its tokens' schedules keep. */
   scheduledInstances = 0
   /** Why the service was created, if no request has asked for it. */
