@@ -4,6 +4,7 @@ import { epochClock } from '@waiter/base/node'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import { CoordinatorServiceService, createNodeAuth, startRpcServer } from '@waiter/protocol'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
+import { callInstance } from '@waiter/schedulers'
 import { createServicesConfig, DEFAULT_JUDGE, STORE_PREFIXES } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
@@ -73,6 +74,7 @@ const leader = new MeasuredLeader({
     limits: DEFAULT_SCALE_LIMITS,
     succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
   },
+  callInstance,
   clock: epochClock,
   log: silentLogger,
 })
