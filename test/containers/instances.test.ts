@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
+import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { idOf, makeArchive } from '../../packages/releases/test/make-archive.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
 import { engine, IMAGES, pushImage } from './fixture.ts'
@@ -75,13 +76,18 @@ t.test('a container gets the variables of a pod, its limits and its directories,
   t.equal(statSync(join(Source, 'kept')).uid, statSync(Source).uid)
 
   const first = await instanceOf('shop')
+  const cli = createCommandLine(waiter.url)
+  t.teardown(() => cli.remove())
+  t.match((await cli.runHere(['ssh', 'shop'])).stderr, `docker exec -it ${first['container/name']} sh`)
   await call('shop', '/die')
   const second = await eventually(async () => {
     const instance = await instanceOf('shop')
     return instance?.['healthy?'] && instance.id !== first.id ? instance : undefined
   }, 'a replacement')
   t.not(second.host, first.host, 'the address of the dead container rests')
-  t.equal((await appOf('shop')).instances['failed-instances'][0].message, 'Exited with code 137')
+  // On Podman, a kill for memory anywhere on the machine, such as one in another test, changes the reason.
+  const reason = engine.kind === 'podman' ? /^Exited with code 137$|allocated memory/ : /^Exited with code 137$/
+  t.match((await appOf('shop')).instances['failed-instances'][0].message, reason)
   t.equal((await call('shop', '/read?/waiter/data/kept')).text, 'kept')
   await remove('shop')
   await untilContainers(0)

@@ -39,15 +39,21 @@ export async function ssh(
     states: wanted,
     mode: 'any',
   })
+  const inside = words.length === 0 ? 'sh' : `sh -c ${quote(words.join(' '))}`
   const pod = textOf(instance, 'k8s/pod-name')
   if (pod !== '') {
     const where = `-n ${textOf(instance, 'k8s/namespace')} ${pod} -c ${APP_CONTAINER}`
-    const command = words.length === 0 ? 'sh' : `sh -c ${quote(words.join(' '))}`
     throw cliError(
       'notDone',
-      `the instance is a Kubernetes pod, which has no ssh server. Run: kubectl exec -it ${where} -- ${command}`,
+      `the instance is a Kubernetes pod, which has no ssh server. Run: kubectl exec -it ${where} -- ${inside}`,
     )
   }
+  const container = textOf(instance, 'container/name')
+  if (container !== '')
+    throw cliError(
+      'notDone',
+      `the instance is a container, which has no ssh server. On its host, run this with docker or podman: docker exec -it ${container} ${inside}`,
+    )
   const directory = textOf(instance, 'log-directory')
   if (directory === '')
     throw cliError(
