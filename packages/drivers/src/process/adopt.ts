@@ -27,8 +27,8 @@ export interface Adoption {
   readonly adopted: readonly Instance[]
   /** Instances that ended while no scheduler watched them. */
   readonly lost: readonly InstanceRecord[]
-  /** Whether the engine may run containers that no service has any more. */
-  readonly hasStrayContainers: boolean
+  /** The services whose deletion an earlier Waiter began, and whose containers may still run. */
+  readonly doomed: readonly ServiceState[]
 }
 
 /**
@@ -39,12 +39,21 @@ export async function adoptServices(context: InstanceContext, containers: Contai
   const services = new Map<ServiceId, ServiceState>()
   const adopted: Instance[] = []
   const others: StoredInstance[] = []
+  const doomed: ServiceState[] = []
   for (const id of context.files.listServiceIds()) {
     const stored = context.files.readService(id)
+    const instances = context.files.readInstances(id)
     const isKnown = stored !== null && stored.definition.id === id
-    const service = isKnown ? createServiceState(stored.definition, stored.requested, context.clock.nowMs()) : null
+    // Orphaned processes are killed below, but a container can be stopped only while its engine answers. Its service
+    // stays listed until then, or the leader could start a `single-instance` service on another host.
+    const stray = instances.find(
+      one => containers !== null && mayRunContainer(context, one) && one.definition.id === id,
+    )
+    const kept = isKnown ? stored : stray && { definition: stray.definition, requested: 0 }
+    const service = kept ? createServiceState(kept.definition, kept.requested, context.clock.nowMs()) : null
     if (service !== null) services.set(id, service)
-    for (const instance of context.files.readInstances(id)) {
+    if (service !== null && !isKnown) doomed.push(service)
+    for (const instance of instances) {
       const taken = service === null ? null : adoptInstance({ context, containers }, service, instance)
       if (taken !== null) adopted.push(taken)
       else others.push(instance)
@@ -53,8 +62,11 @@ export async function adoptServices(context: InstanceContext, containers: Contai
   await endOrphans(context, adopted, others)
   const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
   const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
-  const hasStrayContainers = others.some(({ container, hasEnded }) => container !== undefined && !hasEnded)
-  return { services, adopted, lost, hasStrayContainers }
+  return { services, adopted, lost, doomed }
+}
+
+function mayRunContainer(context: InstanceContext, { container, hasEnded, bootId }: StoredInstance): boolean {
+  return container !== undefined && !hasEnded && bootId === context.bootId
 }
 
 function adoptInstance(adopter: Adopter, service: ServiceState, stored: StoredInstance): Instance | null {

@@ -34,11 +34,8 @@ export interface ContainerRuntime {
   adopt(container: StoredContainer, record: InstanceRecord, definition: ServiceDefinition, sandbox: string): Workload
   /** Keeps the address of an ended container unused for the usual time. */
   rest(container: StoredContainer, record: InstanceRecord, endedAtMs: number): void
-  /**
-   * Begins to follow the engine, and removes the containers that were not adopted. If some may still run, this waits
-   * briefly for that, because the leader takes the first listing to mean that nothing else runs here.
-   */
-  open(hasStrays: boolean): Promise<void>
+  /** Begins to follow the engine, and removes the containers that were not adopted. */
+  open(): void
   /** @throws WaiterError during an outage, or if no port is free */
   reserve(start: ContainerStart): Promise<ContainerReservation>
   /** Makes stops give up if the engine does not answer, because Waiter is about to exit. */

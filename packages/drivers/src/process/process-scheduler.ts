@@ -112,13 +112,15 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
-    const { services, adopted, lost, hasStrayContainers } = await adoptServices(this.#context, this.#containers)
+    const { services, adopted, lost, doomed } = await adoptServices(this.#context, this.#containers)
     this.#services = services
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
-    await this.#containers?.open(hasStrayContainers)
+    this.#containers?.open()
+    for (const service of doomed)
+      void this.#discard(service, 'Service deleted', computeStopGraceMs(service.definition.effective))
     this.#cancelPeriodicChecks = startPeriodicChecks({
       context: this.#context,
       options: this.#options,
@@ -314,14 +316,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const service of this.#services.values()) {
       const ownGraceMs = Math.max(graceMs, service.definition.effective['termination-grace-period-secs'] * 1000)
       if (service.running.size > 0) graceMsMax = Math.max(graceMsMax, ownGraceMs)
-      removals.push(
-        this.#delete(service, 'Waiter was stopped.', ownGraceMs).catch(err =>
-          this.#log.error(
-            { err, serviceId: service.definition.id },
-            'cannot delete a service; it will reappear when Waiter restarts',
-          ),
-        ),
-      )
+      removals.push(this.#discard(service, 'Waiter was stopped.', ownGraceMs))
     }
     announce(graceMsMax)
     await Promise.all(removals)
@@ -436,6 +431,16 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub.publish({ kind: 'service', ...describeRequest(service) })
   }
 
+  /** Deletes a service on this scheduler's own account, and logs a failure. */
+  async #discard(service: ServiceState, reason: string, graceMs: number): Promise<void> {
+    await this.#delete(service, reason, graceMs).catch(err =>
+      this.#log.error(
+        { err, serviceId: service.definition.id },
+        'cannot delete a service; it will reappear when Waiter restarts',
+      ),
+    )
+  }
+
   /** Deletes a service. Concurrent calls share one attempt. After a failure, the next call makes a new one. */
   #delete(service: ServiceState, reason: string, graceMs: number): Promise<void> {
     service.deletion ??= this.#remove(service, reason, graceMs).catch(error => {
@@ -466,7 +471,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     await this.#launcher.settled() // one of them may have spawned a moment ago
     await Promise.all([...kills, ...killAll()])
     if (failure !== undefined) throw failure
-    if (this.#isClosed) return
+    // A shutdown leaves containers behind if their engine is down. Watchers must not believe that they have ended.
+    if (this.#isClosed || service.running.size > 0) return
     this.#services.delete(id)
     this.#hub.publish({ kind: 'service-removed', serviceId: id })
   }

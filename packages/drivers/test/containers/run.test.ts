@@ -2,6 +2,7 @@ import { createPrng } from '@waiter/base'
 import type { ServiceDescription } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { ContainerAddresses } from '../../src/containers/run/container-addresses.ts'
 import { type ExitFacts, explainContainerExit } from '../../src/containers/run/container-exit.ts'
 import { type ContainerSpecInput, createContainerSpec } from '../../src/containers/run/container-spec.ts'
 import { judgeEngine, listEngineWarnings } from '../../src/containers/run/engine-facts.ts'
@@ -150,6 +151,20 @@ t.test('addresses come from the present subnet, without its gateway, and rest af
   pool.moveTo(listAddresses('192.168.0.0/30'))
   t.strictSame((await pool.reserve(1)).map(toAddress), ['192.168.0.2'])
   await t.rejects(pool.reserve(1), { code: 'WTR_NO_FREE_PORT' })
+})
+
+t.test("a stop removes Waiter's network also after the engine has refused a start", async t => {
+  const calls: string[] = []
+  const json = async ({ method, path }: { method: string; path: string }) => {
+    calls.push(`${method} ${path}`)
+    return {}
+  }
+  const [engine, options] = [{ ownerId: 'me', client: { json } }, { prng: createPrng(1) }]
+  const addresses = new ContainerAddresses(engine as never, {} as never, options as never, new AbortController().signal)
+  await addresses.prepareNetwork()
+  addresses.doubtNetwork()
+  await addresses.removeNetwork()
+  t.equal(calls.at(-1), 'DELETE /networks/waiter-me')
 })
 
 t.test('a host refuses what it is not configured for, and says what to set', async t => {

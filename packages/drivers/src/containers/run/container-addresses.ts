@@ -36,6 +36,8 @@ export class ContainerAddresses {
   readonly #pool: PortPool
   /** Resolves with whether Waiter's own network exists. */
   #network: Promise<boolean> | undefined
+  /** Whether the network has been asked for. Unlike `#network`, this outlasts a doubt. */
+  #mayHaveNetwork = false
 
   constructor(engine: HostEngine, context: InstanceContext, options: ResolvedProcessOptions, signal: AbortSignal) {
     this.#engine = engine
@@ -54,6 +56,7 @@ export class ContainerAddresses {
 
   /** Makes sure that Waiter's own network exists. Returns false if the engine refuses it. */
   prepareNetwork(): Promise<boolean> {
+    this.#mayHaveNetwork = true
     this.#network ??= this.#createNetwork()
     return this.#network
   }
@@ -66,7 +69,7 @@ export class ContainerAddresses {
   /** Removes Waiter's own network. The engine refuses that while a container uses it. */
   async removeNetwork(): Promise<void> {
     const call = { method: 'DELETE', path: `/networks/${this.#name}`, timeoutMs: REMOVE_MS_MAX } as const
-    if (this.#network !== undefined) await this.#engine.client.json(call).catch(() => undefined)
+    if (this.#mayHaveNetwork) await this.#engine.client.json(call).catch(() => undefined)
   }
 
   /** @throws WaiterError `WTR_NO_FREE_PORT` */

@@ -23,7 +23,7 @@ export interface ExitFacts {
   readonly hasRun: boolean
   /** Whether the engine has been unreachable since the container was last seen running. */
   readonly wasCutOff: boolean
-  /** Whether the kernel has killed any process of the host for memory in the last seconds. */
+  /** Whether the engine is Podman, and the kernel has killed any process for memory in the last seconds. */
   readonly hasKernelKilled: boolean
   readonly hasCmd: boolean
   readonly stderrTail: string

@@ -1,7 +1,6 @@
 import { realpathSync, statSync } from 'node:fs'
 import { basename } from 'node:path'
 import { type EngineStatus, type InstanceRecord, schedulerError } from '@waiter/schedulers'
-import { waitAtMost } from '@waiter/schedulers/driver'
 import { computeInstanceEnvironment, containerPortsOf, type ServiceDefinition } from '@waiter/services'
 import type { ContainerReservation, ContainerRuntime, ContainerStart } from '../../process/container-runtime.ts'
 import type { InstanceContext } from '../../process/instance.ts'
@@ -19,7 +18,6 @@ import { KernelKills } from './kernel-facts.ts'
 
 /** The limit on containers that the engine starts at once. Others wait before their grace period begins. */
 const STARTS_MAX = 8
-const STRAYS_MS_MAX = 1_500
 
 export interface ContainerSettings {
   /** Whether ports are published even where routers could reach the containers' own addresses. */
@@ -55,6 +53,7 @@ class ContainerHost implements ContainerRuntime {
   readonly #watch: EngineWatch
   readonly #shared: ContainerShared
   #isShuttingDown = false
+  #isPodman = false
 
   constructor(parts: ContainerHostParts) {
     const { engine, context, options, onOutageChange } = parts
@@ -77,7 +76,7 @@ class ContainerHost implements ContainerRuntime {
     this.#shared = {
       client,
       context,
-      hasKernelKilled: () => this.#kills.hasRecent,
+      hasKernelKilled: () => this.#isPodman && this.#kills.hasRecent,
       isShuttingDown: () => this.#isShuttingDown,
       onRefusal: () => this.#addresses.doubtNetwork(),
       release: ({ name, isPublished }, record) => {
@@ -100,9 +99,8 @@ class ContainerHost implements ContainerRuntime {
     this.#addresses.release(isPublished, record, endedAtMs)
   }
 
-  async open(hasStrays: boolean): Promise<void> {
-    const firstContact = this.#watch.start()
-    if (hasStrays) await waitAtMost(this.#parts.context.clock, STRAYS_MS_MAX, firstContact)
+  open(): void {
+    this.#watch.start()
   }
 
   async reserve(start: ContainerStart): Promise<ContainerReservation> {
@@ -202,6 +200,7 @@ class ContainerHost implements ContainerRuntime {
 
   async #prepare(facts: EngineFacts): Promise<void> {
     const { context, engine, options } = this.#parts
+    this.#isPodman = (await engine.client.version()).kind === 'podman'
     const sharesAccount = options.allowsCommands && process.getuid?.() !== 0
     for (const warning of listEngineWarnings(facts, sharesAccount))
       if (!this.#warned.has(warning)) {

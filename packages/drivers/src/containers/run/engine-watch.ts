@@ -51,10 +51,8 @@ export class EngineWatch {
     this.#problem = `The container engine at ${options.client.socket} has not answered yet.`
   }
 
-  /** Resolves when the first attempt to reach the engine has succeeded or failed. */
-  start(): Promise<void> {
+  start(): void {
     void this.#run()
-    return this.#firstContact.promise
   }
 
   /** @throws WaiterError `WTR_PLATFORM_UNREACHABLE` */
