@@ -156,3 +156,12 @@ t.test('a bad entry is refused with its place', async t => {
     error: { message: /with schedule must specify a concrete run-as-user.*\n.*all required parameters/ },
   })
 })
+
+t.test("a window keeps no more instances than the operator's limit on min-instances", async t => {
+  const config = { ...createServicesConfig(), constraints: { 'min-instances': { max: 2 } } }
+  const service = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice' }
+  const validate = (instances: number) =>
+    validateTokenBody({ ...service, schedule: [{ cron: '@daily', instances, 'duration-mins': 5 }] }, config)
+  t.equal(validate(2).ok, true)
+  t.match(validate(3), { error: { message: 'schedule[0].instances is 3, but this cluster allows at most 2' } })
+})

@@ -74,7 +74,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   if (ownValue(body, 'always-on') === true) lines.push(...findUnattendedProblems('always-on', description, config))
   const schedule = ownValue(body, 'schedule')
   if (Array.isArray(schedule) && schedule.length > 0)
-    lines.push(...findUnattendedProblems('schedule', description, config))
+    lines.push(...findUnattendedProblems('schedule', description, config), ...findLargeWindows(schedule, config))
   // `interstitial-secs` (the "service is starting" page) needs all required parameters except `run-as-user`. Without
   // that one, the service runs as the requester, who is known before the page is shown.
   const missingForPage = missing.filter(name => name !== 'run-as-user')
@@ -101,6 +101,17 @@ function findUnattendedProblems(key: string, description: ServiceDescription, co
   const others = findMissingRequired(description, config).filter(name => name !== 'run-as-user')
   if (others.length > 0) lines.push(`Tokens with ${key} must specify all required parameters: ${sayMissing(others)}`)
   return lines
+}
+
+/** Applies the operator's limit on `min-instances` to the windows of a schedule, which have the same effect. */
+function findLargeWindows(schedule: readonly unknown[], config: ServicesConfig): string[] {
+  const max = config.constraints['min-instances']?.max ?? Number.POSITIVE_INFINITY
+  return schedule.flatMap((entry, index) => {
+    const count = isJsonObject(entry) ? entry['instances'] : undefined
+    return typeof count === 'number' && count > max
+      ? `schedule[${index}].instances is ${count}, but this cluster allows at most ${max}, as for min-instances.`
+      : []
+  })
 }
 
 function sayMissing(names: readonly string[]): string {
