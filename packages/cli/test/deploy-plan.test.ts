@@ -103,6 +103,10 @@ t.test('a folder that cannot be deployed gets an error that says what to write',
     [{ 'dist/index.html': '', '.gitignore': 'dist', 'waiter-app.yaml': 'static: dist' }, /!dist in \.waiterignore/],
     [{ 'package.json': '{\n"scripts": {},\n}' }, /^package\.json:\d: not valid JSON \(remove the comma/],
     [{ 'waiter-app.yaml': 'cmd: a\nmemm: 1' }, /^waiter-app\.yaml:2: memm: there is no such key; did you mean mem\?/],
+    [
+      { 'waiter-app.yaml': 'cmd: a\nschedule: [{cron: 0 25 * * *, call: /a}]' },
+      /^waiter-app\.yaml: schedule\[0\]\.cron: .* hour/,
+    ],
     [{ 'waiter-app.yaml': 'cmd: a\nstatic: b' }, /:2: static: write either static or cmd/],
     [{ 'waiter-app.yaml': 'static: a/../..' }, /static: name a directory inside the folder/],
     [

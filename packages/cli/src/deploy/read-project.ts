@@ -67,6 +67,7 @@ async function readFolder(
   const exists = (path: string): boolean => existsSync(join(directory, path))
   const appFileName = APP_FILES.find(exists)
   const file: AppFile = appFileName === undefined ? { keys: {} } : parseAppFile(open(appFileName))
+  if (appFileName !== undefined) await checkCronTimes(file, join(name, appFileName))
   const found = describesStart(file) ? undefined : DOCKERFILES.find(exists)
   const path = file.dockerfile ?? (found !== undefined && (await mayUse(file)) && found)
   if (path !== false) {
@@ -103,4 +104,12 @@ async function parseManifest(file: DocumentFile): Promise<JsonObject> {
   const manifest = (await parseJsonText(file, 'document', 'npm cannot read it either')) as JsonValue
   if (isMap(manifest)) return manifest
   throw cliError('document', `${file.name}: it must hold a JSON object`)
+}
+
+/** Refuses a bad expression or time zone before the upload and the build. `parseAppFile` checks only their form. */
+async function checkCronTimes({ keys: { schedule } }: AppFile, fileName: string): Promise<void> {
+  if (!Array.isArray(schedule)) return
+  const { findCronProblems } = await import('@waiter/services/schedule')
+  const problems = findCronProblems(schedule, Date.now())
+  if (problems.length > 0) throw cliError('document', problems.map(problem => `${fileName}: ${problem}`).join('\n'))
 }
