@@ -24,6 +24,11 @@ export function sendRequest({ isSecure, body, responseTimeout, ...options }: Htt
       })
     }
     request.on('error', reject)
+    // Without this listener, Node closes the connection after status 101, and emits neither a response nor an error.
+    request.on('upgrade', (_, socket) => {
+      socket.destroy()
+      reject(new Error('the server switched protocols without being asked to'))
+    })
     request.end(body)
   })
 }

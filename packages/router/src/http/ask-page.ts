@@ -68,6 +68,10 @@ async function askHttp2(page: PageRequest): Promise<Page> {
   const session = connect(`${scheme}://${host}:${page.port}`, { rejectUnauthorized: false })
   try {
     return await askOn(session, page)
+  } catch (error) {
+    // Node reports a failed connection as a cancelled stream, but callers must be able to recognize a refusal.
+    const { code, cause } = error as NodeJS.ErrnoException
+    throw code === 'ERR_HTTP2_STREAM_CANCEL' && cause !== undefined ? cause : error
   } finally {
     session.destroy()
   }

@@ -19,8 +19,8 @@ import { nextRequestId } from '../client/request-context.ts'
 import type { BackendFields } from '../request/backend-fields.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import type { DescriptorCache } from '../versions/descriptor-cache.ts'
-import { type CallResult, failed, sendCall } from './send-call.ts'
+import type { DescriptorCache, Resolution } from '../versions/descriptor-cache.ts'
+import { type CallResult, failed, sendCall, TOKEN_CHANGED } from './send-call.ts'
 
 /** Limits the calls that one router makes at a time. The leader offers further ones again later. */
 export const RUNNING_CALLS_MAX = 1_000
@@ -98,10 +98,11 @@ export class ScheduledCalls {
   }
 
   async #attempt(order: CallOrder, entry: CallEntry, deadlineMs: number): ReturnType<typeof sendCall> {
-    const { table, tokens, descriptors, backendFields, services } = this.#options
+    const { table, tokens, backendFields } = this.#options
+    const isWanted = (): boolean => this.#findEntry(order) !== undefined
+    if (!isWanted()) return failed(TOKEN_CHANGED)
     const record = tokens.find(order.token)?.record
-    const selection = descriptors.select(NO_HEAD, new Map([['token', order.token]]))
-    const resolution = selection.resolveFor({ principal: record && permittedUserOf(record, services) })
+    const resolution = this.#resolve(order.token)
     if (!resolution.ok) return failed(resolution.error.message)
     const descriptor = resolution.value
     const runtime = table.open(descriptor.definition)
@@ -113,8 +114,19 @@ export class ScheduledCalls {
       // Routers drop every `x-waiter-*` header of a client, so only a scheduled call has this one.
       'x-waiter-schedule': new Date(order.due).toISOString(),
     }
-    const isWanted = (): boolean => this.#findEntry(order) !== undefined
-    return await sendCall(table, { entry, descriptor, runtime, headers, deadlineMs, isWanted })
+    const isReplaced = (): boolean => {
+      if (tokens.find(order.token)?.record === record) return false
+      const latest = this.#resolve(order.token)
+      return !latest.ok || latest.value.serviceId !== runtime.id
+    }
+    return await sendCall(table, { entry, descriptor, runtime, headers, deadlineMs, isWanted, isReplaced })
+  }
+
+  #resolve(token: string): Resolution {
+    const { tokens, descriptors, services } = this.#options
+    const record = tokens.find(token)?.record
+    const selection = descriptors.select(NO_HEAD, new Map([['token', token]]))
+    return selection.resolveFor({ principal: record && permittedUserOf(record, services) })
   }
 
   async #report(order: CallOrder, result: CallResult): Promise<void> {

@@ -12,6 +12,14 @@ import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
 import { SlotWaiter } from '../services/slot-waiter.ts'
 
+/** How often a call that waits for a start checks whether its token still leads to that service. */
+const RECHECK_MS = 250
+export const TOKEN_CHANGED = 'The token was changed while the call waited for an instance.'
+const OUTDATED: QueueFailure = {
+  kind: 'service-failure',
+  failure: { code: 'token-changed', message: TOKEN_CHANGED, details: {} },
+}
+
 export type CallResult = Omit<CallRecord, 'due' | 'deadline'>
 /** `mayRepeat` is true if the call has reached no instance, and another attempt may. */
 type Attempt = CallResult & { readonly mayRepeat?: boolean }
@@ -25,6 +33,8 @@ export interface OutgoingCall {
   readonly deadlineMs: number
   /** Returns false if the token no longer asks for the call. It is asked after the wait for an instance. */
   readonly isWanted: () => boolean
+  /** Returns true if a write of the token has made another service the one to call. */
+  readonly isReplaced: () => boolean
 }
 
 /** Sends a scheduled call as a request of its service: it wakes the service, waits for a slot, and is counted. */
@@ -52,7 +62,8 @@ export function failed(reason: string): CallResult {
   return { state: 'failed', reason }
 }
 
-function waitForSlot(table: ServiceTable, { runtime, descriptor, deadlineMs }: OutgoingCall) {
+function waitForSlot(table: ServiceTable, call: OutgoingCall) {
+  const { runtime, descriptor, deadlineMs } = call
   const waiter = new SlotWaiter()
   const slot = runtime.machine.reserve(performance.now())
   if (slot !== undefined) waiter.granted(slot)
@@ -63,7 +74,13 @@ function waitForSlot(table: ServiceTable, { runtime, descriptor, deadlineMs }: O
     if (waiter.isWaiting && runtime.leases.size === 0) table.need(runtime, descriptor.reference)
     else runtime.sourceTokens = descriptor.reference
   }
-  return waiter.outcome
+  // A service that is replaced or stopped may never get an instance, for example with `single-instance`.
+  const timer = setInterval(() => {
+    if (runtime.leases.size > 0 || runtime.hasLenders || (call.isWanted() && !call.isReplaced())) return
+    if (runtime.machine.cancel(waiter)) waiter.failed(OUTDATED)
+    runtime.armTimer()
+  }, RECHECK_MS).unref()
+  return waiter.outcome.finally(() => clearInterval(timer))
 }
 
 /** Sends the call and releases the slot. */
@@ -71,7 +88,7 @@ async function sendOn(slot: Slot, call: OutgoingCall): Promise<Attempt> {
   const { runtime, entry, headers, deadlineMs } = call
   if (!call.isWanted()) {
     runtime.release(slot, 'unused')
-    return failed('The token was changed while the call waited for an instance.')
+    return failed(TOKEN_CHANGED)
   }
   const { effective } = runtime.definition
   const sentAtMs = performance.now()
