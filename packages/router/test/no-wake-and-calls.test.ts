@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { createServer as createHttp2Server } from 'node:http2'
+import type { AddressInfo, Server, Socket } from 'node:net'
 import type { ServiceSummary } from '@waiter/protocol'
 import { keyOfEntry, SCHEDULE_PREFIX } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
@@ -13,14 +14,27 @@ const PROBLEM = { key: 'bad-startup-command', message: 'It exits', details: {} }
 const ENTRY = { cron: '0 * * * *', call: '/job' }
 const ORDER = { token: 'shop', key: keyOfEntry(ENTRY), due: 3_600_000 }
 
+type Listener = (request: unknown, response: ServerResponse) => void
+
 /** Starts a router with the token `shop`, and a backend that answers when the test says so. */
-async function begin(t: Test, keys: object) {
+async function begin(t: Test, keys: object, create: (listener: Listener) => Server = createServer) {
   const started = await startTestRouter(t)
   const { router, call, store } = started
+  started.link.followService = (id = '') =>
+    queueMicrotask(() => {
+      if (!router.table.statusOf(id).exists)
+        router.table.applyAssignment({ isFull: false, upserts: [], removals: [id] })
+    })
   const held: ServerResponse[] = []
-  const backend = createServer((_, response) => void held.push(response)).listen(0, '127.0.0.1')
+  const backend = create((_, response) => void held.push(response)).listen(0, '127.0.0.1')
+  const sockets: Socket[] = []
+  backend.on('connection', socket => sockets.push(socket))
   await once(backend, 'listening')
-  t.teardown(() => void backend.close().closeAllConnections())
+  t.teardown(() => {
+    backend.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  const { port } = backend.address() as AddressInfo
   const write = async (changes: object = {}): Promise<void> => {
     const body = JSON.stringify({ ...SERVICE, ...keys, ...changes })
     const headers = { 'content-type': 'application/json' }
@@ -29,12 +43,12 @@ async function begin(t: Test, keys: object) {
   }
   await write()
   const runtime = () => [...router.table.values()][0]!
-  const assign = (count: number, changes: Partial<ServiceSummary> = {}): void => {
-    const { port } = backend.address() as AddressInfo
+  const opened = t.capture(router.table, 'open', router.table.open)
+  const assign = (count: number, changes: Partial<ServiceSummary> = {}, marks: object = {}): void => {
     const lease = { instanceId: 'i', host: '127.0.0.1', port, slots: 1, startedAtMs: 0, expired: false }
-    const leases = count === 0 ? [] : [{ ...lease, extraPorts: [], logDirectory: null }]
+    const leases = count === 0 ? [] : [{ ...lease, ...marks, extraPorts: [], logDirectory: null }]
     const summary = { ...exampleView('x').summary, healthy: count, ...changes }
-    const upserts = [{ definition: runtime().definition, leases, summary }]
+    const upserts = [{ definition: opened.calls[0]!.args[0], leases, summary }]
     router.table.applyAssignment({ isFull: false, upserts, removals: [] })
   }
   const crawl = () => call({ path: '/robots.txt', headers: { host: 'shop', accept: 'text/html' } })
@@ -49,7 +63,7 @@ async function begin(t: Test, keys: object) {
       const { last } = JSON.parse((await store.get(`${SCHEDULE_PREFIX}shop`))!.value)[ORDER.key]
       return last.state === 'running' ? undefined : last
     }, 'the result')
-  return { ...started, held, write, runtime, assign, crawl, storeCall, untilResult }
+  return { ...started, backend, held, write, runtime, assign, crawl, storeCall, untilResult }
 }
 
 t.test('the fixed answer is no page, comes after the access checks, and shows no waiting page', async t => {
@@ -90,6 +104,39 @@ t.test('forwarded requests are in no load report, and a queued one does not rest
   t.strictSame([w.link.needs, w.runtime().isInUse], [[], false])
 })
 
+t.test('fixed answers leave nothing behind for a service that does not exist', async t => {
+  const w = await begin(t, RULES)
+  await w.crawl()
+  await w.crawl()
+  t.equal(w.router.table.size, 0)
+})
+
+t.test('queued requests go after ordinary ones, and leave them half of the queue', async t => {
+  const w = await begin(t, { ...RULES, 'max-queue-length': 2 })
+  await w.crawl()
+  w.assign(1)
+  const untilWaiting = (count: number) => eventually(() => w.runtime().machine.waiting === count || undefined, 'a wait')
+  const answers = [w.crawl(), w.crawl()]
+  await untilWaiting(1)
+  t.equal((await w.crawl()).headers['x-waiter-asleep'], 'true')
+  answers.push(w.call({ path: '/cart', headers: { host: 'shop' } }))
+  await untilWaiting(2)
+  for (const index of [0, 1, 2]) (await eventually(() => w.held[index], 'a request')).end()
+  await Promise.all(answers)
+  t.strictSame(
+    w.held.map(({ req }) => req.url),
+    ['/robots.txt', '/cart', '/robots.txt'],
+  )
+})
+
+t.test('a request for which no slot becomes free gets the fixed answer, and is counted once', async t => {
+  const w = await begin(t, { ...RULES, 'queue-timeout-ms': 600 })
+  await w.crawl()
+  w.assign(1, {}, { isSessionsOnly: true })
+  t.match(await w.crawl(), { status: 200, headers: { 'x-waiter-asleep': 'true' } })
+  t.strictSame([w.router.table.noWakeCounts, w.runtime().isInUse], [{ answered: 2, forwarded: 0 }, false])
+})
+
 t.test('a call needs its record, is sent once however often it is ordered, and counts as a request', async t => {
   const w = await begin(t, { schedule: [ENTRY] })
   const order = () => w.router.answer('scheduled-call', ORDER)
@@ -101,6 +148,41 @@ t.test('a call needs its record, is sent once however often it is ordered, and c
   ;(await eventually(() => w.held[0], 'the call')).destroy()
   t.match(await w.untilResult(), { state: 'failed', reason: /connection/ })
   t.strictSame([await order(), w.held.length, w.runtime().loadRow().outstanding], [false, 1, 0])
+})
+
+t.test('a call ends, and frees its slot, if the instance switches protocols', async t => {
+  const w = await begin(t, { schedule: [ENTRY] })
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  w.assign(1)
+  ;(await eventually(() => w.held[0], 'the call')).writeHead(101, { connection: 'upgrade', upgrade: 'x' }).end()
+  t.match(await w.untilResult(), { state: 'failed' })
+  t.equal(w.runtime().isInUse, false)
+})
+
+const createH2c = (listener: Listener): Server => createHttp2Server().on('request', listener as () => void)
+
+t.test('a call over HTTP/2 carries no user, and follows no redirect', async t => {
+  const w = await begin(t, { schedule: [ENTRY], 'backend-proto': 'h2c' }, createH2c)
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  w.assign(1)
+  const response = await eventually(() => w.held[0], 'the call')
+  const { method, url, headers } = response.req
+  t.strictSame([method, url, headers['x-waiter-auth-principal']], ['POST', '/job', undefined])
+  response.writeHead(307, { location: '/other' }).end()
+  t.match(await w.untilResult(), { state: 'answered', status: 307 })
+  t.equal(w.held.length, 1)
+})
+
+t.test('a call over HTTP/2 waits for another instance if its connection is refused', async t => {
+  const w = await begin(t, { schedule: [ENTRY], 'backend-proto': 'h2c' }, createH2c)
+  w.backend.close()
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  const released = t.capture(w.runtime(), 'release', w.runtime().release)
+  w.assign(1)
+  t.equal(await eventually(() => released.calls[0]?.args[1], 'the first attempt to end'), 'connect-failed')
 })
 
 t.test('a call that waits for an instance is dropped when maintenance begins', async t => {
@@ -124,4 +206,15 @@ t.test('a call that waits for a version that cannot start goes to the one that s
     [...w.router.table.values()].map(({ counts }) => counts.outstanding),
     [0, 1],
   )
+})
+
+t.test('a call that waits for a start moves to a single-instance update, and ends with maintenance', async t => {
+  const w = await begin(t, { schedule: [ENTRY], 'single-instance': true })
+  await w.storeCall()
+  await w.router.answer('scheduled-call', ORDER)
+  await w.write({ version: '2' })
+  await eventually(() => new Set(w.link.needs).size === 2 || undefined, 'the new version to be asked for')
+  await w.write({ version: '3', maintenance: { message: 'Soon' } })
+  t.match(await w.untilResult(), { state: 'failed', reason: /token was changed/ })
+  t.equal(new Set(w.link.needs).size, 2, 'it starts nothing during the maintenance')
 })

@@ -11,6 +11,10 @@ import type { ServiceTable } from '../services/service-table.ts'
 
 /** How long a request waits for the leader to say whether a service that this router does not follow is running. */
 const FOLLOW_WAIT_MS = 250
+/** A request gets the fixed answer if no slot is free for this long, because no instance is added for it. */
+const SLOT_WAIT_MS = 5_000
+/** Limits the requests of one service that wait for a slot. Further ones get the fixed answer. */
+const WAITING_MAX = 100
 
 type Outcome = keyof ServiceTable['noWakeCounts']
 
@@ -29,6 +33,7 @@ export interface NoWakeOptions {
 export class NoWakeRequests {
   readonly #options: NoWakeOptions
   readonly #environment: RequestEnvironment
+  /** The fixed answers of the open requests that have not got theirs. */
   readonly #answers = new WeakMap<object, FixedAnswer>()
   readonly #logParts = new WeakMap<Descriptor, Partial<Record<Outcome, ServiceLogPart | undefined>>>()
 
@@ -50,10 +55,9 @@ export class NoWakeRequests {
       this.#serveNow(parts, answer)
       return
     }
-    // The leader answers a subscription with an assignment, whether the service exists or not.
-    const { assignments } = table
+    // The leader answers a subscription with the service, or with its removal.
     void table
-      .until(() => table.assignments > assignments, FOLLOW_WAIT_MS)
+      .until(() => runtime.isRemoved || table.statusOf(runtime.id).exists, FOLLOW_WAIT_MS)
       .then(() => {
         if (!exchange.isFinished)
           this.#serveNow({ ...parts, runtime: table.get(descriptor.serviceId) ?? runtime }, answer)
@@ -63,20 +67,24 @@ export class NoWakeRequests {
   /** Answers the queued requests of a service that has lost its last instance. */
   serviceChanged(runtime: ServiceRuntime | undefined): void {
     if (runtime?.unreported === undefined || isAwake(runtime)) return
-    for (const request of runtime.unreported.listWaiting()) {
-      const parts = request instanceof ProxiedRequest ? request.leaveQueue() : undefined
-      if (parts !== undefined) this.#answer(parts, this.#answers.get(request)!)
-    }
+    for (const request of runtime.unreported.listWaiting())
+      if (request instanceof ProxiedRequest) this.#answerQueued(request)
   }
 
   #serveNow(parts: ProxiedRequestParts, answer: FixedAnswer): void {
+    const { table, environment } = this.#options
     const { runtime, descriptor, timeouts } = parts
     if (!isAwake(runtime)) {
       this.#answer(parts, answer)
+      table.forgetIfUnknown(runtime)
       return
     }
-    this.#options.table.noWakeCounts.forwarded += 1
-    const load = runtime.openUnreported().createLoad()
+    const unreported = runtime.openUnreported()
+    let cancelWait: (() => void) | undefined
+    const load = unreported.createLoad(() => {
+      cancelWait?.()
+      if (this.#answers.delete(request)) table.noWakeCounts.forwarded += 1
+    })
     const request = this.#options.createRequest(
       {
         ...parts,
@@ -89,6 +97,24 @@ export class NoWakeRequests {
     load.request = request
     this.#answers.set(request, answer)
     request.start()
+    if (!request.isWaiting) return
+    // While ordinary requests wait too, the service is overloaded, and a monitor must see that.
+    const endWait = (): void => {
+      if (runtime.demanding > 0) cancelWait = environment.schedule(SLOT_WAIT_MS, endWait)
+      else this.#answerQueued(request)
+    }
+    // Half of the queue stays free for ordinary requests.
+    const waitingMax = Math.min(WAITING_MAX, runtime.definition.effective['max-queue-length'] / 2)
+    if (unreported.listWaiting().length > waitingMax) this.#answerQueued(request)
+    else cancelWait = environment.schedule(Math.min(SLOT_WAIT_MS, timeouts.queueTimeoutMs / 2), endWait)
+  }
+
+  #answerQueued(request: ProxiedRequest): void {
+    const answer = this.#answers.get(request)
+    if (answer === undefined || !request.isWaiting) return
+    this.#answers.delete(request)
+    const parts = request.leaveQueue()
+    if (parts !== undefined) this.#answer(parts, answer)
   }
 
   #answer(parts: ProxiedRequestParts, { status, headers, body }: FixedAnswer): void {

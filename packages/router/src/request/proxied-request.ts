@@ -26,6 +26,8 @@ import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
 
 /** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
 const RETRY_PRIORITY = 1
+/** A `no-wake` request adds no instance, so it waits behind the requests that do. */
+const NO_WAKE_PRIORITY = -1
 const SWITCHING_PROTOCOLS = 101
 /** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
 const ACCEPTED_CONNECT = 200
@@ -119,7 +121,7 @@ export class ProxiedRequest extends LoggedRequest implements ForwardTarget {
     }
     const { machine } = runtime
     const slot = this.pinnedTo === undefined ? machine.reserve(nowMs) : machine.reservePinned(this.pinnedTo, nowMs)
-    if (slot === undefined) this.#wait(0)
+    if (slot === undefined) this.#wait(this.parts.load === undefined ? 0 : NO_WAKE_PRIORITY)
     else this.#forward(slot, nowMs)
   }
 

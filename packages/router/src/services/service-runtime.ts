@@ -205,7 +205,7 @@ export class ServiceRuntime implements SharedService {
   }
 
   /** The queued requests that ask for an instance. */
-  get #demanding(): number {
+  get demanding(): number {
     return this.machine.waiting - (this.unreported?.listWaiting().length ?? 0)
   }
 
@@ -410,7 +410,7 @@ export class ServiceRuntime implements SharedService {
 
   /** True if requests are queued and this router has no instance of the service. */
   get isNeeded(): boolean {
-    return this.leases.size === 0 && this.#demanding > 0
+    return this.leases.size === 0 && this.demanding > 0
   }
 
   loadRow(): ServiceLoadRow {
@@ -433,7 +433,7 @@ export class ServiceRuntime implements SharedService {
       serviceId: this.id,
       outstanding: this.#load,
       outstandingMs: this.#outstandingMs,
-      waiting: this.#demanding,
+      waiting: this.demanding,
       total: this.counts.total,
       lastRequestMs: this.lastRequestMs,
       finished: this.#finished,

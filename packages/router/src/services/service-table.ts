@@ -99,8 +99,6 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   /** The `no-wake` requests that Waiter has answered itself, and those that it has forwarded. */
   readonly noWakeCounts: { answered: number; forwarded: number } = { answered: 0, forwarded: 0 }
-  /** Counts the assignments that leaders have sent. */
-  assignments = 0
 
   /** Called after the leader has updated or removed a service. */
   onServiceChange: (serviceId: ServiceId) => void = () => undefined
@@ -209,6 +207,11 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     return this.#link !== undefined
   }
 
+  /** Drops the idle runtime of a service that the leader was not asked to start, and so will never remove. */
+  forgetIfUnknown(runtime: ServiceRuntime): void {
+    if (runtime.summary === undefined && this.#runtimes.get(runtime.id) === runtime) this.#forgetIfIdle(runtime)
+  }
+
   onLoadChange(runtime: ServiceRuntime): void {
     if (runtime.isRemoved && this.#forgetIfIdle(runtime)) return
     this.#dirty.add(runtime)
@@ -239,7 +242,6 @@ export class ServiceTable implements AgentHost, RuntimeListener {
 
   applyAssignment(change: AssignmentChange): void {
     this.#isInformed ||= change.isFull
-    this.assignments += 1
     // Apply the list of dead routers first, so that the slots lent to them can serve this router's requests. With a
     // full assignment, apply the list afterwards, because the assignment may take those slots away.
     if (!change.isFull) this.#applyPeers(change)

@@ -28,7 +28,7 @@ export class UnreportedRequests {
   }
 
   /** Returns the counters for one request. Set their `request` before the request starts. */
-  createLoad(): RequestLoad & { request: QueuedRequest | undefined } {
+  createLoad(onFinish: () => void): RequestLoad & { request: QueuedRequest | undefined } {
     const load = {
       request: undefined,
       counts: { successful: 0, 'client-error': 0, 'generic-error': 0, 'instance-error': 0 },
@@ -36,6 +36,7 @@ export class UnreportedRequests {
       accept: (): void => void this.#open.add(load),
       finish: (): void => {
         this.#open.delete(load)
+        onFinish()
         this.#onEnd()
       },
       record: (): void => undefined,
