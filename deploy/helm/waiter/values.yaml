@@ -24,6 +24,9 @@ objectNamespaces: []
 # Any keys of docs/reference/configuration.md. They are merged into files/waiter.yaml, and a change restarts the pods.
 config: {}
 
+# The MiB on each node in which idle pods stay on standby, with shrunken requests (docs/operations/standby.md). 0 means none.
+standbyMem: 0
+
 # Your own Secret with the YAML lists `passwords` and `api-keys`. Without it, a Job creates the Secret `waiter`.
 existingSecret: ""
 

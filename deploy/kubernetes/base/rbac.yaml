@@ -55,6 +55,12 @@ rules:
   - apiGroups: [ "" ]
     resources: [ events ]
     verbs: [ list ]
+  - apiGroups: [ "" ]
+    resources: [ pods/resize ] # for standby
+    verbs: [ patch ]
+  - apiGroups: [ "" ]
+    resources: [ limitranges ] # for standby
+    verbs: [ list ]
   - apiGroups: [ coordination.k8s.io ]
     resources: [ leases ]
     verbs: [ get, create, update ]

@@ -38,6 +38,12 @@ rules:
     resources: [ events ]
     verbs: [ list ]
   - apiGroups: [ "" ]
+    resources: [ pods/resize ] # for standby
+    verbs: [ patch ]
+  - apiGroups: [ "" ]
+    resources: [ limitranges ] # for standby
+    verbs: [ list ]
+  - apiGroups: [ "" ]
     resources: [ services ] # for the DNS names of objects
     verbs: [ list, watch, create, patch, delete ]
   - apiGroups: [ waiter.internal ]

@@ -1,8 +1,8 @@
-import { OBJECT_SPEC_KEYS } from '@waiter/services'
+import { OBJECT_SPEC_KEYS, parseQuantity } from '@waiter/services'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
 import { convertService } from '../src/knative/convert-service.ts'
-import { parseDurationSecs, parseQuantity } from '../src/knative/quantity.ts'
+import { parseDurationSecs } from '../src/knative/duration.ts'
 import { createCommandLine } from './support/command-line.ts'
 
 const commandLine = createCommandLine('')

@@ -243,6 +243,16 @@ for (const limit of ['capacity', 'platform'])
     t.strictSame([w.count(a), w.count(other)], [0, 1])
   })
 
+t.test('only an instance that reserves CPUs gives way when a platform lacks nothing else', async t => {
+  const [pod, free, other] = [slow('pod', {}, 900), slow('free', {}, 400), slow('other')]
+  const w = await beginIdle(t, [pod, free])
+  await report(w, pod, { reservesCpus: true })
+  w.scheduler.machine.program.refuses = () => (w.count(pod) > 0 ? { place: 'nodes', resources: ['cpus'] } : undefined)
+  await w.send(1, other)
+  await w.pass(10_000, 500)
+  t.strictSame([w.count(pod), w.count(free), w.count(other)], [0, 1, 1])
+})
+
 t.test('a busy check comes before standby, and again before an eviction', async t => {
   const [job, b, other] = [slow('job', { 'busy-check': '/busy' }, 300), slow('b', {}, 9_000), slow('other')]
   const w = await begin(t, { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })

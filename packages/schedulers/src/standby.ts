@@ -20,6 +20,8 @@ export interface StandbyRecord {
   readonly memMb: number
   /** The cores that the instance has used lately while on standby. Absent until the platform has measured them. */
   readonly cpus?: number
+  /** Set if the platform still reserves some CPU for the instance, which another service may need. */
+  readonly reservesCpus?: true
   /** Set while the place is short of memory: the MiB that all its instances on standby may keep together. */
   readonly placeMemMbMax?: number
 }

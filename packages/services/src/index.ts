@@ -186,6 +186,7 @@ export {
   type PodFieldsConfig,
 } from './pods/pod-parameters.ts'
 export { APP_CONTAINER, cpuLimitOf, type TemplateContainer } from './pods/pod-template.ts'
+export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
 export { isBypassService } from './request/bypass.ts'
 export type {

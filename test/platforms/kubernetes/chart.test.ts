@@ -52,7 +52,7 @@ t.test(
     const lists = parse(find(objects, 'ConfigMap', 'waiter-access').data['access.yaml'])
     t.strictSame(accessFileContent.parse(lists), { access, objectNamespaces: ['team'] })
 
-    const common = ['replicasets', 'secrets', 'pods', 'pods/log', 'events']
+    const common = ['replicasets', 'secrets', 'pods', 'pods/log', 'events', 'pods/resize', 'limitranges']
     for (const [namespace, more] of Object.entries({
       'edge-services': ['leases'],
       team: ['services', 'waitertokens', 'waitertokens/status'],
@@ -84,6 +84,7 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
       imagePullSecrets: [{ name: 'registry' }],
       access: [{ users: ['*'], namespaces: ['team-*'] }],
       config: { 'shutdown-grace-ms': 3_600_000, 'authenticator-config': { 'public-metrics': false } },
+      standbyMem: 2_000_000,
       clusterDomain: 'example.internal',
       control: { ...placement, bootstrap: false, storage: { className: 'fast' } },
       router: { ...placement, volume: { ephemeral: { volumeClaimTemplate: {} } } },
@@ -117,6 +118,7 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
   const settings = loadSettings(file)
   t.has(settings['authenticator-config'], { kind: 'api-keys', 'public-metrics': false })
   t.equal(settings['shutdown-grace-ms'], 3_600_000)
+  t.equal(settings.scaling['standby-mem'], 2_000_000)
   t.equal(settings.hostname[0], 'waiter.example.com')
   t.ok(settings.hostname.includes('waiter.edge.svc.example.internal'))
 })

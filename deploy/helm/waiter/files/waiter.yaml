@@ -29,6 +29,11 @@ scheduler-config:
     router-service: {{ $service }}.svc.{{ .Values.clusterDomain }}
     dns-names: {{ .Values.dnsNames }}
     dns-namespace: {{ include "waiter.dnsNamespace" . | quote }}
+{{- with .Values.standbyMem }}
+
+scaling:
+  standby-mem: {{ int . }}
+{{- end }}
 
 # After SIGTERM a pod still accepts connections, until kube-proxy and load balancers have removed it.
 shutdown-notice-ms: 10000

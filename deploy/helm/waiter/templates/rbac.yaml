@@ -29,6 +29,12 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
+  - apiGroups: [""]
+    resources: [pods/resize] # for standby
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [limitranges] # for standby
+    verbs: [list]
   {{- if and $.Values.dnsNames $hasObjects }}
   - apiGroups: [""]
     resources: [services] # for the DNS names of objects

@@ -1,7 +1,7 @@
 import type { JsonObject } from '@waiter/services'
+import { parseQuantity } from '@waiter/services'
 import { type ConvertedEnv, convertEnv, noteKnativeReferences } from './convert-env.ts'
 import type { Fields } from './fields.ts'
-import { parseQuantity } from './quantity.ts'
 
 const GPU = 'nvidia.com/gpu'
 const MIB = 2 ** 20

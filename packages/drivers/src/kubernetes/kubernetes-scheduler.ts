@@ -10,6 +10,7 @@ import {
   type OutputSource,
   type Scheduler,
   type SchedulerEvent,
+  type StandbyNote,
   schedulerError,
 } from '@waiter/schedulers'
 import type { PlatformOutage } from '@waiter/schedulers/driver'
@@ -23,6 +24,7 @@ import { BACKGROUND_DELAY_MS } from './times.ts'
 import type { PodLimit } from './write/pod-limit.ts'
 import { GONE_MS_MAX, Removals, type RemovalsOptions } from './write/removals.ts'
 import { dropUnstarted, removeAll } from './write/scale-down.ts'
+import type { PodStandby } from './write/standby.ts'
 
 /**
  * How long a scheduler operation waits for Waiter's first list of ReplicaSets and pods. After that the operation fails,
@@ -34,6 +36,7 @@ export interface KubernetesParts extends RemovalsOptions {
   readonly api: ApiClient
   readonly watch: ClusterWatch
   readonly limit: PodLimit
+  readonly standby: PodStandby
   readonly logs: PodLogs
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -65,9 +68,11 @@ export class KubernetesScheduler implements Scheduler {
   }
 
   scale(id: ServiceId, to: number, fence: Fence): Promise<void> {
-    const { limit, termFence } = this.#parts
+    const { cache, limit, termFence } = this.#parts
     return this.#order(id, fence, async service => {
       if (service?.definition === undefined) throw schedulerError('WTR_NO_SUCH_SERVICE', `No service ${id} is known.`)
+      // The leader wants these instances, so none of them is a needless replacement.
+      cache.forgetLostStandby(service)
       await limit.raise(service, to, fence)
       if (service.set !== undefined) return
       // Another client has deleted the ReplicaSet. Recreate it, unless a newer leader has taken over.
@@ -112,6 +117,16 @@ export class KubernetesScheduler implements Scheduler {
       if (service?.definition === undefined) return
       await this.#parts.sets.redefine(service, definition, fence)
       if (service.set === undefined) service.definition = definition
+    })
+  }
+
+  setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null, fence: Fence): Promise<boolean> {
+    const { termFence, standby } = this.#parts
+    return this.#order(serviceId, fence, async service => {
+      if (service === undefined) return false
+      // A pod does not record the leader's term, so only the Lease can stop a deposed leader.
+      await termFence.confirm(fence)
+      return await standby.set(service, instanceId, note)
     })
   }
 

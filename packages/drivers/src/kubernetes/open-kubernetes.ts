@@ -21,6 +21,7 @@ import { PinRecords } from './write/pin-records.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
 import { type ReadSecrets, ReplicaSets } from './write/replica-sets.ts'
+import { PodStandby } from './write/standby.ts'
 import { TermFence } from './write/term-fence.ts'
 import { Upkeep } from './write/upkeep.ts'
 
@@ -39,6 +40,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly servicesConfig?: ServicesConfig
   /** How long a service may wait for a node or for quota before a deployment error is reported. Defaults to 0. */
   readonly capacityWaitMs?: number
+  /** True if standby has a budget. New pods are then created so that a resize frees their whole reservation. */
+  readonly hasStandby?: boolean
   /** The leader's term, and the Raft group that elected it. */
   readonly term: Term
   readonly group: string
@@ -101,9 +104,13 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     ...common,
     inventory,
     capacityWaitMs,
+    platform,
     hooks: { onHealthy: wakeUpkeep, onGivenUp },
     onPod: pod => lastOutput.notePod(pod),
-    onReport: service => limit.review(service),
+    onReport: service => {
+      if (service.onStandby?.hasEnded) wakeUpkeep()
+      limit.review(service)
+    },
   })
   const watch = new ClusterWatch({
     ...common,
@@ -119,15 +126,17 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     watch,
     specOptions: () => ({ ...options, ...policy.get() }),
     readSecrets: options.readSecrets,
+    hasStandby: options.hasStandby ?? false,
     pins,
   })
   const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
-  const upkeep = new Upkeep({ ...parts, pins, term: options.term, confirmTerm })
+  const standby = new PodStandby(parts)
+  const upkeep = new Upkeep({ ...parts, standby, pins, term: options.term, confirmTerm })
   const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()
   if (options.openObjectTokens) keepObjects({ ...options, ...common, platform }, options.openObjectTokens)
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
-  return new KubernetesScheduler({ ...parts, logs: new PodLogs({ api, cache, lastOutput }), limit })
+  return new KubernetesScheduler({ ...parts, logs: new PodLogs({ api, cache, lastOutput }), limit, standby })
 }

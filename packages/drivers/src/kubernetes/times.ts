@@ -31,6 +31,8 @@ export interface Times {
   readonly objectRetryMs: number
   /** The pause after a failed write of the Service that is a token's DNS name. */
   readonly nameRetryMs: number
+  /** How long a pod may serve without its full requests after standby. Then the leader replaces it. */
+  readonly restoreMs: number
 }
 
 export const TIMES: Times = {
@@ -44,6 +46,7 @@ export const TIMES: Times = {
   objectGraceMs: 2_000,
   objectRetryMs: 10_000,
   nameRetryMs: 10_000,
+  restoreMs: 15_000,
 }
 
 /** Writes that no request waits for are delayed this long, so that they do not slow down a cold start. */

@@ -71,15 +71,17 @@ export class PlatformStandbyRoom {
   makeRoom(refused: ManagedService, nowMs: Millis): boolean {
     const known = this.#rounds.get(refused)
     if (known === undefined && this.#standby.isEmpty) return false
-    // Platforms reserve no CPUs for an instance on standby.
-    if (!noRoomOf(refused)?.resources.some(resource => resource !== 'cpus')) return false
+    const lacking = noRoomOf(refused)?.resources ?? []
+    if (lacking.length === 0) return false
+    const holdsRoom = (service: ManagedService): boolean =>
+      lacking.some(resource => resource !== 'cpus') || service.staying().some(({ standby }) => standby?.reservesCpus)
     const place = placeOf(refused)
     const isNeighbour = (service: ManagedService): boolean => placeOf(service) === place
     const round = known !== undefined && nowMs < known.untilMs + PLATFORM_RETRY_MS ? known : undefined
     if (round?.victims.some(victim => this.#standby.isMakingRoom(victim))) round.untilMs = nowMs + PLATFORM_RETRY_MS
     if (round !== undefined && nowMs < round.untilMs) return true
     const count = round === undefined ? refused.requested - countPlaced(refused) : 2 * round.count
-    const victims = this.#standby.rank().filter(isNeighbour).slice(0, count)
+    const victims = this.#standby.rank().filter(isNeighbour).filter(holdsRoom).slice(0, count)
     for (const service of victims) this.#standby.stop(service, 'another service needed its room on the full platform')
     if (victims.length > 0) this.#rounds.set(refused, { count, victims, untilMs: nowMs + PLATFORM_RETRY_MS })
     else this.#rounds.delete(refused)

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { type Millis, momentOf } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { HealthMonitor, type HealthMonitorOptions, type HealthReport } from '../health/health-monitor.ts'
@@ -93,6 +94,14 @@ export class RemoteInstance {
     const { hostDrains = false, ...record } = this.#record
     if (this.hasEnded || hostDrains === drains) return
     this.#record = drains ? { ...record, hostDrains: true } : record
+    this.#options.onChange(this.#record)
+  }
+
+  /** Reports what the instance keeps on standby. Undefined means that it is in service. */
+  setStandby(standby: InstanceRecord['standby']): void {
+    if (this.hasEnded || isDeepStrictEqual(this.#record.standby, standby)) return
+    const { standby: _, ...record } = this.#record
+    this.#record = standby === undefined ? record : { ...record, standby }
     this.#options.onChange(this.#record)
   }
 

@@ -242,7 +242,7 @@ const scaling = section('When services are scaled, and by how much.', {
     .min(0)
     .default(0)
     .describe(
-      'MiB of memory on each host in which idle instances stay on [standby](../operations/standby.md). 0: none.',
+      'MiB of memory on each host or node in which idle instances stay on [standby](../operations/standby.md). 0: none.',
     ),
   'router-dead-after-ms': positive(
     10_000,

@@ -156,6 +156,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     watchTokenOwners: kubernetes['dns-names']
       ? onChange => watchTokenOwners({ ...options, store: options.tokenStore }, onChange)
       : undefined,
+    hasStandby: settings.scaling['standby-mem'] > 0,
     capacityWaitMs: kubernetes['capacity-wait-secs'] * 1000,
     environmentFor: (definition, ports) =>
       computeInstanceEnvironment({

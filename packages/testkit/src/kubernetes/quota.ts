@@ -4,11 +4,13 @@ import { parseQuantity } from './quantity.ts'
 import { PODS, RESOURCE_QUOTAS } from './resources.ts'
 import { forbidden } from './status-error.ts'
 
-/** Rejects a pod that exceeds a quota of its namespace, with the same message as a real API server. */
+/** Rejects a new or resized pod that exceeds a quota of its namespace, with the same message as a real API server. */
 export function checkQuota(store: ObjectStore, namespace: string, wish: NewObject): void {
   const quotas = store.list<ResourceQuota>(RESOURCE_QUOTAS, namespace)
   if (quotas.length === 0) return
-  const pods = store.list<Pod>(PODS, namespace).filter(({ status }) => !hasEnded(status.phase))
+  const pods = store
+    .list<Pod>(PODS, namespace)
+    .filter(({ metadata, status }) => !hasEnded(status.phase) && metadata.name !== wish.metadata.name)
   for (const quota of quotas) {
     for (const [name, limit] of Object.entries(quota.spec.hard ?? {})) {
       const asked = measure(name, (wish as unknown as KubeObject & { spec: PodSpec }).spec)

@@ -46,6 +46,7 @@ export const RESOURCES: readonly Resource[] = [
   EVENTS,
   SERVICE_ACCOUNTS,
   RESOURCE_QUOTAS,
+  core('limitranges', 'LimitRange'),
   REPLICA_SETS,
   LEASES,
 ]

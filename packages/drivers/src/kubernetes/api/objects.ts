@@ -43,6 +43,8 @@ export interface Container {
   readonly imagePullPolicy?: string
   /** `Always` makes an init container a native sidecar. */
   readonly restartPolicy?: string
+  readonly resources?: Resources
+  readonly resizePolicy?: readonly { readonly restartPolicy?: string }[]
   readonly readinessProbe?: object
   readonly startupProbe?: object
   readonly lifecycle?: {
@@ -53,10 +55,30 @@ export interface Container {
   }
 }
 
+/** Quantities by the name of their resource, such as `cpu`. */
+type Amounts = Readonly<Record<string, string>>
+
+interface Resources {
+  readonly requests?: Amounts
+  readonly limits?: Amounts
+}
+
+export interface LimitRange {
+  readonly spec?: {
+    readonly limits?: readonly {
+      readonly type: string
+      readonly min?: Amounts
+      readonly default?: Amounts
+      readonly maxLimitRequestRatio?: Amounts
+    }[]
+  }
+}
+
 export interface Pod extends KubeObject {
   readonly spec?: PodSpec
   readonly status?: {
     readonly phase?: string
+    readonly qosClass?: string
     readonly podIP?: string
     readonly reason?: string
     readonly message?: string
@@ -71,6 +93,9 @@ export interface ContainerStatus {
   readonly ready?: boolean
   /** The image that the container runs or has run, in a form that depends on the container runtime. */
   readonly imageID?: string
+  /** The requests that the kubelet has admitted, and the resources that it has applied. */
+  readonly allocatedResources?: Amounts
+  readonly resources?: Resources
   readonly restartCount?: number
   readonly state?: ContainerState
   readonly lastState?: ContainerState

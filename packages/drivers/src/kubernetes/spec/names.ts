@@ -39,6 +39,10 @@ export const ANNOTATIONS = {
   stopReason: 'waiter/stop-reason',
   /** The revision of the token's secrets that was current when the pod was created. */
   secretsRevision: 'waiter/secrets-revision',
+  /** The instance that is on standby in the pod, and the leader's `StandbyNote`, as JSON. */
+  standby: 'waiter/standby',
+  /** The requests of the pod's containers before they shrank for standby, as JSON. */
+  fullRequests: 'waiter/full-requests',
   /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const

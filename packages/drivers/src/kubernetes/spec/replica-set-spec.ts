@@ -1,6 +1,7 @@
 import { schedulerError } from '@waiter/schedulers'
 import { containerPortsOf, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { Pins } from '../../images/pins.ts'
+import type { PodSpec } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
 import { type AccessPolicy, findDenial, namespaceOf, objectOfService } from './access.ts'
 import { addEvictionHooks, type EvictablePod, type EvictionOptions, spreadOverNodes } from './eviction.ts'
@@ -25,7 +26,7 @@ export interface ReplicaSetSpecOptions extends PodSpecOptions, EvictionOptions, 
 /** A ReplicaSet without its replica count. */
 export interface ReplicaSetSpec {
   readonly metadata: ObjectName & { readonly labels: object; readonly annotations: Readonly<Record<string, string>> }
-  readonly spec: { readonly selector: object; readonly template: object }
+  readonly spec: { readonly selector: object; readonly template: { readonly metadata: object; readonly spec: PodSpec } }
 }
 
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` if the service may not or cannot run as pods */

@@ -53,7 +53,7 @@ export class ClusterCache {
    * else, so the leader has yet to learn of it.
    */
   readonly creating: Set<ServiceId> = new Set()
-  /** When a pod was last deleted, which freed its share of a quota. */
+  /** When a pod was last deleted or shrunk, which freed its share of a quota. */
   podGoneAtMs: Millis = Number.NEGATIVE_INFINITY
   readonly #options: ClusterCacheOptions
   readonly #serviceOfUid = new Map<string, KubeService>()
@@ -111,6 +111,7 @@ export class ClusterCache {
     service.set = undefined
     service.postponed.cancelAbove(0)
     this.sync(service)
+    this.forgetLostStandby(service)
   }
 
   /** Removes a service that the leader has deleted. */
@@ -134,8 +135,10 @@ export class ClusterCache {
       endedBelow: 0,
       warning: null,
       sidecar: undefined,
+      shortSinceMs: undefined,
       eventsReadAtMs: seenAtMs,
     }
+    if (facts.shrinkage?.standby) this.podGoneAtMs = seenAtMs
     const entry = Object.assign(known, { facts: { ...facts, trouble }, seenAtMs })
     service.pods.set(uid, entry)
     this.#serviceOfUid.set(uid, service)
@@ -225,6 +228,13 @@ export class ClusterCache {
       if ((facts.isTerminating || isDoomed) && seenAtMs + facts.graceSecs * 1000 > overdueMs) count += 1
     }
     return count
+  }
+
+  /** Lets the service have instances again after one has ended on standby. */
+  forgetLostStandby(service: KubeService): void {
+    if (!service.onStandby?.hasEnded) return
+    service.onStandby = undefined
+    this.sync(service)
   }
 
   /** Reports a service and its instances again, after a change of its ReplicaSet or because time has passed. */

@@ -26,6 +26,8 @@ export interface PodEntry {
   eventsReadAtMs: Millis
   /** Set while another container is not ready. The trouble gets a code when that has lasted too long. */
   sidecar: { readonly sinceMs: Millis; readonly trouble: Trouble } | undefined
+  /** Since when the pod has been off standby without its full requests. */
+  shortSinceMs: Millis | undefined
 }
 
 /** The Kubernetes objects of one service. */
@@ -49,6 +51,8 @@ export interface KubeService {
   /** The number of pods that are stopping or must be stopped, as of the last report. */
   stopping: number
   lacksRoomSinceMs: Millis | undefined
+  /** The instance on standby. If it ends by itself, it stays here until the replica count has been lowered for it. */
+  onStandby: RemoteInstance | undefined
   /** When Kubernetes was last made to try a failed start again. */
   retriedAtMs: Millis
   /** The series of retries that requests have caused: their number, and the time and reason of the last one. */
@@ -67,6 +71,7 @@ export function createService(id: ServiceId): KubeService {
     postponed: new PostponedStarts(() => service.set?.replicas ?? 0),
     stopping: 0,
     lacksRoomSinceMs: undefined,
+    onStandby: undefined,
     retriedAtMs: 0,
     retries: undefined,
   }
@@ -106,6 +111,13 @@ export function isPlaced({ facts }: PodEntry): boolean {
 
 export function isRunning({ instance }: PodEntry): boolean {
   return instance?.hasEnded === false
+}
+
+/** Whether an instance has ended on standby, and the replica count has yet to be lowered for it. */
+export function hasLostStandby(service: KubeService): boolean {
+  // The annotation tells a new leader about an end that it has not seen.
+  const hasEnded = (entry: PodEntry): boolean => Boolean(entry.facts.shrinkage?.standby) && !isRunning(entry)
+  return service.onStandby?.hasEnded === true || stayingPods(service).some(hasEnded)
 }
 
 /** Whether routers may have requests in flight on the pod. */

@@ -4,6 +4,8 @@ import type { ContainerEnd, ContainerStatus, Pod } from '../api/objects.ts'
 import { readWaitHook, type WaitHook } from '../spec/eviction.ts'
 import { ANNOTATIONS, HOLD_GATE, instanceIdOf } from '../spec/names.ts'
 import { readPin } from '../spec/pinned-images.ts'
+import { listSizedContainers, type SizedContainer } from '../spec/standby-requests.ts'
+import { readShrinkage, type Shrinkage } from './read-standby.ts'
 import { readSidecarTrouble } from './sidecars.ts'
 import { readPodTrouble, type Trouble } from './trouble.ts'
 
@@ -58,6 +60,9 @@ export interface PodFacts {
   readonly trouble: Trouble | null
   /** Why another container is not ready while the service's own one runs. */
   readonly sidecarTrouble: Trouble | null
+  readonly containers: readonly SizedContainer[]
+  readonly isGuaranteed: boolean
+  readonly shrinkage: Shrinkage | null
   /** By container name: its image, and that image with the digest that it runs, if that is known and can be pulled. */
   readonly images: ReadonlyMap<string, { readonly image: string; readonly pin: string | null }>
 }
@@ -90,6 +95,9 @@ export function readPod(pod: Pod): PodFacts | undefined {
     runs: container === undefined ? [] : readRuns(container, serviceId, metadata.name),
     trouble: readPodTrouble(status),
     sidecarTrouble: container?.state?.running === undefined ? null : readSidecarTrouble(pod),
+    containers: listSizedContainers(spec),
+    isGuaranteed: status?.qosClass === 'Guaranteed',
+    shrinkage: readShrinkage(pod),
     images: readImages(pod),
   }
 }

@@ -7,6 +7,8 @@ import {
   type Inventory,
 } from '@waiter/schedulers/driver'
 import { APP_CONTAINER, containerPortsOf, SECRETS_REVISION_FIELD, type ServiceDefinition } from '@waiter/services'
+import { sumMemoryMb } from '../spec/standby-requests.ts'
+import type { Times } from '../times.ts'
 import { isActive, isRemoved, type KubeService, owns, type PodEntry } from './kube-service.ts'
 import { runsOtherImage } from './pinning.ts'
 import type { PodFacts, Run } from './read-pod.ts'
@@ -16,6 +18,9 @@ export interface InstanceContext {
   readonly inventory: Inventory
   readonly hooks: InstanceHooks
   readonly clock: Clock
+  readonly times: Times
+  /** The name of the cluster among Waiter's platforms. */
+  readonly platform: string
 }
 
 /** Reports the runs of a pod's container as instances. Each restart is a new instance. */
@@ -45,13 +50,37 @@ export function syncInstances(service: KubeService, entry: PodEntry, context: In
     } else if (pod.ip !== null) {
       entry.endedBelow = run.restarts
       const { trouble } = entry.sidecar ?? {}
-      const mayServe = trouble === undefined && (facts.healthyAtMs !== null || !runsOtherImage(service, pod))
+      const mayServe = trouble === undefined && isWanted(service, pod, facts)
       if (mayServe) entry.instance ??= inventory.addRunning(facts, hooks)
       entry.instance?.setHostContact(pod.isNodeLost ? 'lost' : undefined, { isRemovable: true })
+      syncStandby(service, entry, context)
       entry.instance?.setReady(trouble === undefined)
       if (trouble?.code) entry.instance?.end({ state: 'failed', message: trouble.message })
     }
   }
+}
+
+function isWanted(service: KubeService, pod: PodFacts, { instanceId, healthyAtMs }: InstanceFacts): boolean {
+  const standby = pod.shrinkage?.standby
+  // Kubernetes replaces an instance that ends on standby, but nothing needs the replacement.
+  if (service.onStandby?.hasEnded || (standby && standby.instanceId !== instanceId)) return false
+  return healthyAtMs !== null || !runsOtherImage(service, pod)
+}
+
+/** Reports whether the pod's instance is on standby, and has it replaced if it does not get its requests back in time. */
+function syncStandby(service: KubeService, entry: PodEntry, { clock, times, platform }: InstanceContext): void {
+  const { instance, facts } = entry
+  const { shrinkage } = facts
+  if (instance === undefined || instance.hasEnded) return
+  const place = platform === 'kubernetes' ? `node ${facts.node}` : `node ${facts.node} of ${platform}`
+  const note = shrinkage?.standby?.note
+  instance.setStandby(note && { note, place, memMb: sumMemoryMb(shrinkage.full), reservesCpus: true })
+  // A removal lowers the replica count itself. It annotates the pod first, which leads here.
+  if (note !== undefined && !service.pendingRemovals.has(facts.uid)) service.onStandby = instance
+  else if (service.onStandby === instance) service.onStandby = undefined
+  const isShort = shrinkage?.standby === null && !(shrinkage.isRequested && shrinkage.isGranted)
+  entry.shortSinceMs = isShort ? (entry.shortSinceMs ?? clock.nowMs()) : undefined
+  instance.setHostDrains(entry.shortSinceMs !== undefined && clock.nowMs() >= entry.shortSinceMs + times.restoreMs)
 }
 
 function followSidecar(

@@ -11,6 +11,7 @@ import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
 import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-replica-set.ts'
+import { prepareForStandby } from './limit-ranges.ts'
 import type { PinRecords } from './pin-records.ts'
 import { ServiceSecrets } from './service-secrets.ts'
 
@@ -32,6 +33,7 @@ export interface ReplicaSetsOptions {
   readonly specOptions: () => ReplicaSetSpecOptions
   readonly readSecrets: ReadSecrets | undefined
   readonly pins: PinRecords | undefined
+  readonly hasStandby: boolean
   readonly group: string
   readonly clock: Clock
 }
@@ -62,7 +64,7 @@ export class ReplicaSets {
   async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
     const { cache, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
-    const wanted = this.#render(definition, secrets)
+    const wanted = await this.#render(definition, secrets)
     if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)
@@ -132,7 +134,7 @@ export class ReplicaSets {
 
   async #redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
     const secrets = await this.#options.readSecrets?.(definition)
-    const { metadata, spec } = this.#render(definition, secrets)
+    const { metadata, spec } = await this.#render(definition, secrets)
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
     if (secrets !== undefined && service.set !== undefined)
       await this.#secrets.write(metadata, secrets, service.set.uid)
@@ -201,10 +203,12 @@ export class ReplicaSets {
     )
   }
 
-  #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined): ReplicaSetSpec {
+  async #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined): Promise<ReplicaSetSpec> {
     const pins = this.#options.pins?.get(definition.id) ?? {}
     const options = { ...this.#options.specOptions(), pins, lacksSleepHooks: this.#lacksSleepHooks }
-    return createReplicaSetSpec(definition, options, secrets)
+    const set = createReplicaSetSpec(definition, options, secrets)
+    const mayStandBy = this.#options.hasStandby && definition.effective.standby !== false
+    return mayStandBy ? await prepareForStandby(this.#options.api, set) : set
   }
 
   /** Repeats a write without Waiter's `sleep` hooks if the API server has dropped them and refused the empty hook. */

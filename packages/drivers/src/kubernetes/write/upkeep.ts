@@ -6,7 +6,14 @@ import type { KubeEvent, ObjectList } from '../api/objects.ts'
 import { collectionPath } from '../api/paths.ts'
 import { ANNOTATIONS } from '../spec/names.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
-import { activePods, isRemoved, isServing, type KubeService, type PodEntry } from '../state/kube-service.ts'
+import {
+  activePods,
+  hasLostStandby,
+  isRemoved,
+  isServing,
+  type KubeService,
+  type PodEntry,
+} from '../state/kube-service.ts'
 import { findNewPins, listUnapplied, runsOtherImage } from '../state/pinning.ts'
 import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
@@ -15,6 +22,7 @@ import type { PinRecords } from './pin-records.ts'
 import { exceedsLimit } from './pod-limit.ts'
 import type { SetChange } from './replica-sets.ts'
 import { listRetries, type RetriesOptions } from './retries.ts'
+import type { PodStandby } from './standby.ts'
 
 /** The concurrency limit for background calls. It leaves most connections free for calls that requests wait for. */
 const CALLS_AT_ONCE_MAX = 4
@@ -29,6 +37,7 @@ export interface UpkeepOptions extends RetriesOptions {
   readonly watch: ClusterWatch
   /** Undefined if images are not pinned. */
   readonly pins: PinRecords | undefined
+  readonly standby: PodStandby
   readonly lock: KeyedLock
   readonly term: Term
   readonly signal: AbortSignal
@@ -71,7 +80,7 @@ export class Upkeep {
   }
 
   #listTasks(): Task[] {
-    const { cache, sets, clock, times } = this.#options
+    const { cache, sets, standby, clock, times } = this.#options
     const tasks: Task[] = []
     const slow: { service: KubeService; entry: PodEntry }[] = []
     const dueMs = clock.nowMs() - times.eventsMs
@@ -79,6 +88,9 @@ export class Upkeep {
       // A scale-down has the lock until it has removed its gate. So a gate that is still there then was left by a failure.
       if (service.set?.isHeld)
         tasks.push(() => this.#order(service, fence => sets.change(service, fence, () => undefined)))
+      if (standby.isUnfinished(service)) tasks.push(() => this.#order(service, fence => standby.finish(service, fence)))
+      // Deleting a pod that has failed on standby would start a replacement.
+      if (hasLostStandby(service)) continue
       const pinning = this.#findPinning(service)
       if (pinning !== undefined) tasks.push(pinning)
       for (const entry of activePods(service)) {
@@ -153,7 +165,7 @@ export class Upkeep {
 /** Whether the service waits for something that has a time limit. */
 function changesWithTime({ lacksRoomSinceMs, stopping, postponed, retries, pods }: KubeService): boolean {
   if (lacksRoomSinceMs !== undefined || stopping > 0 || !postponed.isEmpty || retries?.trouble) return true
-  return [...pods.values()].some(({ sidecar }) => sidecar !== undefined)
+  return [...pods.values()].some(({ sidecar, shortSinceMs }) => sidecar !== undefined || shortSinceMs !== undefined)
 }
 
 /** Whether the pod is scheduled but not running yet, and its status gives no reason. */

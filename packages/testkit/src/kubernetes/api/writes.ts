@@ -1,7 +1,7 @@
 import { admit } from '../admission.ts'
 import { type DeleteOptions, deleteObject } from '../deletion.ts'
 import type { NewObject, ObjectStore } from '../object-store.ts'
-import type { KubeObject, Pod, ReplicaSet } from '../objects.ts'
+import type { Container, KubeObject, Pod, ReplicaSet } from '../objects.ts'
 import { applyJsonPatch, applyMergePatch } from '../patches.ts'
 import { checkQuota } from '../quota.ts'
 import { NAMESPACES, PODS, REPLICA_SETS, type Resource, SERVICE_ACCOUNTS } from '../resources.ts'
@@ -98,12 +98,38 @@ export class Writes {
     const fields = wish as KubeObject & Statused
     if (subresource === 'status')
       return this.#store.replace(resource, { ...current, status: fields.status } as KubeObject)
+    if (subresource === 'resize') return this.#resize(current as Pod, wish as Pod)
     const { status } = current as KubeObject & Statused
     const admitted = admit(resource, { ...fields, ...(status === undefined ? {} : { status }) } as KubeObject)
     const next = { ...admitted, metadata: keepSystemFields(admitted, current) }
     checkFixedFields(resource, current, next)
     return this.#store.replace(resource, withGeneration(current, next))
   }
+
+  /** Takes only the resources of containers from the wish. The fake kubelet grants every resize. */
+  #resize(current: Pod, wish: Pod): KubeObject {
+    const resize = (own: readonly Container[], wanted: readonly Container[] = []): Container[] =>
+      own.map((container, at) => ({ ...container, resources: wanted[at]?.resources ?? {} }))
+    const { containers, initContainers } = current.spec
+    const spec = {
+      ...current.spec,
+      containers: resize(containers, wish.spec.containers),
+      ...(initContainers && { initContainers: resize(initContainers, wish.spec.initContainers) }),
+    }
+    const next = { ...current, spec }
+    if (isGuaranteed(current) !== isGuaranteed(next)) {
+      const message = 'Invalid value: Pod QOS Class may not change as a result of resizing'
+      throw invalid(PODS, current.metadata.name, [{ reason: 'FieldValueInvalid', field: 'spec', message }])
+    }
+    checkQuota(this.#store, current.metadata.namespace ?? '', next)
+    return this.#store.replace(PODS, next)
+  }
+}
+
+function isGuaranteed({ spec }: Pod): boolean {
+  return [...spec.containers, ...(spec.initContainers ?? [])].every(({ resources: { requests, limits } = {} }) =>
+    ['cpu', 'memory'].every(key => limits?.[key] !== undefined && limits[key] === (requests?.[key] ?? limits[key])),
+  )
 }
 
 type Statused = { readonly status?: unknown; readonly spec?: unknown }
