@@ -114,7 +114,8 @@ t.test('options reach the pod', async t => {
     { other: 'x' },
     'an update replaces the template',
   )
-  t.throws(() => assertRunnable(createExampleDefinition('s', 'true', { gpus: 1 })), /runs no pods: remove gpus/)
+  const host = { openContainers: null, allowsCommands: true }
+  t.throws(() => assertRunnable(createExampleDefinition('s', 'true', { gpus: 1 }), host), /runs no pods: remove gpus/)
 })
 
 t.test('a user gets only what a rule grants in that namespace', async t => {
