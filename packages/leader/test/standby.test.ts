@@ -202,6 +202,15 @@ t.test('standby gives way on a full platform, before an idle service does', asyn
   t.strictSame([w.count(a), w.count(b), w.count(idle), w.count(other)], [1, 0, 1, 1])
 })
 
+t.test('only an instance with GPUs gives way when a platform lacks nothing else', async t => {
+  const [model, plain, other] = [slow('model', { gpus: 1 }, 900), slow('plain', {}, 400), slow('other', { gpus: 1 })]
+  const w = await beginIdle(t, [model, plain])
+  w.scheduler.machine.program.refuses = () => (w.count(model) > 0 ? { place: 'nodes', resources: ['gpus'] } : undefined)
+  await w.send(1, other)
+  await w.pass(10_000, 500)
+  t.strictSame([w.count(model), w.count(plain), w.count(other)], [0, 1, 1])
+})
+
 t.test('services that need room at once get it together, and only a real shortage counts as trouble', async t => {
   const [a, b, ...takers] = [slow('a'), slow('b'), slow('first'), slow('second'), slow('third')]
   const w = await beginIdle(t, [a, b], { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })

@@ -1,6 +1,7 @@
 /** Stops instances on standby, least useful first, when another service needs their room. */
 import type { Millis } from '@waiter/base'
 import type { CapacityUsage } from '@waiter/scaling'
+import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
 import { STANDBY_GIVES_WAY } from '../services/standby.ts'
 import { placeOf } from './idle-neighbours.ts'
@@ -51,6 +52,12 @@ export function takeCapacityFromStandby(
   return isEnough
 }
 
+/** Returns true if the platform gets some of the resource back when the service's instance on standby stops. */
+function holds(service: ManagedService, resource: PlatformResource): boolean {
+  if (resource === 'cpus') return service.staying().some(({ standby }) => standby?.reservesCpus)
+  return resource !== 'gpus' || Boolean(service.definition.effective.gpus)
+}
+
 /** The instances on standby that were last stopped for a refused service. */
 interface Round {
   readonly count: number
@@ -73,8 +80,7 @@ export class PlatformStandbyRoom {
     if (known === undefined && this.#standby.isEmpty) return false
     const lacking = noRoomOf(refused)?.resources ?? []
     if (lacking.length === 0) return false
-    const holdsRoom = (service: ManagedService): boolean =>
-      lacking.some(resource => resource !== 'cpus') || service.staying().some(({ standby }) => standby?.reservesCpus)
+    const holdsRoom = (service: ManagedService): boolean => lacking.some(resource => holds(service, resource))
     const place = placeOf(refused)
     const isNeighbour = (service: ManagedService): boolean => placeOf(service) === place
     const round = known !== undefined && nowMs < known.untilMs + PLATFORM_RETRY_MS ? known : undefined
