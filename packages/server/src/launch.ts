@@ -3,6 +3,7 @@ import { WaiterError } from '@waiter/base'
 import { noteLeft } from '@waiter/cluster/host'
 import { isStartedByNohup, requireMachine } from '@waiter/drivers/machine'
 import { findIdleAdministrators } from './config/administrators.ts'
+import { findSocketWarnings } from './config/engine-socket.ts'
 import { loadSettings } from './config/load-settings.ts'
 import { listPlatforms } from './config/platforms.ts'
 import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
@@ -87,7 +88,8 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   releaseMemoryWhenIdle()
   supervisor?.serve(cluster.handover, data.paths.path)
   announceReady(cluster, { isJson: options.isJson, data: data.paths, platforms: listPlatforms(settings) })
-  for (const problem of findIdleAdministrators(settings)) {
+  const socket = options.roles === 'router' ? undefined : settings['scheduler-config'].containers?.socket
+  for (const problem of [...findIdleAdministrators(settings), ...findSocketWarnings(socket)]) {
     log.warn({}, problem)
     if (!options.isJson) process.stderr.write(`waiter: ${problem}\n`)
   }

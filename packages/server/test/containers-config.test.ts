@@ -1,6 +1,6 @@
 import t from 'tap'
 import { findHostWarnings, findPlatformProblems } from '../../services/src/description/own-hosts.ts'
-import { findEngineSocket } from '../src/config/engine-socket.ts'
+import { findEngineSocket, findSocketWarnings } from '../src/config/engine-socket.ts'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { toServicesConfig } from '../src/config/services-config.ts'
 import { parseOptions, type StartOptions } from '../src/launcher/options.ts'
@@ -26,6 +26,12 @@ t.test('the usual socket is the named one, else a rootless one, else that of roo
   t.throws(() => find({ DOCKER_HOST: 'tcp://a:2375' }, all), /names no Unix socket/)
   t.throws(() => find({ DOCKER_HOST: 'unix:///other' }, all), /found no engine at \/other\./)
   t.throws(() => find({}, { '/var/run/docker.sock': 'forbidden' }), /may not open \/var\/run\/docker.sock/)
+})
+
+t.test('the start warns of a socket that cannot be opened', async t => {
+  t.match(findSocketWarnings('/e', () => 'missing').join(), /no socket at \/e\./)
+  t.match(findSocketWarnings('/e', () => 'forbidden').join(), /may not open \/e\./)
+  t.strictSame([findSocketWarnings('/e', () => 'usable'), findSocketWarnings(undefined, () => 'missing')], [[], []])
 })
 
 t.test('the write of a token warns if its platform will not run it', async t => {

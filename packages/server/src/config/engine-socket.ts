@@ -37,6 +37,17 @@ export function findEngineSocket(
   )
 }
 
+/** Warns of a configured socket that cannot be opened. Waiter starts anyway, because the engine may start later. */
+export function findSocketWarnings(socket: string | undefined, look: SocketFacts['look'] = lookAt): string[] {
+  const state = socket === undefined ? 'usable' : look(socket)
+  if (state === 'usable') return []
+  const cause =
+    state === 'missing'
+      ? `there is no socket at ${socket}. Check the path, or start Docker or Podman`
+      : `this account may not open ${socket}. Add it to the socket's group, which makes it as powerful as root, or use rootless Podman`
+  return [`this host cannot run images, because ${cause}.`]
+}
+
 function lookAt(path: string): ReturnType<SocketFacts['look']> {
   try {
     if (!statSync(path).isSocket()) return 'missing'
