@@ -81,6 +81,7 @@ t.test('validates a token without calling Waiter', async t => {
     ['a version without quotes', 'version: 1.0\n', /^f.yaml:2: version .* Put it in quotes: "1.0"$/],
     ['a port in env', 'env:\n  A: "1"\n  PORT: 0x1F90\n', /^f.yaml:4: env.PORT: .* "0x1F90"$/],
     ['a flag in metadata', 'metadata: {on: true}\n', /^f.yaml:2: metadata.on: .* "true"$/],
+    ['the port of an image', 'port: 80\n', /^f.yaml:2: port: there is no such key; .* env: \{PORT/],
     ['a hostile key', '__proto__: {a: 1}\n', /^f.yaml:2: __proto__: there is no such key/],
   ]
   for (const [story, text, pattern] of rows) {

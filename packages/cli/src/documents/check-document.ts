@@ -16,6 +16,9 @@ function explain(document: TokenDocument, problem: TokenKeyProblem): DocumentPro
   const { key } = problem
   const place = document.placeOf([key])
   if (problem.kind === 'system') return [{ ...place, message: `${key}: Waiter writes this itself; leave it out` }]
+  // The nearest key, `ports`, is a number of ports, so it would be bad advice.
+  if (key === 'port')
+    return [{ ...place, message: 'port: there is no such key; for the port of an image, write env: {PORT: "8080"}' }]
   if (problem.kind === 'unknown') {
     const hint =
       problem.nearest === undefined
