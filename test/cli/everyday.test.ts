@@ -55,6 +55,14 @@ t.test('show hides the values of env on a terminal only', async t => {
   }
 })
 
+t.test('update removes the keys of --unset, and refuses a misspelt one', async t => {
+  const preview = (...flags: string[]) => run(['update', 'shop', ...flags, '--output', '-'])
+  const { 'concurrency-level': level, ...others } = JSON.parse((await preview()).stdout)
+  t.equal(level, 8)
+  t.strictSame(JSON.parse((await preview('--unset', 'concurrency-level', '--unset', 'affinity')).stdout), others)
+  t.match(await preview('--unset', 'afinity'), { code: 2, stderr: 'did you mean affinity?' })
+})
+
 t.test('apply accepts an export, and finds nothing to change', async t => {
   await run(['create', 'blog', '--version', '1.0', '--env', 'ON=yes', '--metadata.team', 'web'])
   await run(['stop', 'blog', 'closed'])

@@ -50,7 +50,10 @@ export function addTokenCommands(add: AddCommand): void {
       .option('--output <file>', 'write the token to a file instead of sending it; - prints it')
       // With neither flag, a conflict between the file and the flags is an error.
       .setOptionValue('override', undefined)
-    if (kind === 'update') command.option('--remove-env <name>', 'remove a variable; may be repeated', collect)
+    if (kind === 'update')
+      command
+        .option('--remove-env <name>', 'remove a variable; may be repeated', collect)
+        .option('--unset <key>', 'remove a parameter; may be repeated', collect)
     command.option('-a, --admin', 'as an administrator; needs WAITER_ADMIN=true')
   }
   const init = add(
@@ -153,7 +156,11 @@ function addParameters(command: Command): Command {
   return command
     .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
     .allowUnknownOption()
-    .addHelpText('after', '\nAny other parameter is a flag of its name: --health-check-url /status --metadata.team web')
+    .addHelpText(
+      'after',
+      '\nAny other parameter is a flag of its name: --health-check-url /status --metadata.team web\n' +
+        `A list is JSON: --no-wake '[{"path": "/robots.txt"}]'`,
+    )
 }
 
 function parametersOf(options: ParameterOptions): Record<string, string | undefined> {

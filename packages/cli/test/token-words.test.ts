@@ -34,3 +34,15 @@ t.test('commas separate hosts', async t => {
   const file = { name: 'shop.yaml', text: 'hosts: [www.$domain]' }
   t.strictSame(await parseTemplate(file, 'yaml', { domain: 'a.example' }), { hosts: ['www.a.example'] }, 'a template')
 })
+
+t.test('a list or a map is JSON, unless the key takes the text as it is', async t => {
+  const rows = {
+    '--no-wake [{"path":"/a"}]': { 'no-wake': [{ path: '/a' }] },
+    '--schedule [{"cron":"@daily","call":"/a"}]': { schedule: [{ cron: '@daily', call: '/a' }] },
+    '--busy-check {"path":"/a","max-secs":60}': { 'busy-check': { path: '/a', 'max-secs': 60 } },
+    '--hosts ["a.example"]': { hosts: ['a.example'] },
+    '--cmd [ --version {} --env A=[1]': { cmd: '[', version: '{}', env: { A: '[1]' } },
+  }
+  for (const [line, parameters] of Object.entries(rows)) t.strictSame(read(line), parameters, line)
+  t.throws(() => read('--no-wake [{path:/a}]'), { message: /^--no-wake is not valid JSON/ })
+})

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { checkTokenName, createServicesConfig, localAddress } from '@waiter/services'
+import { checkTokenName, createServicesConfig, findTokenKeyProblems, localAddress } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
 import { commonPaths, isMap, type JsonObject, mergeDeep } from '../documents/json-document.ts'
@@ -35,6 +35,8 @@ export interface WriteOptions extends WaitOptions {
   readonly admin?: boolean
   /** The variables that an update removes from the stored token. */
   readonly removeEnv?: readonly string[]
+  /** The keys that an update removes from the stored token. */
+  readonly unset?: readonly string[]
   /** The unparsed values of the parameters that have a short flag. */
   readonly parameters: Readonly<Record<string, string | undefined>>
 }
@@ -51,7 +53,8 @@ export async function writeToken(
   const checked = checkTokenName(name, createServicesConfig())
   if (!checked.ok) throw cliError('usage', explainName(checked.error))
   const { api, stored } = await chooseTarget(context, name)
-  const kept = withoutVariables(withoutSystemKeys((stored?.body ?? {}) as JsonObject), options.removeEnv ?? [])
+  const before = withoutSystemKeys((stored?.body ?? {}) as JsonObject)
+  const kept = withoutVariables(withoutKeys(before, options.unset ?? []), options.removeEnv ?? [])
   // When updating, a top-level key in the file replaces the stored value entirely. A flag such as `--env.COLOUR`
   // changes only one entry of the stored map.
   const body =
@@ -80,6 +83,17 @@ export async function writeToken(
   if (missing.length === 0 && clusterUrl !== undefined && context.io.columns !== undefined)
     context.io.out(printable(`Pods reach it at ${clusterUrl}`))
   return await waitIfWanted(context.io, { api, token: name, etag }, options)
+}
+
+/** Removes keys from a token. A valid key that it lacks is ignored, so that a script can run twice. */
+function withoutKeys(token: JsonObject, keys: readonly string[]): JsonObject {
+  const absent = keys.filter(key => !Object.hasOwn(token, key))
+  for (const problem of findTokenKeyProblems(Object.fromEntries(absent.map(key => [key, ''])))) {
+    if (problem.kind !== 'unknown') continue
+    const hint = problem.nearest === undefined ? '' : `; did you mean ${problem.nearest}?`
+    throw cliError('usage', printable(`--unset ${problem.key}: there is no such key${hint}`))
+  }
+  return Object.fromEntries(Object.entries(token).filter(([key]) => !keys.includes(key)))
 }
 
 /** Removes variables from a token. A name that it lacks is ignored, so that a script can run twice. */

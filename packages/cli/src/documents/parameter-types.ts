@@ -1,4 +1,5 @@
 import { findTokenKeyProblems } from '@waiter/services'
+import { cliError } from '../errors.ts'
 import { isNo, isYes } from '../yes-or-no.ts'
 import { parseMemory } from './flag-values.ts'
 import type { JsonValue } from './json-document.ts'
@@ -29,6 +30,23 @@ export function typeParameter(key: string, build: (read: ReadScalar) => JsonValu
   const asText = build(text => text)
   if (key === 'hosts') return typeof asText === 'string' ? asText.split(/[\s,]+/).filter(host => host !== '') : asText
   return TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: asText }).length === 0 ? asText : build(guessType)
+}
+
+/**
+ * Parses the text of a flag as a JSON list or map, as in `--no-wake '[{"path": "/robots.txt"}]'`. Returns undefined if
+ * the text does not begin like one, or if the key accepts it as text.
+ */
+export function parseStructure(key: string, text: string): JsonValue | undefined {
+  if (!/^\s*[[{]/.test(text) || TEXT_KEYS.has(key) || findTokenKeyProblems({ [key]: text }).length === 0)
+    return undefined
+  try {
+    return JSON.parse(text) as JsonValue
+  } catch {
+    throw cliError(
+      'usage',
+      `--${key} is not valid JSON. Use double quotes inside the value, and single ones around it.`,
+    )
+  }
 }
 
 function guessType(text: string): JsonValue {

@@ -1,7 +1,7 @@
 import { cliError } from '../errors.ts'
 import { parseAssignment } from './flag-values.ts'
 import { isMap, type JsonObject, type JsonValue } from './json-document.ts'
-import { type ReadScalar, typeParameter } from './parameter-types.ts'
+import { parseStructure, type ReadScalar, typeParameter } from './parameter-types.ts'
 
 const KEY_PARTS_MAX = 8
 
@@ -29,7 +29,7 @@ export function readTokenWords(
   for (const [name, text] of [...Object.entries(declared), ...flags])
     if (text !== undefined) texts = placeFlag(texts, name, text)
   const { context, ...rest } = texts
-  const typed = Object.entries(rest).map(([key, value]) => [key, typeParameter(key, read => readAll(value, read))])
+  const typed = Object.entries(rest).map(([key, value]) => [key, typeFlag(key, value)])
   return { token, parameters: Object.fromEntries(typed), variables: isMap(context) ? context : {} }
 }
 
@@ -50,6 +50,11 @@ function splitWords(words: readonly string[]): { operands: string[]; flags: [nam
     flags.push([name, value])
   }
   return { operands, flags }
+}
+
+function typeFlag(key: string, texts: JsonValue): JsonValue {
+  const structure = typeof texts === 'string' ? parseStructure(key, texts) : undefined
+  return structure ?? typeParameter(key, read => readAll(texts, read))
 }
 
 function readAll(value: JsonValue, read: ReadScalar): JsonValue {
