@@ -2,10 +2,11 @@
 const MISSPELT_LETTERS_MAX = 2
 /** Longer words are not compared, because all known words are much shorter. */
 const WORD_CHARS_MAX = 64
+const TIME_UNIT = /-(?:ms|secs|mins)$/
 
 /**
  * Returns the known word that is closest to a misspelled one, ignoring case and separators, or undefined if none is
- * close.
+ * close. A key that lacks only its unit of time, such as `keep-warm`, is close too.
  *
  * @example nearestWord('cpu', ['cmd', 'cpus']) // 'cpus'
  */
@@ -15,7 +16,8 @@ export function nearestWord(word: string, known: Iterable<string>): string | und
   let nearest: string | undefined
   let distanceMin = MISSPELT_LETTERS_MAX + 1
   for (const candidate of known) {
-    const distance = editDistance(plain, normalise(candidate))
+    const lacksUnit = TIME_UNIT.test(candidate) && plain === normalise(candidate.replace(TIME_UNIT, ''))
+    const distance = lacksUnit ? 1 : editDistance(plain, normalise(candidate))
     if (distance < distanceMin && distance * 3 <= candidate.length) {
       nearest = candidate
       distanceMin = distance

@@ -54,13 +54,14 @@ t.test('events are ordered by time, then by insertion', async t => {
 })
 
 t.test('nearestWord tolerates a few wrong letters, and differences in case and separators', async t => {
-  const known = ['cmd', 'cpus', 'min-instances', 'max-instances', 'health-check-url']
+  const known = ['cmd', 'cpus', 'min-instances', 'max-instances', 'health-check-url', 'keep-warm-secs']
   const rows: [word: string, nearest: string | undefined][] = [
     ['cpu', 'cpus'],
     ['CPUS', 'cpus'],
     ['minInstances', 'min-instances'],
     ['healthcheck_url', 'health-check-url'],
     ['max-instnaces', 'max-instances'],
+    ['keep-warm', 'keep-warm-secs'],
     ['xyz', undefined],
     ['colour', undefined],
     ['c'.repeat(65), undefined],

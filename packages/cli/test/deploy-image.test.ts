@@ -84,6 +84,10 @@ t.test('an exposed port applies unless the user has set one', async t => {
 
 const read = (t: Test, files: Files, mayUse = true) => readProject(createFolder(t, files), '.', async () => mayUse)
 
+t.test('an image in place of the folder is pointed to --image', async t => {
+  await t.rejects(readProject(createFolder(t, {}), 'shop:7'), /shop:7 is not a folder.* --image/)
+})
+
 t.test('a Dockerfile is used unless the settings or the cluster rule it out', async t => {
   const files = { Dockerfile: 'FROM a', 'index.html': '', 'web/Other': 'FROM b' }
   for (const [settings, mayUse, start] of [

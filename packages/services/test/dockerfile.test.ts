@@ -126,7 +126,7 @@ t.test("orders need the engine of Waiter's hosts", async t => {
       memMb: 64,
     },
   })
-  t.match(planDockerfileBuild(request(), without), { error: { message: /this cluster has none/ } })
+  t.match(planDockerfileBuild(request(), without), { error: { message: /this cluster has none.* --containers/ } })
   t.match(planDockerfileBuild(request({ scheduler: 'pods' }), context), { error: { message: /Set scheduler to own/ } })
   t.match(planDockerfileBuild(request({ 'run-as-user': 'bo' }), context), { error: { status: 403 } })
   t.match(planBuild(request({ image: 'node' }), context), { error: { message: /with an image cannot use a build/ } })

@@ -37,7 +37,10 @@ export async function readProject(
   try {
     const path = resolve(workingDirectory, name)
     if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
-      throw cliError('usage', `${name} is not a folder. Name the folder of the application; --name names its token.`)
+      throw cliError(
+        'usage',
+        `${name} is not a folder. Name the folder of the application, or an image with --image; --name names the token.`,
+      )
     const folderName = basename(path)
     return { ...(await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }))), folderName }
   } catch (error) {

@@ -23,7 +23,8 @@ export function findEnginePlatform({ containers, platforms, remotePlatforms }: S
 export function explainNoDockerfile(token: ServiceDescription, config: ServicesConfig): string | undefined {
   const enginePlatform = findEnginePlatform(config)
   const needs = "A Dockerfile needs a container engine on Waiter's own hosts"
-  if (enginePlatform === undefined) return `${needs} (scheduler-config.containers), and this cluster has none.`
+  if (enginePlatform === undefined)
+    return `${needs}, and this cluster has none. An administrator starts Waiter with --containers, or sets scheduler-config.containers.socket.`
   const platform = findImagePlatform(token, config)
   if (platform === enginePlatform) return undefined
   return `${needs}, but the token would run on the platform ${platform}. Set scheduler to ${enginePlatform}.`

@@ -52,7 +52,7 @@ export function explainPull({ image, registry, owner, login }: FailedPull, reaso
       `The registry does not have the image ${image} ${words}.`,
       image.includes('@')
         ? 'A version keeps its digest. To run what the tag names at present, change version.'
-        : 'Check the name and tag in image.',
+        : 'Check its name and tag.',
     )
   return pullFailed(`Cannot pull ${image} ${words}.`, "Check the image, and the log of the host's container engine.")
 }
