@@ -46,6 +46,7 @@ import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
 import { NAME_BYTES_MAX, PATH_BYTES_MAX } from '../../packages/releases/src/limits.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
+import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
 import { TOKEN_WATCHERS_MAX } from '../../packages/router/src/tokens/token-watchers.ts'
 import { PLATFORM_INSTANCES_MAX } from '../../packages/schedulers/src/composite/platform-output.ts'
@@ -210,6 +211,12 @@ export const LIMITS: readonly LimitSection[] = [
         '`no-wake`',
         `${NO_WAKE_RULES_MAX} rules, each with a body of ${count(NO_WAKE_BODY_CHARS_MAX)} characters`,
         '400',
+        FIXED,
+      ],
+      [
+        'waiting `no-wake` requests',
+        `${NO_WAKE_WAITING_MAX} for each service and router process`,
+        'the fixed answer',
         FIXED,
       ],
       ['`schedule`', `${SCHEDULE_ENTRIES_MAX} entries, calls of ${count(CALL_TIMEOUT_SECS_MAX)} s`, '400', FIXED],

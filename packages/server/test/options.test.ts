@@ -16,6 +16,7 @@ const defaults: StartOptions = {
   roles: 'both',
   dataDirectory: resolve('.waiter'),
   configFile: undefined,
+  containers: undefined,
   isJson: false,
 }
 

@@ -14,7 +14,7 @@ const FOLLOW_WAIT_MS = 250
 /** A request gets the fixed answer if no slot is free for this long, because no instance is added for it. */
 const SLOT_WAIT_MS = 5_000
 /** Limits the requests of one service that wait for a slot. Further ones get the fixed answer. */
-const WAITING_MAX = 100
+export const NO_WAKE_WAITING_MAX = 100
 
 type Outcome = keyof ServiceTable['noWakeCounts']
 
@@ -104,7 +104,7 @@ export class NoWakeRequests {
       else this.#answerQueued(request)
     }
     // Half of the queue stays free for ordinary requests.
-    const waitingMax = Math.min(WAITING_MAX, runtime.definition.effective['max-queue-length'] / 2)
+    const waitingMax = Math.min(NO_WAKE_WAITING_MAX, runtime.definition.effective['max-queue-length'] / 2)
     if (unreported.listWaiting().length > waitingMax) this.#answerQueued(request)
     else cancelWait = environment.schedule(Math.min(SLOT_WAIT_MS, timeouts.queueTimeoutMs / 2), endWait)
   }

@@ -5,7 +5,7 @@ const OPEN_MAX = 12
 /** The mean gaps between requests. A token gets no requests for about a third of the time. */
 const GAPS_MS = [undefined, undefined, 1_500, 1_500, 400, 80]
 const MOOD_MS_MAX = 8_000
-/** So many sessions are in use at a time, and one of them is replaced at this interval. */
+/** The number of sessions that are in use at a time, and the interval at which one is replaced. */
 const SESSIONS = 8
 const SESSION_EVERY_MS = 4_000
 
