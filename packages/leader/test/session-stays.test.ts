@@ -193,6 +193,38 @@ t.test('the drain time-out ends the sessions of a superseded version', async t =
   t.strictSame(await use(w, old, ids, 30 * SECOND), ids)
 })
 
+/** Sends the report that a router repeats while a request of a session runs, or waits for its instance. */
+async function repeatReport(w: World, { id }: ServiceDefinition, instanceId: InstanceId, inUse: number): Promise<void> {
+  const { total, lastRequestMs, traffic } = w.front.services.get(id)!
+  const instances = [{ instanceId, inUse, consecutiveFailures: 0, sessionIdleMs: 0 }]
+  const row = { serviceId: id, outstanding: inUse, waiting: 0, total, lastRequestMs, ...traffic, instances }
+  w.leader.report(w.front.session!, [row])
+  await w.pass(30 * SECOND, 10 * SECOND)
+}
+
+t.test('an open stream does not keep a superseded version beyond the drain time-out', async t => {
+  const { w, old, ids } = await update(t, {}, { drainTimeoutMs: 2 * MINUTE })
+  await w.send(1, old)
+  for (let count = 0; count < 10; count++) await repeatReport(w, old, ids[0]!, 1)
+  t.equal(w.count(old), 0)
+})
+
+t.test('sessions do not keep a version for ever after it has left the history of its token', async t => {
+  const { w, old, ids } = await update(t, {}, { drainTimeoutMs: 2 * MINUTE })
+  for (let count = 0; count < 6; count++)
+    await w.write('2', { ...SESSIONS, 'fallback-period-secs': 2 + count, 'stale-timeout-mins': 1 })
+  t.strictSame(await use(w, old, ids, 5 * MINUTE), ids)
+})
+
+t.test('a request that waits for the last instance keeps it', async t => {
+  const w = await begin(t)
+  const app = service('app', SESSIONS)
+  await w.serve(app)
+  const ids = idsOf(w, app)
+  for (let count = 0; count < 5; count++) await repeatReport(w, app, ids[0]!, 0)
+  t.strictSame([idsOf(w, app), markedOf(w, app)], [ids, []])
+})
+
 t.test('a withdrawal ends the sessions of the bad version', async t => {
   const w = await beginWithToken(t)
   await w.write('1', SESSIONS)

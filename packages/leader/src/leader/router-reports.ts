@@ -2,7 +2,7 @@ import { type Clocks, type InstanceId, NO_ENTRIES } from '@waiter/base'
 import type { ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { hasRequests } from '../services/router-load.ts'
+import { hasOwnRequests, hasRequests } from '../services/router-load.ts'
 import { isRenewalDue } from '../services/subscribers.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
@@ -59,13 +59,15 @@ export class RouterReports {
     // Detect use from changed request counts rather than timestamps, because the router's clock may be set back.
     const isUsed = row.outstanding !== (before?.outstanding ?? 0) || row.total !== (before?.total ?? 0)
     if (isUsed) service.noteUse(nowMs)
-    if (row.outstanding > 0 && !before?.outstanding) session.catchUp(service.id)
+    if (hasOwnRequests(row) && !(before && hasOwnRequests(before))) session.catchUp(service.id)
     if (hasRequests(row)) session.loadedServices?.add(service.id)
     const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
+    // A request that only goes on, such as a stream, must not cancel a deletion: its drain would never time out.
+    const isAskedAnew = row.waiting > 0 || row.total !== before?.total || row.outstanding > before.outstanding
     service.loads.set(session.routerId, row, received)
     service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
     if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
-    if (row.outstanding > 0) service.revokeDeletion()
+    if (row.outstanding > 0 && isAskedAnew) service.revokeDeletion()
     if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
     else this.#reviewer.noteLoad(service, nowMs)
   }

@@ -79,6 +79,11 @@ export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
   return outstanding > 0 || instances.some(({ inUse }) => inUse > 0)
 }
 
+/** Returns true if requests run or wait at the router. `outstanding` omits those that wait for their session's instance. */
+export function hasOwnRequests({ outstanding, instances }: LoadFigures): boolean {
+  return outstanding > 0 || instances.some(({ sessionIdleMs }) => sessionIdleMs === 0)
+}
+
 function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
   return { instanceId, ...UNUSED }
 }

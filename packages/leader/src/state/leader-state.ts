@@ -4,6 +4,7 @@ import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { EVERYBODY_MAX } from '@waiter/slots'
 import type { ManagedService } from '../services/managed-service.ts'
+import { hasOwnRequests } from '../services/router-load.ts'
 import { InstanceWatchers } from './instance-watchers.ts'
 import type { LeaderOptions } from './leader-options.ts'
 import type { LeaderSettings } from './leader-settings.ts'
@@ -138,5 +139,5 @@ export class LeaderState {
  */
 function isIdleAt({ loads, subscribers }: ManagedService, routerId: RouterId): boolean {
   const load = loads.of(routerId)
-  return load === undefined ? subscribers.homes.includes(routerId) : load.outstanding === 0
+  return load === undefined ? subscribers.homes.includes(routerId) : !hasOwnRequests(load)
 }

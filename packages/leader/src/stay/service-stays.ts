@@ -57,7 +57,9 @@ export class ServiceStays {
     const usedAtMs = service.lastModifiedMs
     const warmSecs = service.staleness === undefined ? effective['keep-warm-secs'] : undefined
     const warm = warmSecs === undefined ? undefined : { secs: warmSecs, usedAtMs }
-    const sessions = this.#sessionsOf(usedAtMs, deadlineMs)
+    // A request that waits for its own instance is no load, but its session is not idle.
+    const isAwaited = service.staying().some(({ instanceId }) => service.loads.hasSessionRequests(instanceId))
+    const sessions = this.#sessionsOf(isAwaited ? nowMs : usedAtMs, deadlineMs)
     let hold: Stay | undefined
     for (const record of service.staying()) {
       if (record.healthyAtMs === null) continue
