@@ -82,6 +82,25 @@ t.test('a cookie skips no check, and reaches no version that has another affinit
   t.not(link.needs.at(-1), runtime.id)
 })
 
+for (const cause of ['a withdrawal', 'a single-instance update'])
+  t.test(`${cause} ends the sessions of the earlier version, although its instance still runs`, async t => {
+    const { link, cookie, write, ask, runtime } = await begin(t, 'cookie')
+    await write({ version: '2', 'fallback-period-secs': 0 })
+    t.equal((await ask({ cookie })).text, 'a')
+    if (cause === 'a withdrawal') {
+      const withdrawn = {
+        kind: 'withdrawn',
+        predecessorId: '',
+        reason: '',
+        wanted: 0,
+        ...runtime.sourceTokens[0]!,
+      } as const
+      runtime.summary = { ...runtime.summary!, successions: [withdrawn] }
+    } else await write({ version: '3', 'single-instance': true })
+    t.equal((await ask({ cookie, 'x-waiter-queue-timeout': '1' })).status, 503)
+    t.not(link.needs.at(-1), runtime.id)
+  })
+
 t.test('a session that waits is no load, keeps its instance in use, and begins anew when that is gone', async t => {
   const { runtime, held, cookie, ask, assign, nextQuery, reply } = await begin(t, 'cookie')
   assign(['a', 'b'])
