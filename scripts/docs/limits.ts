@@ -2,7 +2,7 @@ import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { BUILD_LIMITS, DISK_RESERVE_BYTES, UPLOAD_LIMITS } from '@waiter/releases'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
-import { ASYNC_SLOT_MS_MAX, SESSION_QUESTIONS_MAX, SESSIONS_MAX } from '@waiter/slots'
+import { ASYNC_SLOT_MS_MAX, SESSION_QUESTIONS_MAX, SESSIONS_MAX, SESSIONS_TOTAL_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
 import { ORDERS_AT_ONCE_MAX } from '../../packages/acme/src/leader/certificate-keeper.ts'
@@ -313,6 +313,12 @@ export const LIMITS: readonly LimitSection[] = [
         'sessions of a service with `affinity: header:NAME`',
         count(SESSIONS_MAX),
         'the least recently used is forgotten',
+        FIXED,
+      ],
+      [
+        'such sessions of all services, in each process',
+        count(SESSIONS_TOTAL_MAX),
+        'the services with the most sessions forget some',
         FIXED,
       ],
       [

@@ -70,7 +70,13 @@ export {
 export { SessionKeeper } from './sessions/session-keeper.ts'
 export { SESSION_QUESTIONS_MAX, SessionReplica } from './sessions/session-replica.ts'
 export { type HeldSessions, SessionTable } from './sessions/session-table.ts'
-export { SESSIONS_MAX, type SessionPlace, type SessionQuestion, type SessionUpdate } from './sessions/session-types.ts'
+export {
+  SESSIONS_MAX,
+  SESSIONS_TOTAL_MAX,
+  type SessionPlace,
+  type SessionQuestion,
+  type SessionUpdate,
+} from './sessions/session-types.ts'
 export {
   type AssignedInstance,
   DEFAULT_EJECTION,

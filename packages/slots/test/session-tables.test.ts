@@ -9,6 +9,7 @@ import {
   type SessionUpdate,
 } from '@waiter/slots'
 import t from 'tap'
+import { SessionBudget } from '../src/sessions/session-budget.ts'
 
 const SEEDS = process.env.TEST_LONG ? 5_000 : 150
 const SERVICES = ['old', 'new']
@@ -36,21 +37,24 @@ class World {
     for (const router of this.routers) this.attach(router)
   }
 
-  #createFind() {
+  #createTables() {
     const keeps = (instanceId: string): boolean => !this.gone.has(instanceId)
     const held = new Map(SERVICES.map(id => [id, { table: new SessionTable(), keeps }]))
-    return (serviceId: string) => held.get(serviceId)
+    return {
+      find: (serviceId: string) => held.get(serviceId),
+      listTables: () => [...held.values()].map(({ table }) => table),
+    }
   }
 
   #createRouter(): Router {
-    const replica = new SessionReplica({ find: this.#createFind(), nowMs: () => this.nowMs, onNews: () => undefined })
+    const replica = new SessionReplica({ ...this.#createTables(), nowMs: () => this.nowMs, onNews: () => undefined })
     return { replica, line: undefined, isHung: false }
   }
 
   #createKeeper(): SessionKeeper<Line> {
     const lines = () => this.routers.flatMap(({ line }) => line ?? [])
     return new SessionKeeper({
-      find: this.#createFind(),
+      ...this.#createTables(),
       routers: lines,
       followersOf: lines,
       isAnyMissing: () => lines().length < this.routers.length,
@@ -191,6 +195,19 @@ t.test('T4 a full table forgets the least recently used session of its own servi
     ['idle', 'used', 'foreign'].flatMap(key => world.locateAtAll(key)),
     [undefined, 'a', 'b'],
   )
+})
+
+t.test('T4 all tables together have a limit, and only the largest lose sessions', async t => {
+  const tables = [0, 1, 2].map(() => new SessionTable())
+  const budget = new SessionBudget(() => tables, 5_000)
+  let most = 0
+  for (let count = 0; count < 20_000; count++) {
+    tables[count < 100 ? 0 : 1 + (count % 2)]!.set(String(count), 'a', 0)
+    budget.noteWrite()
+    most = Math.max(most, tables[0]!.size + tables[1]!.size + tables[2]!.size)
+  }
+  t.strictSame([most, tables.map(({ size }) => size)], [4_999, [100, 1_950, 1_950]])
+  t.strictSame([tables[2]!.get('101'), tables[2]!.get('19999')?.instanceId], [undefined, 'a'])
 })
 
 t.test('T5 the open questions about one service are limited', async t => {

@@ -35,6 +35,7 @@ export class ClientSessions {
     const { services, routers, clock, isAnyMissing, follow } = options
     this.#keeper = new SessionKeeper({
       find: serviceId => this.#heldBy(services.get(serviceId)),
+      listTables: () => [...services.values()].flatMap(service => this.#held.get(service)?.table ?? []),
       routers: () => routers.values(),
       followersOf: serviceId => [...services.get(serviceId)!.subscribers.ids()].flatMap(id => routers.get(id) ?? []),
       isAnyMissing,

@@ -67,6 +67,7 @@ type TableLink = Pick<
 export class ServiceTable implements AgentHost, RuntimeListener {
   readonly sessions: SessionReplica = new SessionReplica({
     find: serviceId => this.#runtimes.get(serviceId)?.sessions,
+    listTables: () => [...this.#runtimes.values()].flatMap(({ sessions }) => sessions?.table ?? []),
     nowMs: () => this.#clock.nowMs(),
     onNews: () => this.#link?.noteSessions?.(),
   })

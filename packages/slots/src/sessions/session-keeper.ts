@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
+import { SessionBudget } from './session-budget.ts'
 import { SessionOutbox } from './session-outbox.ts'
-import { type FindSessions, findPlace } from './session-table.ts'
+import { type FindSessions, findPlace, type SessionTable } from './session-table.ts'
 import {
   type SessionAnswer,
   type SessionBinding,
@@ -16,6 +17,8 @@ const SESSION_PATIENCE_MS = 3_000
 /** `Router` stands for one connection of a router. A router that reconnects is another object. */
 export interface SessionKeeperOptions<Router> {
   readonly find: FindSessions
+  /** Lists the tables of all services. */
+  readonly listTables: () => readonly SessionTable[]
   /** Returns the attached routers. */
   readonly routers: () => Iterable<Router>
   /** Returns the attached routers that get the state of a service. */
@@ -55,6 +58,7 @@ interface Doubt<Router> {
 export class SessionKeeper<Router extends object> {
   readonly #options: SessionKeeperOptions<Router>
   readonly #peers = new WeakMap<Router, Peer>()
+  readonly #budget: SessionBudget
   #doubts: Doubt<Router>[] = []
   #round = 0
   /** Until this time, the routers of an earlier leader are waited for. It counts from the first message. */
@@ -62,6 +66,7 @@ export class SessionKeeper<Router extends object> {
 
   constructor(options: SessionKeeperOptions<Router>) {
     this.#options = options
+    this.#budget = new SessionBudget(options.listTables)
   }
 
   /** True while a query waits. `collect` must then be called again soon, even if no message arrives. */
@@ -146,6 +151,7 @@ export class SessionKeeper<Router extends object> {
     const sessions = find(serviceId)
     if (!sessions?.keeps(instanceId)) return
     sessions.table.set(key, instanceId, nowMs())
+    this.#budget.noteWrite()
     for (const router of followersOf(serviceId)) this.#peerOf(router).outbox.add(serviceId, [key])
   }
 

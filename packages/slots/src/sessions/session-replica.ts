@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
+import { SessionBudget } from './session-budget.ts'
 import { SessionOutbox } from './session-outbox.ts'
-import { type FindSessions, findPlace } from './session-table.ts'
+import { type FindSessions, findPlace, type SessionTable } from './session-table.ts'
 import {
   type SessionPlace,
   type SessionQuery,
@@ -16,6 +17,8 @@ export const SESSION_QUESTIONS_MAX = 10_000
 
 export interface SessionReplicaOptions {
   readonly find: FindSessions
+  /** Lists the tables of all services. */
+  readonly listTables: () => readonly SessionTable[]
   readonly nowMs: () => number
   /** Called when `collect` has a message for the leader. */
   readonly onNews: () => void
@@ -32,6 +35,7 @@ interface OpenQuery {
  */
 export class SessionReplica {
   readonly #options: SessionReplicaOptions
+  readonly #budget: SessionBudget
   readonly #outbox = new SessionOutbox()
   readonly #wanted = new Set<ServiceId>()
   readonly #open = new Map<number, OpenQuery>()
@@ -45,6 +49,7 @@ export class SessionReplica {
 
   constructor(options: SessionReplicaOptions) {
     this.#options = options
+    this.#budget = new SessionBudget(options.listTables)
   }
 
   /** Returns the instance of a session, or undefined if only the leader can tell whether it has one. */
@@ -100,18 +105,17 @@ export class SessionReplica {
   }
 
   receive({ round, bindings, answers }: SessionUpdate): void {
-    const { find, nowMs, onNews } = this.#options
-    for (const { serviceId, key, instanceId } of bindings) find(serviceId)?.table.set(key, instanceId, nowMs())
+    for (const binding of bindings) this.#write(binding, binding.key)
     for (const { queryId, place } of answers) {
       const open = this.#close(queryId)
       if (open === undefined) continue
       const { key } = open.query
-      if (place !== undefined && key !== '') find(place.serviceId)?.table.set(key, place.instanceId, nowMs())
+      if (place !== undefined && key !== '') this.#write(place, key)
       open.onAnswer(place)
     }
     if (round === 0) return
     this.#round = round
-    onNews()
+    this.#options.onNews()
   }
 
   /** Returns the next message for the leader, or undefined if there is nothing to send. */
@@ -135,11 +139,16 @@ export class SessionReplica {
     return !this.#outbox.isEmpty || this.#round + this.#unsent.size + this.#wanted.size > 0
   }
 
-  #share({ serviceId, instanceId }: SessionPlace, key: string): void {
-    const { find, nowMs, onNews } = this.#options
+  #share(place: SessionPlace, key: string): void {
+    this.#write(place, key)
+    this.#outbox.add(place.serviceId, [key])
+    this.#options.onNews()
+  }
+
+  #write({ serviceId, instanceId }: SessionPlace, key: string): void {
+    const { find, nowMs } = this.#options
     find(serviceId)?.table.set(key, instanceId, nowMs())
-    this.#outbox.add(serviceId, [key])
-    onNews()
+    this.#budget.noteWrite()
   }
 
   #close(queryId: number): OpenQuery | undefined {

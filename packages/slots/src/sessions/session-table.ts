@@ -17,6 +17,10 @@ export class SessionTable {
     this.#rows = new BoundedMap(sizeMax)
   }
 
+  get size(): number {
+    return this.#rows.size
+  }
+
   get(key: string): Row | undefined {
     return this.#rows.get(key)
   }
@@ -36,6 +40,14 @@ export class SessionTable {
   /** Returns the keys, starting with the least recently used. */
   keys(): IterableIterator<string> {
     return this.#rows.keys()
+  }
+
+  /** Forgets the least recently used sessions, until at most `size` are left. */
+  shrinkTo(size: number): void {
+    for (const key of this.#rows.keys()) {
+      if (this.#rows.size <= size) return
+      this.#rows.delete(key)
+    }
   }
 
   /** Forgets the sessions of the instances that are gone. */

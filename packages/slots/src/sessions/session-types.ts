@@ -47,5 +47,7 @@ export interface SessionUpdate {
 
 /** The limit on the sessions of one service that are identified by a header. */
 export const SESSIONS_MAX = 50_000
+/** The limit on such sessions of all services in one process. */
+export const SESSIONS_TOTAL_MAX = 500_000
 /** The limit on the bindings, the queries and the answers in one message. */
 export const UPDATE_ROWS_MAX = 1_000
