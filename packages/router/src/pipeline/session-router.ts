@@ -13,8 +13,11 @@ import type { VersionChooser } from '../versions/version-chooser.ts'
 import { type Lookup, RoutedSession, type SessionSteps, type Sought, sessionKeyOf } from './routed-session.ts'
 import type { ServiceFinder } from './service-finder.ts'
 
-/** How long a request waits for the leader's answer about its session. This covers the election of a new leader. */
-const SESSION_LOOKUP_MS = 10_000
+/**
+ * A cookie that names an unknown instance waits this long for a leader, and then begins a new session. The time covers
+ * slow elections. It is limited because such a cookie is usually stale, and a cluster without a leader must still serve.
+ */
+const COOKIE_LOOKUP_MS_MAX = 30_000
 /** A request with short time-outs still waits this long for the answer. */
 const LOOKUP_MS_MIN = 1_000
 /** Limits how often one request looks for its session again, because the instance that it got has gone. */
@@ -87,7 +90,8 @@ export class SessionRouter implements SessionSteps {
       onAnswer(place)
     })
     const patienceMs = Math.max(LOOKUP_MS_MIN, Math.min(timeouts.queueTimeoutMs, timeouts.totalTimeoutMs))
-    const cancelTimer = schedule(cancelQuestion === undefined ? 0 : Math.min(SESSION_LOOKUP_MS, patienceMs), () => {
+    const waitMs = question.key === '' ? Math.min(COOKIE_LOOKUP_MS_MAX, patienceMs) : patienceMs
+    const cancelTimer = schedule(cancelQuestion === undefined ? 0 : waitMs, () => {
       cancelQuestion?.()
       onAnswer('unknown')
     })
