@@ -166,6 +166,9 @@ t.test('W16 warns about parameters that have no effect', async t => {
   ])
   t.notOk('warnings' in posted({ body: { ...complete, scheduler: 'process' } }).body)
   t.notOk('warnings' in posted({ body: complete }).body)
+  const idle = { ...complete, 'session-idle-secs': 60 }
+  t.match(posted({ body: idle }).body.warnings, [/^session-idle-secs has no effect without affinity/])
+  t.notOk('warnings' in posted({ body: { ...idle, affinity: 'cookie' } }).body)
 })
 
 t.test('W1 warns if an instance is larger than the quota of its user, or else of the owner', async t => {

@@ -261,6 +261,8 @@ function describe(
     warnings.push(...alone.error.problems.map(({ message }) => `This token does not work alone. ${message}.`))
   // Without a fixed run-as-user, the service runs as whoever sends the request, which is most likely the owner.
   const { 'run-as-user': user = '*', ...merged } = mergeDefaults(description, config)
+  if (description['session-idle-secs'] !== undefined && merged.affinity === undefined)
+    warnings.push('session-idle-secs has no effect without affinity. Set affinity, or use keep-warm-secs instead.')
   const oversize = describeOversize(merged, user === '*' ? record.owner : user, config.resourceLimits)
   if (oversize !== undefined) warnings.push(oversize)
   return {
