@@ -122,3 +122,15 @@ t.test('J8 a latency lies within its bucket, and buckets are narrow', async t =>
   t.equal(lingeringAfterMs(figures(100, 0, 20), DEFAULT_JUDGE), Math.SQRT2 * 16 + 2_000)
   t.equal(lingeringAfterMs(figures(10), DEFAULT_JUDGE), undefined)
 })
+
+t.test('J9 versions with sessions are judged by their failures, but not by their latency', async t => {
+  const codeOf = (candidate: Partial<JudgeInput['candidate']>, hasSessions: boolean) => {
+    const predecessor = { failedInstances: 0, ...figures(10_000) }
+    const input = { candidate: { ...fine, ...figures(0), ...candidate }, predecessor, config: DEFAULT_JUDGE }
+    const verdict = judgeVersion({ ...input, hasSessions })
+    return verdict.kind === 'keep' ? 'keep' : verdict.code
+  }
+  for (const slow of [figures(75, 0, 3_000), { lingering: { begun: 75, unfinished: 75, afterMs: 3_000 } }])
+    t.strictSame([codeOf(slow, false), codeOf(slow, true)], ['latency', 'keep'])
+  t.strictSame([codeOf(figures(50, 25), true), codeOf(none, true)], ['error-rate', 'crash-loop'])
+})

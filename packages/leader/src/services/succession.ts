@@ -156,6 +156,7 @@ export class Succession {
         lingering: this.#lingering(settings.judge, nowMs),
       },
       predecessor: { ...this.#baseline, failedInstances: predecessor?.failedSince(this.#startedAtMs) ?? 0 },
+      hasSessions: [successor, predecessor].some(one => one?.definition.effective.affinity !== undefined),
       config: settings.judge,
     })
   }

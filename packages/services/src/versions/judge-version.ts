@@ -29,6 +29,11 @@ export interface JudgeInput {
     /** The instances that have failed since the candidate was started. */
     readonly failedInstances: number
   }
+  /**
+   * True if either version has `affinity`. Latency is then not compared, because the versions serve different sessions,
+   * and the duration of a poll or a stream depends on its session.
+   */
+  readonly hasSessions?: boolean
   readonly config: JudgeConfig
 }
 
@@ -71,12 +76,8 @@ export type VersionVerdict =
 
 /** Decides whether a new version is so much worse than its predecessor that it must be withdrawn (rules J1 to J7). */
 export function judgeVersion(input: JudgeInput): VersionVerdict {
-  return (
-    findCrashLoop(input) ??
-    findErrors(input) ??
-    findSlowness(input) ??
-    findLingering(input) ?? { kind: 'keep', reason: describeKept(input) }
-  )
+  const slowness = input.hasSessions ? undefined : (findSlowness(input) ?? findLingering(input))
+  return findCrashLoop(input) ?? findErrors(input) ?? slowness ?? { kind: 'keep', reason: describeKept(input) }
 }
 
 /**
