@@ -104,7 +104,7 @@ t.test('a login is for its owner alone, also when the image is cached', async t 
   t.match(await run('alice', `registry login ${name} ${login.username} ${login.password}`), /standard input.*exit 2/s)
   await run('alice', `registry login ${name} ${login.username}`, `${login.password}\n`)
   t.equal(await call('alice', 'hers'), 'private')
-  t.match(await run('alice', 'registry list'), /private\.test:5001 +tester .* ok/)
+  t.match(await run('alice', 'registry list'), /private\.test:5001 +tester .* stored/)
 
   const [{ ImageID: id = '' } = {}] = (await engine.containers()).filter(one => JSON.stringify(one).includes('hers'))
   const { RepoTags } = await engine.api('GET', `/images/${id}/json`)
@@ -138,7 +138,11 @@ t.test('a version keeps its image after a restart and in a rollback, without the
   t.equal(relay.requests, requests)
   await waiter.stop()
   waiter = await start([NEW_SECRET])
-  t.match(await run('alice', 'registry list'), /tester .* ok/, 'the login was encrypted with the new cluster secret')
+  t.match(
+    await run('alice', 'registry list'),
+    /tester .* stored/,
+    'the login was encrypted with the new cluster secret',
+  )
 })
 
 t.test("the operator's images run only if they are listed, and Waiter removes only its own", async t => {

@@ -51,7 +51,7 @@ export async function listLogins(context: CommandContext, options: OwnerOption &
     login.username,
     renderTime(login['last-update-time'], Date.now()),
     login['last-update-user'],
-    login.readable ? 'ok' : 'unreadable',
+    login.readable ? 'stored' : 'unreadable',
   ])
   if (format !== 'text') await print(io, { owner, cluster: api.cluster.name, logins }, format)
   else if (rows.length === 0) io.out(printable(`${owner} has no registry logins.`))
