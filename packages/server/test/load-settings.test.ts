@@ -71,6 +71,11 @@ t.test('mistakes are named with their line', async t => {
       '3: scaling.decision-flor-ms: no such key; did you mean decision-floor-ms?',
     ],
     [
+      'memory with a unit',
+      'scaling:\n  standby-mem: 1Gi\n',
+      '2: scaling.standby-mem: expected a whole number of MiB without a unit, such as 1024',
+    ],
+    [
       'a default of tokens that no token may have',
       'token-config:\n  history-length: 5\n  token-defaults:\n    stale-timeout-mins: 1000\n',
       /^4: token-config.token-defaults.stale-timeout-mins: .*must be an integer between 0 and 240/,

@@ -238,7 +238,7 @@ const scaling = section('When services are scaled, and by how much.', {
       'For each `run-as-user`: limits of `cpus` and `mem`, and a `weight` in a full cluster. `*` applies to each user without an entry.',
     ),
   'standby-mem': z
-    .int()
+    .int('expected a whole number of MiB without a unit, such as 1024')
     .min(0)
     .default(0)
     .describe(
