@@ -211,6 +211,24 @@ t.test('only an instance with GPUs gives way when a platform lacks nothing else'
   t.strictSame([w.count(model), w.count(plain), w.count(other)], [0, 1, 1])
 })
 
+t.test('on a full platform, the wait for an instance on standby needs no attention', async t => {
+  const [a, other] = [slow('a'), slow('other')]
+  const w = await beginIdle(t, [a])
+  w.scheduler.machine.program.refuses = () => (w.count(a) > 0 ? { place: 'hosts', resources: ['ports'] } : undefined)
+  const stopped = Promise.withResolvers<void>()
+  const kill = w.scheduler.kill.bind(w.scheduler)
+  t.capture(w.scheduler, 'kill', (request, fence) => stopped.promise.then(() => kill(request, fence)))
+  await w.send(1, other)
+  const reason = 'An instance on standby is stopping to make room.'
+  for (const ms of [200, 5_000]) {
+    await w.pass(ms, 200)
+    t.hasStrict(explain(w, other).status, { state: 'starting', needsAttention: false, reason })
+  }
+  stopped.resolve()
+  await w.pass(3_000, 500)
+  t.strictSame([w.count(a), w.count(other)], [0, 1])
+})
+
 t.test('services that need room at once get it together, and only a real shortage counts as trouble', async t => {
   const [a, b, ...takers] = [slow('a'), slow('b'), slow('first'), slow('second'), slow('third')]
   const w = await beginIdle(t, [a, b], { ...BUDGET, capacity: { capacity: cpus(2), quotas: new Map() } })

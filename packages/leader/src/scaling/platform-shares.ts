@@ -2,6 +2,7 @@ import { type Millis, NO_MEMBERS } from '@waiter/base'
 import { type Contender, FullPlatform } from '@waiter/scaling'
 import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { RoomGiver } from '../services/standby.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { findIdleNeighbours, hasDemand, mayGiveWay } from './idle-neighbours.ts'
@@ -50,7 +51,8 @@ export class PlatformShares {
     if (noRoom === undefined && !this.#wanted.has(service)) return undefined
     this.#wanted.set(service, wanted)
     if (noRoom !== undefined) this.#join(service, noRoom.place)
-    if (noRoom !== undefined) this.#standby.makeRoom(service, this.#state.clock.nowMs())
+    if (noRoom !== undefined && this.#standby.makeRoom(service, this.#state.clock.nowMs()))
+      this.#setRoomGiver(service, 'standby')
     this.#updateLater()
     let grant: Grant | undefined
     for (const place of this.#places.values()) {
@@ -103,16 +105,17 @@ export class PlatformShares {
     this.#isUpdateDue = false
     const nowMs = this.#state.clock.nowMs()
     const members = new Set<ManagedService>()
-    const gettingRoom = new Set<ManagedService>()
+    const givers = new Map<ManagedService, RoomGiver>()
     for (const [name, place] of this.#places) {
       // Other services give up nothing while instances on standby can still make room.
       const takers = [...place.members].filter(service => this.#standby.makeRoom(service, nowMs))
-      for (const service of takers.length > 0 ? takers : this.#share(name, place, nowMs)) gettingRoom.add(service)
+      for (const service of takers) givers.set(service, 'standby')
+      if (takers.length === 0) for (const service of this.#share(name, place, nowMs)) givers.set(service, 'services')
       for (const service of place.members) members.add(service)
       if (place.isEmpty) this.#places.delete(name)
     }
     for (const service of this.#wanted.keys()) {
-      this.#setGettingRoom(service, gettingRoom.has(service))
+      this.#setRoomGiver(service, givers.get(service) ?? null)
       if (!members.has(service)) this.#wanted.delete(service)
     }
     if (this.#places.size > 0) this.#updateLater()
@@ -149,11 +152,11 @@ export class PlatformShares {
     return new Set([...place.members].filter(service => mayGiveWay(service, nowMs)))
   }
 
-  #setGettingRoom(service: ManagedService, isGettingRoom: boolean): void {
-    if (service.isGettingRoom === isGettingRoom) return
-    if (isGettingRoom)
+  #setRoomGiver(service: ManagedService, giver: RoomGiver): void {
+    if (service.roomGiver === giver) return
+    if (service.roomGiver === null)
       this.#state.log.info({ serviceId: service.id }, 'the platform is full; making room for a service')
-    service.isGettingRoom = isGettingRoom
+    service.roomGiver = giver
     this.#state.touch(service)
   }
 }

@@ -34,7 +34,7 @@ import type { Deletion, Removal, StartWait } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import { STANDBY_GIVES_WAY, type Standby } from './standby.ts'
+import { type RoomGiver, STANDBY_GIVES_WAY, type Standby } from './standby.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
@@ -146,7 +146,7 @@ export class ManagedService {
   instanceLimit: number = Number.POSITIVE_INFINITY
   /** The number of serving instances whose last busy check kept them from stopping. */
   busyCount = 0
-  #isGettingRoom = false
+  #roomGiver: RoomGiver = null
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
   /** The pending deletion. It is set from the decision to delete until the scheduler has deleted the service. */
@@ -267,13 +267,13 @@ export class ManagedService {
     this.#changeFigures()
   }
 
-  /** True while other services are freeing platform capacity for this one, so its requests should keep waiting. */
-  get isGettingRoom(): boolean {
-    return this.#isGettingRoom
+  /** Is set while others are freeing platform capacity for this service, so its requests should keep waiting. */
+  get roomGiver(): RoomGiver {
+    return this.#roomGiver
   }
 
-  set isGettingRoom(isGettingRoom: boolean) {
-    this.#isGettingRoom = isGettingRoom
+  set roomGiver(roomGiver: RoomGiver) {
+    this.#roomGiver = roomGiver
     this.#changeFigures()
   }
 
@@ -578,7 +578,7 @@ export class ManagedService {
       healthy: isStranded ? 0 : this.healthyCount,
       hadHealthyAtMs: this.#hadHealthyAtMs,
       refusal: this.refusal,
-      startError: this.#isGettingRoom ? null : this.#startError,
+      startError: this.#roomGiver === null ? this.#startError : null,
       config,
       nowMs,
     })
@@ -621,7 +621,8 @@ export class ManagedService {
     const healthy = this.#staying.healthyWithLingering
     const { outstanding, total, lastRequestMs } = this.usage()
     // A service that waits for its lock or for standby is starting, although the scheduler has no request for it yet.
-    const wait = this.#lockWait?.message ?? (this.#shortage === STANDBY_GIVES_WAY ? STANDBY_GIVES_WAY : null)
+    const waitsForStandby = this.#shortage === STANDBY_GIVES_WAY || (this.#roomGiver === 'standby' && this.noRoom)
+    const wait = this.#lockWait?.message ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
     const requested = wait === null ? this.requested : Math.max(1, this.requested)
     return {
       status: statusLabel({
@@ -652,8 +653,8 @@ export class ManagedService {
 
   #describeTrouble(scheduled: number): string | null {
     if (this.#lockWait?.isTrouble) return this.#lockWait.message
-    const refusal = scheduled < this.requested ? this.#startTrouble : null
-    if (this.#isGettingRoom) return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
+    const refusal = scheduled < this.requested && this.#roomGiver !== 'standby' ? this.#startTrouble : null
+    if (this.#roomGiver === 'services') return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
     if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
     return refusal ?? this.#starts.failing ?? (this.#shortage === STANDBY_GIVES_WAY ? null : this.#shortage)
   }
