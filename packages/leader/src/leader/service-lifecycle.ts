@@ -169,10 +169,10 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#subscriptions.followIfAttached(predecessor, session)
     const wanted = this.#versions.successions.want(request, successor)
     if (known === undefined) {
-      successor.journal.begin(
-        `It is to replace version ${predecessor.definition.effective.version}.`,
-        this.#state.clock,
-      )
+      const { version } = predecessor.definition.effective
+      const isSameVersion = version === successor.definition.effective.version
+      const replaced = isSameVersion ? `the earlier settings of version ${version}` : `version ${version}`
+      successor.journal.begin(`It is to replace ${replaced}.`, this.#state.clock)
       this.reviewer.create(successor, wanted)
     } else if (!successor.revokeDeletion()) successor.isWantedAgain = true
     this.#versions.addReference(successor, request.sourceTokens, known === undefined)

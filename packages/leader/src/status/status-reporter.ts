@@ -5,6 +5,7 @@ import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { describeHold } from './describe-hold.ts'
 import { StatusFeed } from './status-feed.ts'
 
 /** The limits on stopped services that keep their last status and their history. The oldest are dropped first. */
@@ -125,7 +126,7 @@ export class StatusReporter {
       summary: service.summary(),
       wanted: Math.max(0, service.requested - service.pendingRemovals),
       waiting: service.loads.waiting,
-      scalingReason: service.lastDecision?.reason ?? 'No decision has been made yet.',
+      scalingReason: describeHold(service, clock) ?? service.lastDecision?.reason ?? 'No decision has been made yet.',
       sinceMs: journal.sinceMs,
       recent: traffic.summarize(Math.max(knownSinceMs, clock.nowMs() - RECENT_MS)),
       errorsSinceMs: Math.round(wallTimeOf(traffic.failingSinceMs, clock)),
