@@ -19,7 +19,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'no-fence': 37,
   'any-term': 2,
   'struck-off-is-believed': 392,
-  'silence-is-health': 22,
+  'silence-is-health': 44,
   'endless-wait': 4,
   'no-final-report': 12,
   'no-repeated-load': 2,
