@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ensureInstalled, ROOT } from './lib/install.mjs'
 import { ensureBuilt } from './lib/programs.mjs'
-import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from './lib/test-plan.mjs'
+import { findTests, listSuite, planProcesses } from './lib/test-plan.mjs'
 import { fillCompileCache, runTestProcess, takeCpuSeconds } from './lib/test-process.mjs'
 
 /** These suit two cores. More jobs cost more CPU time, but end-to-end tests mostly wait for other processes. */
@@ -73,9 +73,11 @@ function readArguments() {
       allowPositionals: true,
     })
     for (const path of positionals) if (!existsSync(join(ROOT, path))) throw new Error(`there is no ${path}`)
-    const listAll = values.e2e ? listEndToEndTests : listDefaultTests
     return {
-      files: positionals.length > 0 ? [...new Set(positionals.flatMap(findTests))] : listAll(),
+      files:
+        positionals.length > 0
+          ? [...new Set(positionals.flatMap(findTests))]
+          : listSuite(values.e2e ? 'e2e' : 'default'),
       isWholeSuite: positionals.length === 0,
       jobs: readCount(values.jobs, values.e2e ? END_TO_END_JOBS : JOBS),
       timeoutSecs: readCount(values.timeout, TIMEOUT_SECS),

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
-import { findTests, listDefaultTests, listEndToEndTests, planProcesses } from '../scripts/lib/test-plan.mjs'
+import { listSuite, planProcesses } from '../scripts/lib/test-plan.mjs'
 import { runTestProcess } from '../scripts/lib/test-process.mjs'
 
 const FILES = {
@@ -59,11 +59,7 @@ t.test('filling the compile cache compiles what a file imports, and runs nothing
 })
 
 t.test('the test commands together run each test file once', async t => {
-  const listed = [
-    ...listDefaultTests(),
-    ...listEndToEndTests(),
-    ...['test/cluster', 'test/containers'].flatMap(findTests),
-  ]
+  const listed = ['default', 'e2e', 'containers', 'cluster'].flatMap(listSuite)
   const planned = planProcesses(listed).flatMap(({ files }) => files)
   const tracked = spawnSync('git', ['ls-files', '*.test.ts'], { encoding: 'utf8' }).stdout.trim().split('\n')
   t.equal(new Set(planned).size, planned.length)

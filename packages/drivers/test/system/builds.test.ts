@@ -1,0 +1,190 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { schedulerClock } from '@waiter/schedulers'
+import type { BuildEvent } from '@waiter/services'
+import { eventually } from '@waiter/testkit'
+import t from 'tap'
+import { BuildProgress, UNFOLLOWED_MS_MAX } from '../../src/process/releases/build-progress.ts'
+import { BUILDS_PER_OWNER_MAX } from '../../src/process/releases/builds.ts'
+import { selectDownloadSettings } from '../../src/process/releases/download-settings.ts'
+import { isRunning, processesBelow } from '../support/open.ts'
+import { FakeReleases, makeDirectory, openHost, summarize } from '../support/release-host.ts'
+
+const asRoot = { skip: process.getuid?.() !== 0 && 'needs root' }
+const releases = new FakeReleases(t)
+const upload = (name: string) => releases.upload({ name })
+
+/** Reads events until the command has printed something, and returns that. */
+async function untilOutput(events: AsyncIterator<BuildEvent>): Promise<string> {
+  for (let next = await events.next(); !next.done; next = await events.next())
+    if (next.value.kind === 'output') return next.value.text
+  throw new Error('the build printed nothing')
+}
+
+t.test('the same inputs are built once, and another host gets the result', async t => {
+  const runs = join(makeDirectory(t), 'runs')
+  const order = {
+    source: await upload('once'),
+    command: `echo run >> ${runs}; cat name >&2; echo $A > out`,
+    env: { A: 'a' },
+  }
+  const host = openHost(t, releases)
+  const sibling = openHost(t, releases, { dataDir: host.dataDir })
+  const results = await Promise.all([host.build(order), host.build(order), sibling.build(order)])
+  const { release } = results[0]
+  t.strictSame(results[1], results[0])
+  t.ok(results.some(({ output, cached }) => output === 'once' && !cached))
+  const other = openHost(t, releases)
+  t.strictSame(await other.build(order), { output: '', kind: 'built', release, cached: true })
+  t.strictSame([results[2].release, readFileSync(runs, 'utf8')], [release, 'run\n'])
+  t.equal(readFileSync(join((await other.prepare(release)).workingDirectory!, 'out'), 'utf8'), 'a\n')
+})
+
+t.test('a result that names its own path runs only there, and a host with another path builds its own', async t => {
+  const order = {
+    source: await upload('venv'),
+    command: 'echo "#!$PWD/python" > pip; chmod +x pip; ln -s /bin/sh python',
+  }
+  const [host, other] = [openHost(t, releases), openHost(t, releases)]
+  const { release } = await host.build(order)
+  const { workingDirectory } = await host.prepare(release)
+  t.equal(readFileSync(join(workingDirectory!, 'pip'), 'utf8'), `#!${workingDirectory}/python\n`)
+  await t.rejects(other.prepare(release), { code: 'WTR_UNFIT_HOST' })
+  await t.resolves(other.prepare((await other.build(order)).release))
+})
+
+t.test("a build runs with the rights of the service's user, and with nothing of Waiter's", asRoot, async t => {
+  const host = openHost(t, releases, {
+    findIdentity: async () => ({ uid: 65_534, gid: 65_534 }),
+    starterEnvironment: { PATH: '/usr/bin:/bin' },
+    readDownloadSettings: () => ({ https_proxy: 'http://proxy.example' }),
+  })
+  const secret = join(host.dataDir, 'secret')
+  writeFileSync(secret, 'top secret', { mode: 0o600 })
+  const command = `id -u; id -G; nice; cat ${secret} 2>/dev/null || echo denied; ln -s ${secret} link; echo $(compgen -e)`
+  const { output, release } = await host.build({ source: await upload('rights'), command, env: { OWN: '1' } })
+  const names = 'CI HOME LOGNAME OWN PATH PWD PYTHONUNBUFFERED SHLVL USER WAITER_MEM_MB WAITER_NODE WAITER_SANDBOX'
+  t.equal(output, `65534\n65534\n10\ndenied\n${names} WAITER_TOKEN https_proxy\n`)
+  t.notMatch(gunzipSync(readFileSync((await releases.get(release)).path)).toString(), 'top secret')
+})
+
+t.test('a failed build leaves no process and no directory', async t => {
+  const host = openHost(t, releases, { cgroupPlace: null })
+  const command = 'pwd; setsid sleep 1000 & sleep 1000 & exit 3'
+  const { output, message } = await host.build({ source: await upload('fails'), command })
+  t.equal(message, 'The build exited with code 3.')
+  t.strictSame([await processesBelow(host.dataDir), existsSync(output.trim())], [[], false])
+})
+
+for (const [title, options] of [
+  ['with the cgroups of this machine', {}],
+  ['without a cgroup', { cgroupPlace: null }],
+] as const) {
+  t.test(`a build is stopped at the service's memory limit, ${title}`, async t => {
+    const command = 'big=$(head -c 30000000 /dev/zero | tr "\\0" x); sleep 1000; true'
+    const { message } = await openHost(t, releases, options).build({ source: await upload('big'), command, memMb: 16 })
+    t.match(message, /more than its limit of 16 MiB/)
+  })
+}
+
+t.test('a build is stopped at its limit of output', async t => {
+  const { message } = await openHost(t, releases).build({ source: await upload('loud'), command: 'yes' })
+  t.match(message, /printed more than 16 MiB/)
+})
+
+t.test("a build is stopped when it reaches the disk's reserve, and leaves nothing behind", async t => {
+  const disk = { bsize: 4096, blocks: 1000, bavail: 1000 }
+  const host = openHost(t, releases, { measureDisk: async () => disk })
+  const events = host.follow({ source: await upload('greedy'), command: 'pwd; exec sleep 1000' })
+  const directory = (await untilOutput(events)).trim()
+  disk.bavail = 49
+  t.match(summarize(await Array.fromAsync(events)), { code: 'WTR_NO_SPACE', message: /disk is full \(196 KiB are/ })
+  t.strictSame([await processesBelow(host.dataDir), existsSync(directory)], [[], false])
+})
+
+t.test('a host does not begin a build that the router has taken elsewhere', async t => {
+  const events = openHost(t, releases).follow({ source: await upload('late') }, AbortSignal.abort())
+  t.strictSame(await Array.fromAsync(events), [])
+})
+
+t.test('if two hosts have built the same inputs, both run the result that the token names', async t => {
+  const unaware = Object.assign(new FakeReleases(t), { findBuilt: async () => undefined })
+  const order = { source: await unaware.upload({ a: '' }), command: 'echo $$ | tee pid' }
+  const [slow, other] = [openHost(t, unaware), openHost(t, unaware)]
+  await slow.build(order)
+  const { release, output } = await other.build(order)
+  t.equal(readFileSync(join((await slow.prepare(release)).workingDirectory!, 'pid'), 'utf8'), output)
+})
+
+t.test('a build is stopped at its time limit, when its clients have left, and when its host stops', async t => {
+  const host = openHost(t, releases, { buildMsMax: 60_000 })
+  const order = { source: await upload('slow'), command: 'echo $$; exec sleep 1000' }
+  const late = host.follow(order)
+  await untilOutput(late)
+  host.clock.advance(60_000)
+  t.match(summarize(await Array.fromAsync(late)).message, /took more than 60 s/)
+
+  const left = host.follow(order)
+  const pid = Number(await untilOutput(left))
+  await left.return(undefined)
+  host.clock.advance(UNFOLLOWED_MS_MAX)
+  await eventually(() => !isRunning(pid) || undefined, 'the end of the build')
+
+  const stopped = host.follow(order)
+  await untilOutput(stopped)
+  await host.runner.close()
+  t.match(summarize(await Array.fromAsync(stopped)), { code: 'WTR_BUILD_INTERRUPTED', retryable: true })
+  t.strictSame(await processesBelow(host.dataDir), [])
+})
+
+t.test('the processes and files that a crashed control process has left are removed at the next start', async t => {
+  const dataDir = makeDirectory(t)
+  const claim = join(dataDir, 'releases/claims/aa-bb.earlier-boot.2.3.0')
+  mkdirSync(claim, { recursive: true })
+  mkdirSync(join(dataDir, 'releases/aa-bb'))
+  const orphan = spawn('/bin/sleep', ['1000'], { env: { WAITER_SANDBOX: join(claim, 'home') } })
+  t.teardown(() => orphan.kill())
+  openHost(t, releases, { dataDir })
+  await once(orphan, 'exit')
+  await eventually(() => !existsSync(join(dataDir, 'releases/aa-bb')) || undefined, 'the removal')
+  t.notOk(existsSync(claim))
+})
+
+t.test("one owner's builds cannot fill a host's queue", async t => {
+  const stalled = Promise.withResolvers<undefined>()
+  const host = openHost(t, Object.assign(new FakeReleases(t), { findBuilt: () => stalled.promise }))
+  for (let n = 0; n < BUILDS_PER_OWNER_MAX; n++) await host.follow({ command: `echo ${n}` }).next()
+  await t.rejects(host.follow({}).next(), { code: 'WTR_BUILD_BUSY' })
+  await t.resolves(host.follow({ owner: 'bob' }).next())
+  stalled.resolve(undefined)
+})
+
+t.test('a client that joins late gets the latest output, and is told of the gap', async t => {
+  const progress = new BuildProgress(schedulerClock, () => undefined)
+  progress.print('x'.repeat(1_000_000))
+  progress.print('the error')
+  progress.finish({ kind: 'built', release: 'r', cached: false })
+  const { output } = summarize(await Array.fromAsync(progress.follow(new AbortController().signal)))
+  t.ok(output.startsWith('\n[output skipped]\n') && output.endsWith('the error') && output.length < 600_000)
+})
+
+t.test('builds inherit certificate, proxy and registry settings, but no login', async t => {
+  const environment = {
+    SSL_CERT_FILE: '/ca.pem',
+    http_proxy: 'http://proxy.example:3128',
+    HTTPS_PROXY: 'http://ann:password@proxy.example',
+    NPM_CONFIG_CAFILE: '/newer.pem',
+    npm_config_cache: '/root/.npm',
+    NPM_TOKEN: 'secret',
+  }
+  const npmrc = 'registry = "https://npm.example/"\n//npm.example/:_authToken=secret\n_auth=secret\ncafile=/older.pem\n'
+  t.strictSame(selectDownloadSettings(environment, npmrc), {
+    npm_config_registry: 'https://npm.example/',
+    npm_config_cafile: '/newer.pem',
+    SSL_CERT_FILE: '/ca.pem',
+    http_proxy: 'http://proxy.example:3128',
+  })
+})
