@@ -10,6 +10,7 @@ import { renderMetrics } from './docs/metrics.ts'
 import { renderObjectDefinition } from './docs/object-definition.ts'
 import { renderParameters } from './docs/parameters.ts'
 import { withPermissions } from './docs/permissions.ts'
+import { withSnapshotContent } from './docs/snapshot-content.ts'
 
 const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/configuration.md': renderConfiguration,
@@ -17,6 +18,7 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/limits.md': renderLimits,
   'docs/reference/metrics.md': renderMetrics,
   'docs/reference/parameters.md': renderParameters,
+  'docs/operations/clusters.md': withSnapshotContent,
   'docs/operations/security.md': withPermissions,
   'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
   'deploy/kubernetes/base/waitertokens.yaml': renderObjectDefinition,

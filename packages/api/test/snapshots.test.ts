@@ -1,5 +1,7 @@
 import { readdirSync } from 'node:fs'
+import { STORED_KINDS } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore, storeUnavailable } from '@waiter/store'
+import { SnapshotReader } from '@waiter/store/port'
 import t from 'tap'
 import { receiveSnapshot, takeSnapshot as takeStreamed } from '../src/operations/snapshots.ts'
 
@@ -47,6 +49,16 @@ t.test('a snapshot contains the user data, and restores into an empty cluster', 
   const empty = await storeWith({ 'members/7': 'z' })
   t.strictSame(await restoreSnapshot(empty, bytes, false), { written: 5, removed: 0, pieces: 1 })
   t.strictSame(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
+})
+
+t.test('of all kinds of records, a snapshot contains the same ones as in 0.3.0', async t => {
+  const store = await storeWith(Object.fromEntries(STORED_KINDS.map(({ prefix }) => [`${prefix}x`, '{}'])))
+  const keys = new SnapshotReader().push(await takeSnapshot(store, header)).map(({ key }) => key.slice(0, -'/x'.length))
+  t.equal(
+    keys.join(' '),
+    'acme-accounts certificates data-directories overrides registry-logins releases rollouts secrets status-pages ' +
+      'suspensions tokens withdrawals',
+  )
 })
 
 t.test('existing data is replaced only with force', async t => {

@@ -1,8 +1,9 @@
 import { silentLogger } from '@waiter/base'
+import { STORE_PREFIXES } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
-import { ROUTER_PREFIX, RouterRegistry } from '../src/routers/router-registry.ts'
+import { RouterRegistry } from '../src/routers/router-registry.ts'
 
 const signal = new AbortController().signal
 
@@ -53,7 +54,7 @@ t.test('a later leader waits for a dead router until its record is removed', asy
   t.strictSame(await world.settled(happened), ['registered', 'again', 'marked'])
   const records = async () => {
     const found: string[] = []
-    for await (const { value } of world.store.list(ROUTER_PREFIX)) found.push(value)
+    for await (const { value } of world.store.list(STORE_PREFIXES.routers)) found.push(value)
     return found
   }
   t.match(await records(), [/"given-up":true/])

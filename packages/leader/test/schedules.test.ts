@@ -1,4 +1,4 @@
-import { SCHEDULE_PREFIX } from '@waiter/services'
+import { STORE_PREFIXES } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { beginWithToken, TokenWorld } from './support/token-world.ts'
 // The leader's own `import()` then needs no real time.
@@ -78,13 +78,13 @@ t.test('a call is ordered only after its record is stored, and a deleted token h
   w.store.compareAndSet = compareAndSet
   await w.pass(3 * SECOND)
   t.match(orders, [{ token: 'shop', due: w.clock.wallMs() - 6 * SECOND }])
-  t.match((await w.store.get(`${SCHEDULE_PREFIX}shop`))?.value, '"state":"pending"')
+  t.match((await w.store.get(`${STORE_PREFIXES.schedules}shop`))?.value, '"state":"pending"')
   await w.write('1', { ...CALLS, deleted: true })
   await w.pass(10 * SECOND)
   orders.length = 0
   await passUntil(w, 59)
   await passUntil(w, 1)
-  t.strictSame([orders, await w.store.get(`${SCHEDULE_PREFIX}shop`)], [[], undefined])
+  t.strictSame([orders, await w.store.get(`${STORE_PREFIXES.schedules}shop`)], [[], undefined])
 })
 
 t.test('a window takes its instance from standby, and returns it there', async t => {

@@ -11,5 +11,5 @@ export { type ArchiveFacts, listFiles, type PackOptions, packFiles } from './pac
 export { type Bytes, checkArchive, limitBytes } from './read-archive.ts'
 export { readImageConfig } from './read-image-config.ts'
 export { hashOf, isReleaseId, type ReleaseId, shortReleaseId, toReleaseId } from './release-id.ts'
-export { type BuildFacts, limitsOf, type NewRelease, RELEASE_PREFIX, type ReleaseRecord } from './release-record.ts'
+export { type BuildFacts, limitsOf, type NewRelease, type ReleaseRecord } from './release-record.ts'
 export { unpackArchive } from './unpack-archive.ts'

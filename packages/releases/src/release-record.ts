@@ -2,9 +2,6 @@ import type { ArchiveContent } from './entry-rules.ts'
 import { type ArchiveLimits, BUILD_LIMITS, UPLOAD_LIMITS } from './limits.ts'
 import type { ReleaseId } from './release-id.ts'
 
-/** The key prefix of the records in the store. The rest of a key is the release's id. */
-export const RELEASE_PREFIX = 'releases/'
-
 /** How a built release was made. */
 export interface BuildFacts {
   /** The uploaded release from which it was built. */

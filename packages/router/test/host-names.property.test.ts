@@ -1,10 +1,16 @@
 import { createPrng, silentLogger } from '@waiter/base'
-import { createServicesConfig, createSimpleEntitlements, hostKey, type TokenRecord } from '@waiter/services'
+import {
+  createServicesConfig,
+  createSimpleEntitlements,
+  hostKey,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import t from 'tap'
-import { DescriptorCache } from '../src/versions/descriptor-cache.ts'
-import { TOKEN_PREFIX, TokenReplica } from '../src/tokens/token-replica.ts'
 import { TokenService } from '../../api/src/writers/token-service.ts'
+import { TokenReplica } from '../src/tokens/token-replica.ts'
+import { DescriptorCache } from '../src/versions/descriptor-cache.ts'
 import { headOf } from './support/fake-exchange.ts'
 import { createVersions } from './support/versions.ts'
 
@@ -60,8 +66,8 @@ class RouterOfNames {
   }
 
   async hear(): Promise<void> {
-    for await (const { key, value, version } of this.#store.list(TOKEN_PREFIX))
-      this.replica.learn(key.slice(TOKEN_PREFIX.length), value, version)
+    for await (const { key, value, version } of this.#store.list(STORE_PREFIXES.tokens))
+      this.replica.learn(key.slice(STORE_PREFIXES.tokens.length), value, version)
   }
 
   /** The service and its owner. */
@@ -93,7 +99,7 @@ async function addFormerTokens(store: KeyValueStore, below: (bound: number) => n
       'last-update-time': 1,
       'last-update-user': owner,
     }
-    await store.compareAndSet(TOKEN_PREFIX + name, 0, JSON.stringify(record))
+    await store.compareAndSet(STORE_PREFIXES.tokens + name, 0, JSON.stringify(record))
   }
 }
 

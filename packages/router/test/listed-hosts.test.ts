@@ -1,6 +1,6 @@
 import { silentLogger } from '@waiter/base'
 import type { Exchange, RequestHead } from '@waiter/proxy'
-import { createServicesConfig, createSimpleEntitlements, TOKEN_GATE_PREFIX } from '@waiter/services'
+import { createServicesConfig, createSimpleEntitlements, STORE_PREFIXES } from '@waiter/services'
 import { createMemoryStore, type KeyValueStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'
@@ -134,7 +134,7 @@ t.test('a router whose watch lags decides by the current tokens, and gates do no
   await one.write('root', 'site', ['b.org'])
   await t.resolves(two.write('bob', 'blog', ['a.com']), 'the name is free')
   for (const token of ['site', 'blog']) for (const isHard of [false, true]) await one.erase(token, isHard)
-  t.strictSame(await Array.fromAsync(store.list(TOKEN_GATE_PREFIX)), [])
+  t.strictSame(await Array.fromAsync(store.list(STORE_PREFIXES.tokenGates)), [])
 })
 
 t.test('a page on a listed host is a page of its token', async t => {

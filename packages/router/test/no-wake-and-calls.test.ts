@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import type { ServiceSummary } from '@waiter/protocol'
-import { keyOfEntry, SCHEDULE_PREFIX } from '@waiter/services'
+import { keyOfEntry, STORE_PREFIXES } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { exampleView, startTestRouter } from './support/started-router.ts'
@@ -54,13 +54,13 @@ async function begin(t: Test, keys: object, create: (listener: Listener) => Serv
   const crawl = () => call({ path: '/robots.txt', headers: { host: 'shop', accept: 'text/html' } })
   const storeCall = () =>
     store.compareAndSet(
-      `${SCHEDULE_PREFIX}shop`,
+      `${STORE_PREFIXES.schedules}shop`,
       0,
       JSON.stringify({ [ORDER.key]: { last: { due: ORDER.due, state: 'pending' } } }),
     )
   const untilResult = () =>
     eventually(async () => {
-      const { last } = JSON.parse((await store.get(`${SCHEDULE_PREFIX}shop`))!.value)[ORDER.key]
+      const { last } = JSON.parse((await store.get(`${STORE_PREFIXES.schedules}shop`))!.value)[ORDER.key]
       return last.state === 'running' ? undefined : last
     }, 'the result')
   return { ...started, backend, held, write, runtime, assign, crawl, storeCall, untilResult }

@@ -274,7 +274,7 @@ export {
   type ScheduleEntry,
   timeoutMsOf,
 } from './schedule/schedule-entry.ts'
-export { type CallOrder, type CallRecord, SCHEDULE_PREFIX, type ScheduleRecord } from './schedule/schedule-record.ts'
+export type { CallOrder, CallRecord, ScheduleRecord } from './schedule/schedule-record.ts'
 export {
   changeSecrets,
   isReservedSecretName,
@@ -296,7 +296,7 @@ export {
   secretsRefOf,
 } from './secrets/secrets-record.ts'
 export { addSecretsId, explainNoSecrets, findSecretsProblems } from './secrets/token-with-secrets.ts'
-export { SHARED_PREFIXES, STORE_PREFIXES, TOKEN_GATE_PREFIX } from './store-keys.ts'
+export { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES, STORED_KINDS, type StoredKind } from './store-keys.ts'
 export { type HostClaim, HostClaims } from './tokens/host-claims.ts'
 export {
   domainKey,
@@ -317,7 +317,7 @@ export {
   localAddress,
   withoutPort,
 } from './tokens/host-token.ts'
-export { LOCK_PREFIX, type LockRecord, releaseLock } from './tokens/lock-record.ts'
+export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
 export { EARLIER_RELEASES, findNewKeys } from './tokens/new-keys.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'

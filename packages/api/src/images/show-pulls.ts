@@ -1,4 +1,4 @@
-import { mergeDefaults } from '@waiter/services'
+import { mergeDefaults, STORE_PREFIXES } from '@waiter/services'
 import type { PullNews, PullReport } from '@waiter/services/images'
 import type { DeploymentReport, StatusRow } from '@waiter/services/status'
 import type { ApiParts } from '../api-context.ts'
@@ -36,11 +36,11 @@ async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<Re
     return record !== undefined && mergeDefaults(record, services).image !== undefined
   }
   if (!tokens.some(hasImage)) return new Map()
-  const { describePulls, PULL_REPORT_PREFIX } = await import('@waiter/services/images')
+  const { describePulls } = await import('@waiter/services/images')
   const reports = new Map<string, PullReport>()
   try {
-    for await (const { key, value } of store.list(PULL_REPORT_PREFIX))
-      reports.set(key.slice(PULL_REPORT_PREFIX.length), JSON.parse(value))
+    for await (const { key, value } of store.list(STORE_PREFIXES.imagePulls))
+      reports.set(key.slice(STORE_PREFIXES.imagePulls.length), JSON.parse(value))
   } catch (error) {
     log.info({ err: error }, 'cannot read the progress of image pulls')
   }

@@ -1,13 +1,8 @@
-import { RELEASE_PREFIX, type ReleaseId, type ReleaseRecord } from '@waiter/releases'
+import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import type { KeyValueStore, SnapshotEntry } from '@waiter/store/port'
 
 const CONFLICTS_MAX = 10
-
-/** Returns true for the key of a release's record. */
-export function isReleaseKey(key: string): boolean {
-  return key.startsWith(RELEASE_PREFIX)
-}
 
 /**
  * Adds the records of a snapshot's releases to those of the cluster. A restore never replaces or deletes such a record:
@@ -21,7 +16,7 @@ export async function restoreReleaseRecords(
 ): Promise<ReadonlyMap<string, ReleaseId>> {
   const releases = new Map<string, ReleaseId>()
   for await (const { key, value } of entries) {
-    if (isReleaseKey(key)) await mergeRecord(store, key, JSON.parse(value) as ReleaseRecord)
+    if (key.startsWith(STORE_PREFIXES.releases)) await mergeRecord(store, key, JSON.parse(value) as ReleaseRecord)
     if (!key.startsWith(STORE_PREFIXES.tokens) || !value.includes('"release"')) continue
     const { release, deleted } = JSON.parse(value) as TokenRecord
     if (release !== undefined && deleted !== true) releases.set(key.slice(STORE_PREFIXES.tokens.length), release)

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { WaiterError } from '@waiter/base'
-import { SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
+import { findRestoreRule, SHARED_PREFIXES, STORE_PREFIXES } from '@waiter/services'
 import {
   bytesOf,
   divideWrites,
@@ -177,13 +177,8 @@ export class SnapshotRestorer {
   }
 }
 
-/**
- * Returns true for a record of something that a restore does not change: the files on the hosts, or what an authority
- * has issued. Replacing or deleting such a record would start a token with an outdated copy or an empty directory, or
- * throw a newer certificate away.
- */
 function isOnlyAdded(key: string): boolean {
-  return key.startsWith(STORE_PREFIXES.dataDirectories) || belongsToAcme(key)
+  return findRestoreRule(key) === 'add'
 }
 
 function belongsToAcme(key: string): boolean {

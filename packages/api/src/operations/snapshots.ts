@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
-import { STORE_PREFIXES } from '@waiter/services'
+import { findRestoreRule } from '@waiter/services'
 import {
   frameSnapshot,
   type KeyValueStore,
@@ -8,12 +8,9 @@ import {
   type SnapshotEntry,
   SnapshotReader,
 } from '@waiter/store/port'
-import { isReleaseKey, restoreReleaseRecords } from './snapshot-releases.ts'
+import { restoreReleaseRecords } from './snapshot-releases.ts'
 import { type Restored, SnapshotRestorer } from './snapshot-restorer.ts'
 import { SpoolFile } from './spool-file.ts'
-
-/** The key prefixes of the data that users write. Cluster members and running services are not included. */
-const PREFIXES: readonly string[] = Object.values(STORE_PREFIXES)
 
 /** How many characters are buffered before each disk write. */
 const SPOOL_CHARS = 256 * 1024
@@ -40,7 +37,7 @@ export async function takeSnapshot(
     let entries = 0
     let lines = ''
     for await (const entry of store.list('')) {
-      if (!isKept(entry.key) && !isReleaseKey(entry.key)) continue
+      if (findRestoreRule(entry.key) === undefined) continue
       entries += 1
       lines += renderSnapshotEntry(entry)
       if (lines.length < SPOOL_CHARS) continue
@@ -80,12 +77,12 @@ export async function receiveSnapshot(
     let stranger: string | undefined
     await send(async piece => {
       const entries = reader.push(Buffer.from(piece.buffer, piece.byteOffset, piece.length))
-      stranger ??= entries.find(({ key }) => !isKept(key) && !isReleaseKey(key))?.key
+      stranger ??= entries.find(({ key }) => findRestoreRule(key) === undefined)?.key
       await spool.write(piece)
     })
     reader.finish()
     if (stranger !== undefined) throw foreign(stranger)
-    const entries = { [Symbol.asyncIterator]: () => entriesOf(spool, key => !isReleaseKey(key)) }
+    const entries = { [Symbol.asyncIterator]: () => entriesOf(spool, isKept) }
     return {
       restore: (store, force) => new SnapshotRestorer({ store, isKept, force }).restore(reader.keys, entries),
       restoreReleases: store =>
@@ -107,8 +104,10 @@ async function* entriesOf(spool: SpoolFile, isWanted: (key: string) => boolean):
   reader.finish()
 }
 
+/** Returns true for the keys that `SnapshotRestorer` replaces or adds. The records of releases are merged later. */
 function isKept(key: string): boolean {
-  return PREFIXES.some(prefix => key.startsWith(prefix))
+  const rule = findRestoreRule(key)
+  return rule === 'replace' || rule === 'add'
 }
 
 function foreign(key: string): WaiterError {

@@ -1,4 +1,4 @@
-import { SCHEDULE_PREFIX, type ScheduleRecord } from '@waiter/services'
+import { type ScheduleRecord, STORE_PREFIXES } from '@waiter/services'
 import { describeSchedule, type ScheduleStatus, type StatusRow } from '@waiter/services/status'
 import type { ApiParts } from '../api-context.ts'
 
@@ -12,12 +12,12 @@ export async function readSchedules(
     return schedule?.length ? { name, schedule } : []
   })
   if (scheduled.length === 0) return new Map()
-  const prefix = SCHEDULE_PREFIX + (scheduled.length === 1 ? scheduled[0]!.name : '')
+  const prefix = STORE_PREFIXES.schedules + (scheduled.length === 1 ? scheduled[0]!.name : '')
   const entries = await Array.fromAsync(store.list(prefix)).catch(() => [])
   const texts = new Map(entries.map(({ key, value }) => [key, value]))
   return new Map(
     scheduled.map(({ name, schedule }) => {
-      const record = JSON.parse(texts.get(SCHEDULE_PREFIX + name) ?? '{}') as ScheduleRecord
+      const record = JSON.parse(texts.get(STORE_PREFIXES.schedules + name) ?? '{}') as ScheduleRecord
       return [name, describeSchedule(schedule, record)]
     }),
   )

@@ -1,5 +1,5 @@
 import { md5, WaiterError } from '@waiter/base'
-import { nextRequestId, requestErrorOf, TOKEN_PREFIX, TokenWatchers } from '@waiter/router'
+import { nextRequestId, requestErrorOf, TokenWatchers } from '@waiter/router'
 import {
   isPermitted,
   mayReadVersion,
@@ -8,16 +8,17 @@ import {
   renderTokenHistory,
   renderTokenListing,
   roleTowards,
+  STORE_PREFIXES,
   TOKEN_HISTORY_LENGTH_DEFAULT,
   type TokenListingContext,
   type TokenListingQuery,
   type TokenRecord,
 } from '@waiter/services'
 import { z } from 'zod'
-import { tokenFailure } from '../writers/token-service.ts'
 import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, integer, text } from '../contract/query.ts'
+import { tokenFailure } from '../writers/token-service.ts'
 import { JsonStream } from './json-stream.ts'
 import { readJsonObject } from './read-json.ts'
 
@@ -90,8 +91,8 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
     },
     async call => {
       let count = 0
-      for await (const { key, value, version } of options.store.list(TOKEN_PREFIX)) {
-        tokens.learn(key.slice(TOKEN_PREFIX.length), value, version)
+      for await (const { key, value, version } of options.store.list(STORE_PREFIXES.tokens)) {
+        tokens.learn(key.slice(STORE_PREFIXES.tokens.length), value, version)
         count += 1
       }
       return call.json({ message: 'Successfully re-indexed', tokens: count })

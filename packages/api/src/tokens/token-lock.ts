@@ -1,5 +1,5 @@
 import { quoteWord, WaiterError } from '@waiter/base'
-import { LOCK_PREFIX, type LockRecord, releaseLock } from '@waiter/services'
+import { type LockRecord, releaseLock, STORE_PREFIXES } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, requireAdministrator } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -27,12 +27,16 @@ export function addTokenLockRoutes(endpoints: Endpoints, parts: ApiParts): void 
       requireAdministrator(call, parts)
       if (!token) throw badRequest('The query parameter token must name a token')
       const { store, log } = parts.options
-      const entry = await store.get(LOCK_PREFIX + token)
+      const entry = await store.get(STORE_PREFIXES.locks + token)
       const record = entry && (JSON.parse(entry.value) as LockRecord)
       const hosts = record?.['awaited-hosts'] ?? []
       if (entry === undefined || record === undefined || hosts.length === 0)
         throw refusal(token, `${token} does not wait for an unreachable host, so there is nothing to unlock`)
-      const outcome = await store.compareAndSet(LOCK_PREFIX + token, entry.version, JSON.stringify(releaseLock(record)))
+      const outcome = await store.compareAndSet(
+        STORE_PREFIXES.locks + token,
+        entry.version,
+        JSON.stringify(releaseLock(record)),
+      )
       if (outcome.kind !== 'written')
         throw refusal(
           token,

@@ -4,7 +4,7 @@ import {
   type HostEntry,
   hostEntriesOf,
   hostKey,
-  TOKEN_GATE_PREFIX,
+  STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
 import type { KeyValueStore, Write } from '@waiter/store/port'
@@ -75,7 +75,7 @@ export interface NameGates {
 export async function readNameGates(store: KeyValueStore, token: string, plan: GatePlan): Promise<NameGates> {
   const others = new Set<string>()
   const read = async (gate: string): Promise<readonly Write[]> => {
-    const key = TOKEN_GATE_PREFIX + gate
+    const key = STORE_PREFIXES.tokenGates + gate
     const entry = await store.get(key)
     const names = entry?.value.split(',') ?? []
     const rest = names.filter(name => name !== token)

@@ -4,7 +4,6 @@ import {
   fitDeletedToken,
   fitLiveToken,
   renderToken,
-  TOKEN_PREFIX,
   type TokenFit,
   type TokenReplica,
   withToken,
@@ -73,7 +72,7 @@ export class TokenService {
 
   /** Reads a token with a linearizable read. */
   async read(name: string): Promise<StoredToken> {
-    const entry = await this.#options.store.get(TOKEN_PREFIX + name)
+    const entry = await this.#options.store.get(STORE_PREFIXES.tokens + name)
     if (entry === undefined) return { record: undefined, version: 0 }
     const known = this.#options.replica.learn(name, entry.value, entry.version)
     const record = known?.version === entry.version ? known.record : (JSON.parse(entry.value) as TokenRecord)
@@ -128,7 +127,7 @@ export class TokenService {
     other: Write,
   ): Promise<boolean> {
     const value = fitLiveToken(this.#fitOf(name, record))
-    const outcome = await this.#put({ key: TOKEN_PREFIX + name, expected, value }, [other], true)
+    const outcome = await this.#put({ key: STORE_PREFIXES.tokens + name, expected, value }, [other], true)
     if (outcome.kind === 'written') this.#options.replica.learn(name, value, outcome.version)
     return outcome.kind === 'written'
   }
@@ -168,7 +167,7 @@ export class TokenService {
       const { result, change } = decide(stored.record)
       if (change === 'none') return result
       await confirm?.()
-      const write = { key: TOKEN_PREFIX + name, expected: stored.version, value: change.value }
+      const write = { key: STORE_PREFIXES.tokens + name, expected: stored.version, value: change.value }
       const removal = await this.#findSecretsRemoval(name, stored.record, change.value)
       // A token in Redis cannot be written atomically with an entry of the cluster's own store.
       const later = removal.length > 0 && (await store.describeShared?.()) !== undefined ? removal.splice(0) : []

@@ -4,7 +4,8 @@
 import { createHash } from 'node:crypto'
 import { createReadStream, type ReadStream } from 'node:fs'
 import { WaiterError } from '@waiter/base'
-import { RELEASE_PREFIX, type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
+import { type ReleaseId, type ReleaseRecord, toReleaseId } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
 import { type SnapshotEntry, type SnapshotHeader, SnapshotReader } from '@waiter/store/port'
 
 const PIECE_BYTES = 256 * 1024
@@ -35,9 +36,9 @@ export function renderArchiveLine(id: ReleaseId, bytes: number): string {
 /** Adds the records of releases among these entries to `records`. */
 export function noteReleases(entries: readonly SnapshotEntry[], records: Map<ReleaseId, ReleaseRecord>): void {
   for (const { key, value } of entries) {
-    if (!key.startsWith(RELEASE_PREFIX)) continue
+    if (!key.startsWith(STORE_PREFIXES.releases)) continue
     try {
-      records.set(key.slice(RELEASE_PREFIX.length), JSON.parse(value) as ReleaseRecord)
+      records.set(key.slice(STORE_PREFIXES.releases.length), JSON.parse(value) as ReleaseRecord)
     } catch {
       throw corrupt('the entry of a release is damaged')
     }

@@ -1,11 +1,12 @@
 import type { Logger } from '@waiter/base'
 import type { MemberAddress } from '@waiter/protocol'
+import { STORE_PREFIXES } from '@waiter/services'
 import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/port'
 
 /** The store has one record for each control node below this prefix, keyed by its id. */
-export const MEMBER_PREFIX = 'members/'
+export const MEMBER_PREFIX: string = STORE_PREFIXES.members
 /** The id that the next control node gets. */
-export const NEXT_ID_KEY = 'next-member-id'
+export const NEXT_ID_KEY: string = STORE_PREFIXES.nextMemberId
 
 const STATES = ['joining', 'member', 'leaving'] as const
 

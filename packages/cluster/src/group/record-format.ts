@@ -1,10 +1,11 @@
 import { describeNewerFormat, type Logger } from '@waiter/base'
+import { STORE_PREFIXES } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 
 /** The version of all records in the store: tokens, overrides, members and the rest. */
 export const RECORD_FORMAT = 1
 /** A release sets this key before it writes the first record of a later format. Without the key the format is 1. */
-export const RECORD_FORMAT_KEY = 'record-format'
+export const RECORD_FORMAT_KEY: string = STORE_PREFIXES.recordFormat
 
 /**
  * Reports when the cluster uses a record format that is too new for this release. A host that missed an upgrade

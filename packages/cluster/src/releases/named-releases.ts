@@ -11,7 +11,7 @@ const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (Previou
     ...withdrawn.map(({ write }) => write),
   ],
   // The leader keeps such a record for each service that runs, or that a silent host may still run.
-  'services/': ({ core }: { readonly core: PreviousToken }) => [core],
+  [STORE_PREFIXES.services]: ({ core }: { readonly core: PreviousToken }) => [core],
 }
 
 /** The key prefixes of the records that keep releases from being collected. */

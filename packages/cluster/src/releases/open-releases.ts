@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '@waiter/base'
 import type { HeldReleases } from '@waiter/protocol'
-import { type ArchiveDirectory, RELEASE_PREFIX } from '@waiter/releases'
+import type { ArchiveDirectory } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
 import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import type { Holders } from '../decide/release-holders.ts'
 import { BackgroundJob } from './background-job.ts'
@@ -62,7 +63,7 @@ export function openReleases({ member, directory, connect, settings, clock, log 
   let collection: BackgroundJob | undefined
   const mirror = new StoreMirror<true>({
     store,
-    prefix: RELEASE_PREFIX,
+    prefix: STORE_PREFIXES.releases,
     parse: () => true,
     onChange: (_id, _before, exists) => {
       const job = exists ? upkeep.backfill : upkeep.sweep

@@ -1,5 +1,6 @@
 import type { Clocks, Logger } from '@waiter/base'
-import { RELEASE_PREFIX, type ReleaseId } from '@waiter/releases'
+import type { ReleaseId } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 import { listNamedReleases, NAMING_PREFIXES } from './named-releases.ts'
 import type { ReleaseRecords, StoredRelease } from './release-records.ts'
@@ -53,7 +54,7 @@ export class ReleaseCollector {
     this.#unused = unused
     for (const [id, { version, sinceMs }] of unused) {
       if (nowMs - sinceMs < keepUnusedMs) continue
-      const outcome = await store.compareAndSet(RELEASE_PREFIX + id, version, undefined)
+      const outcome = await store.compareAndSet(STORE_PREFIXES.releases + id, version, undefined)
       if (outcome.kind === 'written') log.info({ release: id }, 'collected an unused release')
     }
     this.#seenRevision = revision

@@ -3,11 +3,11 @@ import {
   type ArchiveFacts,
   formatBytes,
   type NewRelease,
-  RELEASE_PREFIX,
   type ReleaseId,
   type ReleaseRecord,
   releaseNotFound,
 } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 
 /** How many releases one owner may have. The limit bounds the records in the store, however small the archives are. */
@@ -40,14 +40,14 @@ export class ReleaseRecords {
   }
 
   async get(id: ReleaseId): Promise<ReleaseRecord | undefined> {
-    const entry = await this.#store.get(RELEASE_PREFIX + id)
+    const entry = await this.#store.get(STORE_PREFIXES.releases + id)
     return entry && (JSON.parse(entry.value) as ReleaseRecord)
   }
 
   async list(): Promise<ReadonlyMap<ReleaseId, StoredRelease>> {
     const records = new Map<ReleaseId, StoredRelease>()
-    for await (const { key, value, version } of this.#store.list(RELEASE_PREFIX))
-      records.set(key.slice(RELEASE_PREFIX.length), { ...(JSON.parse(value) as ReleaseRecord), version })
+    for await (const { key, value, version } of this.#store.list(STORE_PREFIXES.releases))
+      records.set(key.slice(STORE_PREFIXES.releases.length), { ...(JSON.parse(value) as ReleaseRecord), version })
     return records
   }
 
@@ -100,7 +100,7 @@ export class ReleaseRecords {
     id: ReleaseId,
     change: (stored: ReleaseRecord | undefined) => Omit<ReleaseRecord, 'renewedMs'>,
   ): Promise<ReleaseRecord> {
-    const key = RELEASE_PREFIX + id
+    const key = STORE_PREFIXES.releases + id
     let entry = await this.#store.get(key)
     for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
       const record = { ...change(entry && JSON.parse(entry.value)), renewedMs: this.#clocks.wallMs() }

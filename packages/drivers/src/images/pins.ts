@@ -1,6 +1,7 @@
 // A pin is an image's name with a digest, such as `nginx:stable@sha256:…`. The store has the pins of each service, so
 // that a version runs one image even if its tag moves. Pods and the containers of Waiter's hosts share these rules.
 import type { Millis, ServiceId } from '@waiter/base'
+import { STORE_PREFIXES } from '@waiter/services'
 
 /** Above this number of records for one platform, those that have been unused for longest are deleted. */
 export const PIN_RECORDS_MAX = 10_000
@@ -19,7 +20,7 @@ export interface PinRecord {
 
 /** Returns the prefix of a platform's records. The rest of a key is the service id. */
 export function pinPrefixOf(platform: string): string {
-  return `image-pins/${platform}/`
+  return `${STORE_PREFIXES.imagePins}${platform}/`
 }
 
 /** Whether `pin` is this image with a digest added. */

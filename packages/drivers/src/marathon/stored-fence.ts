@@ -1,6 +1,7 @@
 import type { Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
 import { fencedError, type LeaderStore, type StoreEntry } from '@waiter/schedulers/driver'
+import { STORE_PREFIXES } from '@waiter/services'
 
 export interface StoredFenceOptions {
   readonly store: LeaderStore
@@ -16,7 +17,7 @@ export interface StoredFenceOptions {
  * @throws WaiterError `WTR_FENCED`
  */
 export async function admit({ store, platform, group }: StoredFenceOptions, { term }: Fence): Promise<void> {
-  const key = `marathon/${platform}/term`
+  const key = `${STORE_PREFIXES.marathon}${platform}/term`
   let entry: StoreEntry | undefined
   for await (const found of store.list(key)) entry = found
   // This loop terminates, because each conflict means that the stored term has increased.

@@ -1,4 +1,4 @@
-import { LOCK_PREFIX, type LockRecord } from '@waiter/services'
+import { type LockRecord, STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -20,7 +20,7 @@ export class LockStore {
     this.#onChange = onChange
     this.#mirror = new StoreMirror({
       store: state.options.store,
-      prefix: LOCK_PREFIX,
+      prefix: STORE_PREFIXES.locks,
       parse: (text, version) => ({ record: JSON.parse(text) as LockRecord, version }),
       onChange,
       log: state.log,
@@ -67,7 +67,11 @@ export class LockStore {
 
   async #write(token: string, text: string | undefined): Promise<void> {
     const { store, ownStore = store } = this.#state.options
-    const outcome = await ownStore.compareAndSet(LOCK_PREFIX + token, this.#mirror.find(token)?.version ?? 0, text)
+    const outcome = await ownStore.compareAndSet(
+      STORE_PREFIXES.locks + token,
+      this.#mirror.find(token)?.version ?? 0,
+      text,
+    )
     if (outcome.kind === 'written') this.#mirror.learn(token, text, outcome.version)
     else if (outcome.current !== undefined) this.#mirror.learn(token, outcome.current.value, outcome.current.version)
     else throw new Error('the lock was removed meanwhile')

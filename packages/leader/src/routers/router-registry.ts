@@ -1,13 +1,11 @@
 import type { Clock, Logger, RouterId, Term } from '@waiter/base'
 import type { ServiceSlotsRow } from '@waiter/protocol'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore, Version } from '@waiter/store'
 import type { HostStart } from '../state/leader-options.ts'
 
 /** The retry delay after a failed store call. */
 const STORE_RETRY_MS = 200
-
-/** The key prefix of the records of attached routers. */
-export const ROUTER_PREFIX = 'routers/'
 
 /** A router's id, node and worker number. */
 export interface RegisteredRouter {
@@ -227,7 +225,7 @@ export class RouterRegistry {
   async #claimAll(): Promise<readonly RegisteredRouter[]> {
     const { store, own, term } = this.#options
     const keys: string[] = []
-    for await (const { key, value, version } of store.list(ROUTER_PREFIX)) {
+    for await (const { key, value, version } of store.list(STORE_PREFIXES.routers)) {
       const record = JSON.parse(value) as RouterRecord
       this.#known.set(key, { record, version })
       if ((record.host ?? own.hostId) === own.hostId && record.start !== own.startId) continue
@@ -255,7 +253,7 @@ export class RouterRegistry {
 const NO_VERSION = 0 as Version
 
 function keyOf({ nodeId, worker }: WorkerId): string {
-  return `${ROUTER_PREFIX}${nodeId}/${worker}`
+  return `${STORE_PREFIXES.routers}${nodeId}/${worker}`
 }
 
 function isSame(one: RouterRecord | undefined, other: RouterRecord | undefined): boolean {

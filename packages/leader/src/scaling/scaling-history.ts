@@ -1,11 +1,11 @@
 import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Restored } from '../services/service-scaler.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
-/** The key prefix under which each service's `HistoryRecord` is stored. Leaders of release 0.1.0 ignore these keys. */
-const PREFIX = 'scaling-history/'
+const PREFIX = STORE_PREFIXES.scalingHistory
 export const HISTORIES_MAX = 10_000
 /** The delay before a history is saved. Histories change slowly, so losing the last minute is harmless. */
 const SAVE_AFTER_MS = 60_000

@@ -1,4 +1,4 @@
-import { type CallOrder, SCHEDULE_PREFIX, type ScheduleRecord, type TokenRecord } from '@waiter/services'
+import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { DueQueue } from '../state/due-queue.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -43,9 +43,9 @@ export class TokenSchedules {
   /** Begins with these tokens, and removes the records that an earlier leader has left of others. */
   start(names: readonly string[]): void {
     for (const name of names) this.tokenChanged(name, true)
-    Array.fromAsync(this.#state.options.store.list(SCHEDULE_PREFIX)).then(
+    Array.fromAsync(this.#state.options.store.list(STORE_PREFIXES.schedules)).then(
       entries => {
-        const stored = entries.map(({ key }) => key.slice(SCHEDULE_PREFIX.length))
+        const stored = entries.map(({ key }) => key.slice(STORE_PREFIXES.schedules.length))
         for (const name of stored) if (!this.#known.has(name)) this.tokenChanged(name, true)
       },
       error => this.#state.log.warn({ err: error }, 'could not list the records of schedules'),
@@ -87,7 +87,7 @@ export class TokenSchedules {
   async #reconcile(name: string): Promise<number> {
     const { clock, options } = this.#state
     const { store, ownStore = store } = options
-    const key = SCHEDULE_PREFIX + name
+    const key = STORE_PREFIXES.schedules + name
     const token = this.#parts.findLive(name)
     const planner = token?.schedule?.length ? await import('@waiter/services/schedule') : undefined
     const stored = await store.get(key)

@@ -1,11 +1,8 @@
 import type { Logger, ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
-import type { ServiceDescription, TokenSets } from '@waiter/services'
+import { type ServiceDescription, STORE_PREFIXES, type TokenSets } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
-
-/** The key prefix of service definitions in the store. */
-export const SERVICE_PREFIX = 'services/'
 
 /** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
 export interface ArchivedService {
@@ -65,7 +62,7 @@ export class ServiceArchive {
 
   #enqueue(serviceId: ServiceId, value: string | undefined): void {
     this.#writes = this.#writes
-      .then(() => this.#write(SERVICE_PREFIX + serviceId, value))
+      .then(() => this.#write(STORE_PREFIXES.services + serviceId, value))
       .catch(error => this.#log.warn({ err: error, serviceId }, 'could not record a service definition'))
   }
 
@@ -81,8 +78,8 @@ export class ServiceArchive {
   ): Promise<boolean> {
     try {
       // List all records at once, because each single read would cost a round trip between the control nodes.
-      for await (const { key, value } of this.#store.list(SERVICE_PREFIX)) {
-        const serviceId = key.slice(SERVICE_PREFIX.length)
+      for await (const { key, value } of this.#store.list(STORE_PREFIXES.services)) {
+        const serviceId = key.slice(STORE_PREFIXES.services.length)
         const service = services.get(serviceId)
         try {
           if (service === undefined) onAbsent?.(serviceId, JSON.parse(value) as ArchivedService)

@@ -5,14 +5,14 @@ import {
   domainKey,
   hostReadings,
   RAW_SERVICE_ID_PREFIX,
-  TOKEN_GATE_PREFIX,
+  STORE_PREFIXES,
   type WaiterHeaders,
   withoutPort,
 } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError } from '../services/request-errors.ts'
-import { TOKEN_PREFIX, type TokenReplica } from '../tokens/token-replica.ts'
+import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { DescriptorCache, Requester, Resolution, Selection } from '../versions/descriptor-cache.ts'
 
 /** The limit on token names that are looked up in the store for one request. */
@@ -95,7 +95,7 @@ export class ServiceFinder {
     if (!/^[\w.-]{1,254}$/.test(host)) return false
     const { store, tokens } = this.#options
     const knownVersion = tokens.completeVersion
-    const gate = await store.get(TOKEN_GATE_PREFIX + domainKey(host))
+    const gate = await store.get(STORE_PREFIXES.tokenGates + domainKey(host))
     if (gate === undefined || gate.version <= knownVersion) return false
     await this.#learnTokens(gate.value)
     return true
@@ -113,7 +113,7 @@ export class ServiceFinder {
         continue
       }
       if (!/^[A-Za-z][\w.$-]{1,252}$/.test(token)) continue
-      const entry = await store.get(TOKEN_PREFIX + token)
+      const entry = await store.get(STORE_PREFIXES.tokens + token)
       if (entry === undefined || (tokens.find(token)?.version ?? -1) >= entry.version) continue
       tokens.learn(token, entry.value, entry.version)
       hasLearned = true

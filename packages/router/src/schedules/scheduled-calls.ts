@@ -7,9 +7,9 @@ import {
   type CallRecord,
   keyOfEntry,
   mergeDefaults,
-  SCHEDULE_PREFIX,
   type ScheduleRecord,
   type ServicesConfig,
+  STORE_PREFIXES,
   type TokenRecord,
   timeoutMsOf,
 } from '@waiter/services'
@@ -148,7 +148,7 @@ export class ScheduledCalls {
   async #change({ token, key, due }: CallOrder, from: readonly CallRecord['state'][], last: CallRecord) {
     const { store } = this.#options
     for (let attempt = 0; attempt < CONFLICTS_MAX; attempt++) {
-      const stored = await store.get(SCHEDULE_PREFIX + token)
+      const stored = await store.get(STORE_PREFIXES.schedules + token)
       if (stored === undefined) return false
       const record = JSON.parse(stored.value) as ScheduleRecord
       const before = record[key]?.last

@@ -1,6 +1,12 @@
 import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import type { LeaderApi } from '@waiter/protocol'
-import { joinTokenSets, type ReferenceHistory, type ServiceDescription, type TokenSets } from '@waiter/services'
+import {
+  joinTokenSets,
+  type ReferenceHistory,
+  type ServiceDescription,
+  STORE_PREFIXES,
+  type TokenSets,
+} from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { askRouters } from '../questions/questions.ts'
 import type { ServiceTable } from './service-table.ts'
@@ -9,8 +15,6 @@ import type { ServiceTable } from './service-table.ts'
 const REMEMBERED_MAX = 10_000
 /** The timeout for queries to other routers. It is short because a healthy router responds immediately. */
 const ASK_TIMEOUT_MS = 1_000
-/** The store prefix under which the leader records running services. */
-const SERVICE_PREFIX = 'services/'
 const SERVICE_ID = /^[a-z0-9-]{1,256}$/
 
 export interface KnownDescriptionsOptions {
@@ -61,7 +65,7 @@ export class KnownDescriptions {
   }
 
   async #readStored(id: ServiceId): Promise<ServiceDescription | undefined> {
-    const entry = await this.#options.store.get(SERVICE_PREFIX + id)
+    const entry = await this.#options.store.get(STORE_PREFIXES.services + id)
     return entry === undefined ? undefined : (JSON.parse(entry.value) as { core?: ServiceDescription }).core
   }
 

@@ -19,9 +19,6 @@ import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/por
 import { HostNames } from './host-names.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 
-/** The key prefix of tokens in the store. */
-export const TOKEN_PREFIX: string = STORE_PREFIXES.tokens
-
 /** A token with its etag and store metadata. */
 export interface KnownToken {
   readonly record: TokenRecord
@@ -60,7 +57,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
     super({
       store,
-      prefix: TOKEN_PREFIX,
+      prefix: STORE_PREFIXES.tokens,
       parse: (text, version) => {
         const record = JSON.parse(text) as TokenRecord
         // Compute the etag lazily, because most tokens change again before this router gets a request for them.

@@ -1,5 +1,5 @@
 import { alignPause, type Clock, type Logger, type ServiceId, sleep } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import { type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { InstanceFacts } from '../platform/instance-records.ts'
 import type { LeaderStore, StoreEntry } from '../platform/leader-store.ts'
 import type { ServiceRecord } from '../scheduler.ts'
@@ -47,7 +47,7 @@ export class Checkpoint {
 
   constructor(options: CheckpointOptions) {
     this.#options = options
-    this.#prefix = `platforms/${options.platform}/`
+    this.#prefix = `${STORE_PREFIXES.checkpoints}${options.platform}/`
   }
 
   /** Reads what the previous leader saved. An unreadable or old checkpoint counts as empty. */

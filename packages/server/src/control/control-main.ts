@@ -40,9 +40,8 @@ import {
   serveHistory,
   startRpcServer,
 } from '@waiter/protocol'
-import { RELEASE_PREFIX } from '@waiter/releases'
 import { callInstance, type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
-import { DATA_FOLDER, EARLIER_RELEASES } from '@waiter/services'
+import { DATA_FOLDER, EARLIER_RELEASES, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -337,7 +336,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     group: message.raft.group,
     clusterSecret: message.clusterSecrets[0],
     readSecrets: definition => parts.secrets.readForPods(definition),
-    findRelease: id => JSON.parse(parts.member.store.peek(RELEASE_PREFIX + id) ?? 'null') ?? undefined,
+    findRelease: id => JSON.parse(parts.member.store.peek(STORE_PREFIXES.releases + id) ?? 'null') ?? undefined,
     openObjectTokens: async () =>
       (await import('./open-object-tokens.ts')).openObjectTokens({
         leader: await leading.promise,

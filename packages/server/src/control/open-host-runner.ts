@@ -1,6 +1,7 @@
 import type { Logger } from '@waiter/base'
 import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/process'
-import { type HostReleases, RELEASE_PREFIX, type ReleaseRecord } from '@waiter/releases'
+import type { HostReleases, ReleaseRecord } from '@waiter/releases'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { ControlStart } from '../process/messages.ts'
 import { createFindIdentity } from './open-host-scheduler.ts'
@@ -18,7 +19,7 @@ export function openHostRunner(
     dataDir: message.schedulerDirectory,
     releases,
     findRecord: async id => {
-      const entry = await store.get(RELEASE_PREFIX + id)
+      const entry = await store.get(STORE_PREFIXES.releases + id)
       return entry && (JSON.parse(entry.value) as ReleaseRecord)
     },
     findIdentity: createFindIdentity(message),

@@ -28,7 +28,7 @@ export function withTokenStore(
   clusterId: string,
 ): KeyValueStore & WriteSessions {
   if (shared === undefined) return own
-  shared.keepCopy({ own, leads: () => own.node.role === 'leader' })
+  shared.keepCopy({ own, prefix: STORE_PREFIXES.redisCopy, leads: () => own.node.role === 'leader' })
   return createSplitStore({ own, shared, sharedPrefixes: SHARED_PREFIXES, clusterId })
 }
 

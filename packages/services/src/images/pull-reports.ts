@@ -2,9 +2,6 @@
 // its pulls in a record of the store, from which the API shows them.
 import type { Millis } from '@waiter/base'
 
-/** Host id → `PullReport`. Snapshots do not have these records. */
-export const PULL_REPORT_PREFIX = 'image-pulls/'
-
 /** A running or failed pull of the image of a token's latest version. */
 export interface PullNews {
   readonly token: string

@@ -1,8 +1,5 @@
 import type { Millis } from '@waiter/base'
 
-/** The key prefix of the stored `ScheduleRecord` of each token. */
-export const SCHEDULE_PREFIX = 'schedules/'
-
 /** One call of a schedule. The leader stores it as `pending`. A router changes that to `running` before it sends it. */
 export interface CallRecord {
   /** The time that the schedule names. It identifies the call. */

@@ -1,8 +1,5 @@
 import type { ServiceId } from '@waiter/base'
 
-/** The key prefix of `LockRecord`s, by token name. They describe one cluster's instances, so snapshots omit them. */
-export const LOCK_PREFIX = 'locks/'
-
 /** The stored lock of a `single-instance` token. The leader writes the holder before it starts an instance. */
 export interface LockRecord {
   /** The service that may have an instance, or null if none has. */

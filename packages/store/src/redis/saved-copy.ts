@@ -6,7 +6,6 @@ import { StoreMirror } from '../store-mirror.ts'
 import type { StoreState } from '../store-state.ts'
 import type { LocalCopy, Origin } from './local-copy.ts'
 
-const PREFIX = 'redis-copy/'
 const ENTRIES = 'entries/'
 /**
  * The key of the saved copy's metadata. Every save includes a compare-and-set on this key, so that two nodes cannot mix
@@ -25,6 +24,8 @@ const RETRY_MS = 1_000
 export interface SavedCopyOptions {
   /** The store of this cluster. */
   readonly own: KeyValueStore
+  /** The key prefix of the copy in that store. */
+  readonly prefix: Key
   /** Whether this node is the leader. */
   readonly leads: () => boolean
 }
@@ -62,11 +63,11 @@ export class SavedCopy {
   #isFailing = false
 
   constructor(parts: Parts) {
-    const { own, signal, log } = parts
+    const { own, prefix, signal, log } = parts
     this.#parts = parts
     this.#mirror = new StoreMirror<Stored>({
       store: own,
-      prefix: PREFIX,
+      prefix,
       parse: (value, version) => ({ value, version }),
       onChange: (name, _before, after) => {
         if (name !== HEAD) return
@@ -129,7 +130,7 @@ export class SavedCopy {
   }
 
   async #save(): Promise<void> {
-    const { own, copy, place } = this.#parts
+    const { own, prefix, copy, place } = this.#parts
     const { origin } = copy
     // The copy's metadata keeps the old store id and version until the last batch is written, so that a partial save is
     // not mistaken for a complete one.
@@ -138,7 +139,7 @@ export class SavedCopy {
     let expected = this.#mirror.find(HEAD)?.version ?? 0
     for (let at = 0; at < Math.max(1, pieces.length); at++) {
       const value = JSON.stringify({ place, ...(at < pieces.length - 1 ? unfinished : origin) })
-      const outcome = await own.compareAndSetAll?.([...(pieces[at] ?? []), { key: PREFIX + HEAD, expected, value }])
+      const outcome = await own.compareAndSetAll?.([...(pieces[at] ?? []), { key: prefix + HEAD, expected, value }])
       // Stop on a conflict: another node has saved its copy, and the watch on the Raft store will deliver that write.
       if (outcome?.kind !== 'written') return
       expected = outcome.version
@@ -146,7 +147,7 @@ export class SavedCopy {
   }
 
   #findDifferences(): readonly Write[] {
-    const { state } = this.#parts
+    const { state, prefix } = this.#parts
     const writes: Write[] = []
     for (const entry of state.list('')) {
       const stored = this.#mirror.find(ENTRIES + entry.key)
@@ -154,14 +155,14 @@ export class SavedCopy {
         this.#equals.set(entry, stored)
         continue
       }
-      const key = PREFIX + ENTRIES + entry.key
+      const key = prefix + ENTRIES + entry.key
       // Skip a key that is too long to save, so that it does not block the others. No valid token has such a long name.
       if (Buffer.byteLength(key) <= KEY_BYTES_MAX)
         writes.push({ key, expected: stored?.version ?? 0, value: entry.value })
     }
     for (const [key, { version }] of this.#entries())
       if (state.get(key) === undefined)
-        writes.push({ key: PREFIX + ENTRIES + key, expected: version, value: undefined })
+        writes.push({ key: prefix + ENTRIES + key, expected: version, value: undefined })
     return writes
   }
 

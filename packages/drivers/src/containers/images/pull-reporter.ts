@@ -1,5 +1,6 @@
 import type { CancelTimer, Clock, Logger, Millis } from '@waiter/base'
-import { PULL_REPORT_PREFIX, type PullNews, type PullReport } from '@waiter/services/images'
+import { STORE_PREFIXES } from '@waiter/services'
+import type { PullNews, PullReport } from '@waiter/services/images'
 import type { ImageStore } from './image-store.ts'
 
 /** The least time between two writes. A shorter pull is never reported. */
@@ -61,7 +62,7 @@ export class PullReporter {
     if (this.#written?.text !== text || (pulls.length > 0 && clock.nowMs() >= this.#written.renewAtMs)) {
       const validMs = pulls.every(({ failed }) => failed) ? FAILURE_VALID_MS : PROGRESS_VALID_MS
       const report: PullReport = { until: Math.floor(clock.wallMs() + validMs), pulls }
-      const key = PULL_REPORT_PREFIX + hostId
+      const key = STORE_PREFIXES.imagePulls + hostId
       // A conflict comes from another control process of this host, which reports the same pulls.
       await store.compareAndSet(key, (await store.get(key))?.version ?? 0, JSON.stringify(report))
       this.#written = { text, renewAtMs: clock.nowMs() + validMs / 2 }

@@ -1,7 +1,7 @@
 import { type Clock, type InstanceId, type Millis, type ServiceId, sleep, type Term, WaiterError } from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
 import { computeRetryDelayMs, KeyedLock, type LeaderStore } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
+import { type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 
 export interface StoredService {
   readonly definition: ServiceDefinition
@@ -57,7 +57,7 @@ export class FrameworkStore {
 
   constructor(options: FrameworkStoreOptions) {
     this.#options = options
-    this.#prefix = `mesos/${options.platform}/`
+    this.#prefix = `${STORE_PREFIXES.mesos}${options.platform}/`
     this.#framework = { term: options.term, group: options.group }
   }
 

@@ -1,4 +1,4 @@
-import { LOCK_PREFIX, STORE_PREFIXES } from '@waiter/services'
+import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { Action } from './operator.ts'
 import type { TokenFaultKind } from './token-faults.ts'
@@ -61,7 +61,7 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     leaderStore: store => ({
       ...store,
       compareAndSet: (key, ...rest) =>
-        key.startsWith(LOCK_PREFIX) ? new Promise(() => undefined) : store.compareAndSet(key, ...rest),
+        key.startsWith(STORE_PREFIXES.locks) ? new Promise(() => undefined) : store.compareAndSet(key, ...rest),
     }),
   },
   {
@@ -72,7 +72,7 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     actions: ['good'],
     story: 'A new leader takes every stored lock for free, so it does not wait for a silent host.',
     leaderStore: store =>
-      withWatchChanged(store, LOCK_PREFIX, (record, isListing) =>
+      withWatchChanged(store, STORE_PREFIXES.locks, (record, isListing) =>
         isListing ? { ...record, holder: null, 'awaited-hosts': [] } : record,
       ),
   },

@@ -23,7 +23,7 @@ async function start(t: Test) {
   const log = createTestLogger()
   const open = async (more: Partial<RedisStoreOptions> = {}, leads = true) => {
     const store = await openStore(t, target, { log, ...more })
-    store.keepCopy({ own, leads: () => leads })
+    store.keepCopy({ own, prefix: 'redis-copy/', leads: () => leads })
     return store
   }
   const untilSaved = (content: Record<string, string>) =>
