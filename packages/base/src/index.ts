@@ -1,7 +1,7 @@
 /**
  * The basics that all other packages use: results, errors, ids, checksums, seeded random numbers, spelling suggestions,
- * cookie name tests, the logger interface and the simulators' event queue. The code is pure: it uses no Node API, clock
- * or randomness of its own.
+ * cookie name tests, the logger interface, the keyed work queue, the writer of the leader's records and the simulators'
+ * event queue. The code is pure: it uses no Node API, clock or randomness of its own.
  */
 export { IPV4_MAPPED_PREFIX, withBrackets, withoutBrackets, withoutIpv4Mapping } from './addresses.ts'
 export { AssertionFailed, assert, assertNever } from './assert.ts'
@@ -19,6 +19,7 @@ export { EventQueue } from './event-queue.ts'
 export { isEventStream } from './event-stream.ts'
 export { Heap } from './heap.ts'
 export type { Brand, InstanceId, Millis, RouterId, ServiceId, Term } from './ids.ts'
+export type { LeaderStore, StoreEntry } from './leader-store.ts'
 export { type Logger, silentLogger } from './logger.ts'
 export { md5 } from './md5.ts'
 export { NO_ENTRIES, NO_MEMBERS, withEntry, withMember, withoutEntry, withoutMember } from './mostly-empty.ts'
@@ -26,9 +27,11 @@ export { nearestWord } from './nearest-word.ts'
 export { excerptOutput, isErrorHeadline } from './output-excerpt.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { quoteWord } from './quote-word.ts'
+export { RecordWriter, type RecordWriterOptions } from './record-writer.ts'
 export { err, ok, type Result } from './result.ts'
 export { sleep } from './sleep.ts'
 export { describeNewerFormat, refuseNewerFormat } from './stored-format.ts'
 export { syntaxHint, withSyntaxHint } from './syntax-hint.ts'
 export { utf8Length } from './utf8-length.ts'
 export { WaiterError, type WaiterErrorOptions } from './waiter-error.ts'
+export { WorkQueue, type WorkQueueOptions } from './work-queue.ts'

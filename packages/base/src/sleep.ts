@@ -2,10 +2,10 @@ import type { Clock } from './clocks.ts'
 import type { Millis } from './ids.ts'
 
 /**
- * The part of `AbortSignal` that `sleep` needs. It is declared here because this code is compiled without Node or DOM
+ * The part of `AbortSignal` that this package needs. It is declared here because this code is compiled without Node or DOM
  * types.
  */
-interface Signal {
+export interface Signal {
   readonly aborted: boolean
   addEventListener(type: 'abort', listener: () => void): void
   removeEventListener(type: 'abort', listener: () => void): void

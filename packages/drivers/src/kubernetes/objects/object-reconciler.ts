@@ -1,4 +1,4 @@
-import { alignPause, type Clock, type Logger, type Millis, sleep, WaiterError } from '@waiter/base'
+import { alignPause, type Clock, type Logger, type Millis, sleep, WaiterError, WorkQueue } from '@waiter/base'
 import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
 import {
@@ -18,10 +18,10 @@ import type { Times } from '../times.ts'
 import { fetchObject, isDefinitionIntact, type KnownObject, writeStatus } from './object-api.ts'
 import { ObjectCache } from './object-cache.ts'
 import type { ObjectTokens } from './object-tokens.ts'
-import { WorkQueue } from './work-queue.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
 const NEXT_ROUND = 0
+const TOKENS_AT_ONCE = 8
 
 export interface ObjectReconcilerOptions {
   readonly api: ApiClient
@@ -58,9 +58,19 @@ export class ObjectReconciler {
   #warnedAtMs: Millis = Number.NEGATIVE_INFINITY
 
   constructor(options: ObjectReconcilerOptions) {
-    const { tokens, clock } = options
+    const { tokens, times, clock, signal } = options
     this.#options = options
-    this.#queue = new WorkQueue(clock, token => this.#work(token))
+    this.#queue = new WorkQueue({
+      work: async token => Math.max(times.upkeepMs, await this.#reconcile(token)),
+      atOnce: TOKENS_AT_ONCE,
+      retry: {
+        firstMs: times.objectRetryMs,
+        maxMs: times.objectRetryMs,
+        onError: (error, token) => this.#warn(token, error),
+      },
+      clock,
+      signal,
+    })
     this.#cache = new ObjectCache({
       ...options,
       hasToken: token => findOwnUid(token, tokens.find(token), this.#context()) !== undefined,
@@ -78,7 +88,6 @@ export class ObjectReconciler {
     this.#followPolicy()
     while (!signal.aborted) {
       for (const token of tokens.takeChanged()) this.#queue.mark(token)
-      this.#queue.markDue()
       this.#cache.admitIgnored()
       await sleep(clock, alignPause(clock, times.upkeepMs), signal)
     }
@@ -93,19 +102,6 @@ export class ObjectReconciler {
   #context() {
     const { platform, policy } = this.#options
     return { platform, config: policy.get().servicesConfig }
-  }
-
-  async #work(token: string): Promise<Millis> {
-    const { clock, times, signal } = this.#options
-    if (signal.aborted) return NEVER
-    try {
-      return clock.nowMs() + (await this.#reconcile(token))
-    } catch (error) {
-      // After a conflict, the watch brings the newer object, which is then reconciled at once.
-      const isOutdated = error instanceof Unconfirmed || hasStatus(error, 409) || hasStatus(error, 404)
-      if (!isOutdated) this.#warn(token, error)
-      return clock.nowMs() + times.objectRetryMs
-    }
   }
 
   /** @returns after how long the token must be reconciled again, even if nothing is reported */
@@ -228,8 +224,10 @@ export class ObjectReconciler {
 
   /** Logs one failure for each round of retries, because an outage fails all objects alike. */
   #warn(token: string, error: unknown): void {
-    const { clock, times, signal, log } = this.#options
-    if (signal.aborted || clock.nowMs() < this.#warnedAtMs + times.objectRetryMs) return
+    const { clock, times, log } = this.#options
+    // After a conflict, the watch brings the newer object, which is then reconciled at once.
+    const isOutdated = error instanceof Unconfirmed || hasStatus(error, 409) || hasStatus(error, 404)
+    if (isOutdated || clock.nowMs() < this.#warnedAtMs + times.objectRetryMs) return
     this.#warnedAtMs = clock.nowMs()
     log.warn({ err: error, token }, 'cannot reconcile an object; retrying')
   }
