@@ -1,4 +1,4 @@
-// `npm run check:static [-- NAME...]`: runs the static checks side by side. The last line is `N passed, N failed`.
+// `npm run check:static [-- NAME...]`: runs the static checks side by side. The last line is `N passed, N failed, N skipped`.
 import { exec } from 'node:child_process'
 import { ensureInstalled, ROOT, toolEnvironment } from './lib/install.mjs'
 
@@ -22,7 +22,7 @@ if (unknown !== undefined) {
 ensureInstalled({ dev: true })
 const results = await Promise.all(names.map(runCheck))
 const failed = results.filter(hasPassed => !hasPassed).length
-console.log(`${results.length - failed} passed, ${failed} failed`)
+console.log(`${results.length - failed} passed, ${failed} failed, 0 skipped`)
 process.exitCode = failed === 0 ? 0 : 1
 
 function runCheck(name) {

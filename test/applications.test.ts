@@ -21,7 +21,7 @@ import { type Description, postToken, serviceIdOf } from './support/services.ts'
 const PYTHON = '/usr/bin/python3'
 const skip =
   missing('curl', 'chromium', 'nginx', 'php', 'java', '/usr/bin/gunicorn') ||
-  (spawnSync(PYTHON, ['-c', 'import django, flask']).status !== 0 && missing('python3-flask', 'python3-django'))
+  (spawnSync(PYTHON, ['-c', 'import django, flask']).status !== 0 && 'not installed: python3-flask, python3-django')
 
 t.test('applications', { skip }, async t => {
   const home = mkdtempSync(join(tmpdir(), 'waiter-applications-'))

@@ -8,7 +8,7 @@ import { readRequestLog } from './support/request-log.ts'
 const own = Object.values(networkInterfaces()).flatMap(addresses => addresses ?? [])
 
 for (const host of ['127.0.0.1', '::1']) {
-  const skip = !own.some(({ address }) => address === host) && `this machine lacks ${host}`
+  const skip = !own.some(({ address }) => address === host) && `optional: this machine lacks ${host}`
   t.test(`a cluster that listens on :: works at ${host}`, { skip }, async t => {
     await using waiter = await startWaiter({
       args: ['--nodes', '2', '--host', '::', '--advertise', withBrackets(host)],

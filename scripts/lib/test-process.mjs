@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { pinnedNode, ROOT, toolEnvironment } from './install.mjs'
+import { readTap } from './read-tap.mjs'
 
 /** A process that has timed out gets this long to report what it was waiting for. */
 const LAST_WORDS_MS = 10_000
@@ -46,14 +47,14 @@ export function runTestProcess(files, { timeoutMs }) {
     if (Number.isFinite(message?.setTimeout)) limit(message.setTimeout)
   })
   const finish = async () => {
-    const { counts, report, hasPlan } = await readTap(child.stdout)
+    const { tests, report, hasPlan } = await readTap(createInterface({ input: child.stdout }), files)
     const how = await end
     timers.forEach(clearTimeout)
     let problem
     if (lateMs !== undefined) problem = `did not end within ${lateMs / 1000} s`
     else if (how !== 0) problem = `ended with ${how}`
     else if (!hasPlan) problem = 'ended without a test plan'
-    return { counts, report, problem, cpuSeconds, seconds: (performance.now() - startedMs) / 1000 }
+    return { tests, report, problem, cpuSeconds, seconds: (performance.now() - startedMs) / 1000 }
   }
   const end = new Promise((resolve, reject) => {
     child.once('error', reject)
@@ -87,25 +88,4 @@ export function takeCpuSeconds() {
   const ticks = Number(user) + Number(system) - takenTicks
   takenTicks += ticks
   return ticks / TICKS_PER_SECOND
-}
-
-/** Counts the assertions. The report leaves out the top-level tests that passed. */
-async function readTap(stream) {
-  const counts = { passed: 0, failed: 0 }
-  const report = []
-  let testStart = 0
-  let previous = ''
-  let hasPlan = false
-  for await (const line of createInterface({ input: stream })) {
-    const assertion = /^ *(not )?ok \d+/.exec(line)
-    // A line that closes a subtest follows its plan, and repeats what was counted inside. A subtest without assertions
-    // (`1..0`: its checks throw) counts as one.
-    if (assertion && !/^ *1\.\.[1-9]/.test(previous)) counts[assertion[1] ? 'failed' : 'passed'] += 1
-    if (/^1\.\.\d/.test(line)) hasPlan = true
-    if (line.startsWith('# Subtest')) testStart = report.length
-    if (line !== '') report.push(line)
-    if (line.startsWith('ok ') && /^ +1\.\./.test(previous)) report.length = testStart
-    previous = line
-  }
-  return { counts, report, hasPlan }
 }

@@ -12,7 +12,8 @@ import { missing } from '../support/programs.ts'
 /** Debian's Python finds Debian's Django; the first one on the PATH may be another. */
 const PYTHON = '/usr/bin/python3'
 const withoutDjango =
-  missing('/usr/bin/gunicorn') || (spawnSync(PYTHON, ['-c', 'import django']).status !== 0 && missing('python3-django'))
+  missing('/usr/bin/gunicorn') ||
+  (spawnSync(PYTHON, ['-c', 'import django']).status !== 0 && 'not installed: python3-django')
 
 const registry = await startLocalRegistry()
 t.teardown(registry.close)

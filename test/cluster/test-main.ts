@@ -5,7 +5,8 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../../scripts/lib/install.mjs'
-import { findTests } from '../../scripts/lib/test-plan.mjs'
+import { findTests, listSuite } from '../../scripts/lib/test-plan.mjs'
+import { TestSummary } from '../../scripts/lib/test-summary.mjs'
 import { findCgroups, readMachineState } from '../support/namespaces/machine-state.ts'
 import { buildWaiterImage } from './images/waiter-image.ts'
 import { parseStack } from './layout.ts'
@@ -20,20 +21,22 @@ const CONTRACT = 'test/cluster/contract.test.ts'
 const DISRUPTIONS = 'test/cluster/disruptions.test.ts'
 
 process.chdir(ROOT)
-const options = { stack: { type: 'string', default: 'ipv4' }, 'no-build': { type: 'boolean' } } as const
+const options = {
+  stack: { type: 'string', default: 'ipv4' },
+  'no-build': { type: 'boolean' },
+  'allow-skips': { type: 'boolean' },
+} as const
 const { values, positionals } = parseArgs({ options, allowPositionals: true })
 const stack = parseStack(values.stack)
-const files: string[] = (positionals.length > 0 ? positionals : ['test/cluster']).flatMap(findTests)
+const files: string[] = positionals.length > 0 ? positionals.flatMap(findTests) : listSuite('cluster')
 const builds = values['no-build'] !== true
-const counts = { passed: 0, failed: 0 }
+const summary = new TestSummary({ allowsSkips: values['allow-skips'] })
 
 const obstacle = findObstacle()
 if (obstacle === undefined) {
   setTimeout(giveUp, RUN_MS_MAX)
   await testAndCompareMachine()
-} else if (process.env['TEST_ALL_PROGRAMS'] === undefined) {
-  console.log(`skipped the tests on a real cluster: ${obstacle} (see test/cluster/README.md)`)
-} else fail('the start of the cluster', obstacle)
+} else for (const file of files) summary.skip(file, `${obstacle}; see test/cluster/README.md`)
 finish()
 
 async function testAndCompareMachine(): Promise<void> {
@@ -62,19 +65,20 @@ async function step<T>(title: string, work: () => Promise<T>): Promise<{ result:
   const startedMs = performance.now()
   try {
     const result = await work()
-    counts.passed += 1
+    summary.passed += 1
     console.log(`passed ${title} (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`)
     return { result }
   } catch (error) {
-    return void fail(title, (error as Error).message)
+    return void summary.fail(title, (error as Error).message)
   }
 }
 
 async function runTests(chosen: readonly string[]): Promise<void> {
   if (chosen.length === 0) return
-  const failedBefore = counts.failed
-  await runInside([process.execPath, 'scripts/test.mjs', '--jobs=3', '--timeout=600', ...chosen]).catch(error => {
-    if (counts.failed === failedBefore) fail(chosen.join(' '), error.message)
+  const failedBefore = summary.failed
+  const options = ['--jobs=3', '--timeout=600', ...summary.options]
+  await runInside([process.execPath, 'scripts/test.mjs', ...options, ...chosen]).catch(error => {
+    if (summary.failed === failedBefore) summary.fail(chosen.join(' '), error.message)
   })
 }
 
@@ -82,12 +86,7 @@ async function runTests(chosen: readonly string[]): Promise<void> {
 async function runInside(command: readonly string[]): Promise<void> {
   const child = enterCluster(CLUSTER, command, ['ignore', 'pipe', 'inherit'])
   const ended = once(child, 'exit')
-  for await (const line of createInterface({ input: child.stdout as Readable })) {
-    const [isCount, passed = 0, failed = 0] = /^(\d+) passed, (\d+) failed$/.exec(line) ?? []
-    counts.passed += Number(passed)
-    counts.failed += Number(failed)
-    if (isCount === undefined) console.log(line)
-  }
+  await summary.include(createInterface({ input: child.stdout as Readable }))
   const [code, signal] = await ended
   if (code === 0) return
   await diagnose()
@@ -101,17 +100,11 @@ async function diagnose(): Promise<void> {
 
 async function giveUp(): Promise<void> {
   await diagnose().catch(() => undefined)
-  fail('the whole run', `it did not end within ${RUN_MS_MAX / 60_000} minutes`)
+  summary.fail('the whole run', `it did not end within ${RUN_MS_MAX / 60_000} minutes`)
   finish()
-}
-
-function fail(title: string, reason: string): void {
-  counts.failed += 1
-  console.log(`FAILED ${title}: ${reason}`)
 }
 
 function finish(): never {
   console.log(`${process.uptime().toFixed(0)} s`)
-  console.log(`${counts.passed} passed, ${counts.failed} failed`)
-  process.exit(counts.failed === 0 ? 0 : 1)
+  process.exit(summary.finish())
 }

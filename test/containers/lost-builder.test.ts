@@ -1,14 +1,15 @@
-/** The loss of the building host or its engine. This test starts three hosts, so it runs only with `TEST_LONG`. */
+/** The loss of the building host or its engine. This test starts three hosts, so it is too long for CI. */
 import { join } from 'node:path'
 import { eventually, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { untilVoters } from '../support/several-hosts.ts'
 import { addHost, engine, IMAGES } from './fixture.ts'
 import type { TestEngine } from './rig/engine.ts'
 
-const skip = process.env['TEST_LONG'] === undefined && 'needs TEST_LONG'
+const skip = SKIPS_LONG_TESTS
 
 t.test(
   'another host builds if an engine crashes, and the image outlives the host that built it',

@@ -1,11 +1,12 @@
 /**
  * Sessions of the MCP SDK and of Socket.IO survive scaling, an update and the loss of the leader, behind three routers.
- * This test takes about a minute of CPU time, so it runs only with `TEST_LONG`.
+ * This test takes about a minute of CPU time, which is too long for CI.
  */
 import { fileURLToPath } from 'node:url'
 import { backendCommand, eventually, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { controlPidOf, untilLed } from '../support/control-nodes.ts'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 import { describeService, postToken } from '../support/services.ts'
 import { Crowd } from './crowd.ts'
 import { connectMcp, connectSocketIo } from './session-clients.ts'
@@ -19,8 +20,8 @@ const PEAK = SESSIONS * 1.6
 /** A superseded version may keep an instance for a minute after its last request, and a reserve for streams fades as slowly. */
 const PATIENTLY = { timeoutMs: 180_000, everyMs: 500 }
 
-if (process.env.TEST_LONG === undefined) {
-  t.plan(0, 'needs TEST_LONG')
+if (SKIPS_LONG_TESTS) {
+  t.plan(0, SKIPS_LONG_TESTS)
   process.exit(0)
 }
 

@@ -1,2 +1,5 @@
-/** Why the long tests of installation and deployment are skipped, or false. */
-export const SKIPS_LONG_TESTS: string | false = process.env.TEST_LONG === undefined && 'run by npm run test:deployment'
+// `npm run test:deployment` runs the test files that import this one.
+export const TOO_LONG = 'optional: too long for CI, so npm run test:deployment runs it'
+
+/** Why the long tests are skipped, or false. */
+export const SKIPS_LONG_TESTS: string | false = process.env.TEST_LONG === undefined && TOO_LONG

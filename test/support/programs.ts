@@ -10,14 +10,11 @@ export interface ProgramRun {
 
 const RUN_MS_MAX = 60_000
 
-/**
- * Why a test of these programs is skipped, or false. Where everything must run (`TEST_ALL_PROGRAMS`, which `.ci/run`
- * sets), nothing is skipped: the test then fails for want of the program.
- */
+/** Why a test of these programs cannot run, or false. The runner fails such a test, unless it has `--allow-skips`. */
 export function missing(...names: readonly string[]): string | false {
   const absent = names.filter(name => findCommand(name) === undefined)
-  if (absent.length === 0 || process.env.TEST_ALL_PROGRAMS !== undefined) return false
-  return `not installed: ${absent.join(', ')} (see .ci/run for the Debian packages)`
+  if (absent.length === 0) return false
+  return `not installed: ${absent.join(', ')}; see .ci/run for the Debian packages`
 }
 
 /** Runs a program to its end; it is killed after a minute. */

@@ -367,7 +367,7 @@ t.test('IPv6 backends are reached', async t => {
   try {
     await backend.listen('::1')
   } catch {
-    t.comment('this machine has no IPv6 loopback')
+    t.pass('IPv6', { skip: 'optional: this machine has no IPv6 loopback' })
     return
   }
   t.teardown(() => backend.close())

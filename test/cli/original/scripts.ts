@@ -12,7 +12,7 @@ import { SERVICE, type TwoClusters } from './two-clusters.ts'
 
 const FOUND = ['/usr/bin/python3', 'python3'].find(python => spawnSync(python, ['-c', 'import yaml']).status === 0)
 const PYTHON = FOUND ?? 'python3'
-const skip = FOUND === undefined && process.env['TEST_ALL_PROGRAMS'] === undefined && 'not installed: python3-yaml'
+const skip = FOUND === undefined && 'not installed: python3-yaml'
 
 export function testScripts(t: Test, clusters: TwoClusters): void {
   t.test('runs a deployment script written for the original CLI', { skip }, t => testDeployment(t, clusters))

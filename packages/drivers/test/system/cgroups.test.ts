@@ -7,8 +7,8 @@ import { eventually, isOpenToAll } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
 import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
-import { Cgroup, moveToCgroup } from '../../src/process/cgroup.ts'
 import { findAccount } from '../../src/process/accounts.ts'
+import { Cgroup, moveToCgroup } from '../../src/process/cgroup.ts'
 import { findCgroupPlace } from '../../src/process/cgroup-place.ts'
 import { CGROUP_PLACE } from '../support/cgroup-modes.ts'
 import { healthyCommand, nodeCommand } from '../support/commands.ts'
@@ -92,14 +92,15 @@ for (const [story, membership, mounts, files, want] of [
 /** `TMPFS_MAGIC` */
 const TMPFS = 0x01021994
 
-if (CGROUP_PLACE === null) t.comment('this machine lets us make no cgroups: they are not tried')
+if (CGROUP_PLACE === null) t.test('instances in cgroups', { skip: 'this user may create no cgroups' })
 else {
   const options = { cgroupPlace: CGROUP_PLACE }
   const cgroupOf = (dataDir: string, instance: InstanceRecord): string =>
     String(JSON.parse(readFileSync(join(dataDir, 'instances', 's', `${instance.instanceId}.json`), 'utf8')).cgroup)
 
   for (const user of ['root', 'nobody']) {
-    const skip = user !== 'root' && !isOpenToAll(dirname(process.execPath)) && 'only root may enter this checkout'
+    const skip =
+      user !== 'root' && !isOpenToAll(dirname(process.execPath)) && 'optional: only root may enter this checkout'
     t.test(`an instance of ${user} sees its memory limit and no other changes`, { skip }, async t => {
       const findIdentity = (name: string) => findAccount(name)
       const { scheduler, view, dataDir } = await openScheduler(t, { ...options, findIdentity })
@@ -181,7 +182,8 @@ else {
 
   t.test('files that an instance reads and writes do not count as its memory', async t => {
     const { scheduler, view, dataDir } = await openScheduler(t, options)
-    if (statfsSync(dataDir).type === TMPFS) return t.comment('files of this temporary directory are memory')
+    if (statfsSync(dataDir).type === TMPFS)
+      return t.pass('files on a disk', { skip: 'optional: the temporary directory is in memory' })
     const cmd = 'head -c 90M /dev/zero > big; cat big big > /dev/null; touch done; exec sleep 1000'
     await scheduler.create(createExampleDefinition('s', cmd, { mem: 30 }), 1, FENCE)
     const [instance] = await view.until('it runs', () => view.instances('s').length > 0 && view.instances('s'))

@@ -104,7 +104,7 @@ t.test('reports a parent directory that other users cannot traverse', async t =>
   t.equal(barrier, findBarrier(home) ?? join(home, 'open/closed'))
 })
 
-if (!isRoot) t.comment('only root can start programs of other users: that is not tried')
+if (!isRoot) t.test('a service runs as its user', { skip: 'needs root' })
 else {
   const nobody = await findAccount('nobody')
   const setpriv = '/usr/bin/setpriv'

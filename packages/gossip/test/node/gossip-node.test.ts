@@ -130,7 +130,7 @@ t.test('a member that listens on :: exchanges packets with an IPv4 member', asyn
   await using both = await start('both', { bind: { host: '::', port: 0 }, advertisedHost: '127.0.0.1' }).catch(
     () => null,
   )
-  if (both === null) return t.pass('this kernel has no IPv6', { skip: true })
+  if (both === null) return t.pass('IPv6', { skip: 'optional: this kernel has no IPv6' })
   await using plain = await start('plain', { seeds: [both.address] })
   await until(() => plain.status().packetsReceived > 0 && both.status().packetsReceived > 0)
   t.strictSame([knows(plain, 'both'), knows(both, 'plain')], [true, true])

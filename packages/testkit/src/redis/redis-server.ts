@@ -10,14 +10,9 @@ import { type Guard, startGuard } from '../waiter/guard.ts'
 
 const REPLY_BYTES_MAX = 256 * 2 ** 20
 
-/**
- * Returns the reason to skip Redis tests, or false if they can run. With `TEST_ALL_PROGRAMS` they fail instead of being
- * skipped.
- */
+/** Returns the reason why Redis tests cannot run, or false if they can. */
 export function missingRedis(): string | false {
-  const isMissing =
-    process.env['TEST_ALL_PROGRAMS'] === undefined && spawnSync('redis-server', ['--version']).status !== 0
-  return isMissing && 'not installed: redis-server'
+  return spawnSync('redis-server', ['--version']).status !== 0 && 'not installed: redis-server'
 }
 
 export interface RedisServerOptions {

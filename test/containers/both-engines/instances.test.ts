@@ -3,10 +3,10 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
-import { idOf, makeArchive } from '../../packages/releases/test/make-archive.ts'
-import { type Description, postToken, serviceIdOf } from '../support/services.ts'
-import { engine, IMAGES, pushImage } from './fixture.ts'
+import { createCommandLine } from '../../../packages/cli/test/support/command-line.ts'
+import { idOf, makeArchive } from '../../../packages/releases/test/make-archive.ts'
+import { type Description, postToken, serviceIdOf } from '../../support/services.ts'
+import { engine, IMAGES, pushImage } from '../fixture.ts'
 
 const start = (dataDirectory: string) => startWaiter({ dataDirectory, args: ['--containers', engine.socket] })
 const dataDirectory = join(process.env['TMPDIR'] ?? '/tmp', 'instances-data')

@@ -1,10 +1,18 @@
 /** How one host loads, checks and removes built images. The cluster's releases and the clock are doubles. */
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
-import { BUILD_CACHE_KEPT_MS, openImageBuilds } from '../../packages/drivers/src/containers/builds/open-image-builds.ts'
-import { openHostEngine } from '../../packages/drivers/src/containers/host-engine.ts'
-import { defineService, FakeReleases, openHost, summarize } from '../../packages/drivers/test/support/release-host.ts'
-import { engine, IMAGES } from './fixture.ts'
+import {
+  BUILD_CACHE_KEPT_MS,
+  openImageBuilds,
+} from '../../../packages/drivers/src/containers/builds/open-image-builds.ts'
+import { openHostEngine } from '../../../packages/drivers/src/containers/host-engine.ts'
+import {
+  defineService,
+  FakeReleases,
+  openHost,
+  summarize,
+} from '../../../packages/drivers/test/support/release-host.ts'
+import { engine, IMAGES } from '../fixture.ts'
 
 await engine.pull(IMAGES.shell)
 const { Id: baseId } = await engine.api('GET', `/images/${IMAGES.shell}/json`)

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
-import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
-import { type Files, writeFiles } from '../../packages/cli/test/support/folders.ts'
-import { addHost, engine, IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY, pushImage } from './fixture.ts'
+import { createCommandLine } from '../../../packages/cli/test/support/command-line.ts'
+import { type Files, writeFiles } from '../../../packages/cli/test/support/folders.ts'
+import { addHost, engine, IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY, pushImage } from '../fixture.ts'
 
 const keys = ['alice', 'bob'].map(user => ({ user, sha256: hash('sha256', `key-of-${user}`) }))
 const configFor = (containers: object) => ({

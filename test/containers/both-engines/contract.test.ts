@@ -7,8 +7,8 @@ import { createProcessScheduler } from '@waiter/drivers/process'
 import { eventually } from '@waiter/testkit'
 import { createExampleDefinition, SchedulerView, schedulerContract } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import { CONTRACT_COMMANDS } from '../platforms/backend.ts'
-import { engine, IMAGES } from './fixture.ts'
+import { CONTRACT_COMMANDS } from '../../platforms/backend.ts'
+import { engine, IMAGES } from '../fixture.ts'
 
 await engine.pull(IMAGES.shell)
 const { Id: shellImage } = await engine.api('GET', `/images/${IMAGES.shell}/json`)

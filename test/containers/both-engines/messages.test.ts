@@ -1,7 +1,7 @@
 import t from 'tap'
-import { postToken } from '../support/services.ts'
-import { IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY } from './fixture.ts'
-import { imageService, startWaiterWithEngine } from './waiter.ts'
+import { postToken } from '../../support/services.ts'
+import { IMAGES, OPEN_REGISTRY, PRIVATE_REGISTRY } from '../fixture.ts'
+import { imageService, startWaiterWithEngine } from '../waiter.ts'
 
 const waiter = await startWaiterWithEngine()
 t.teardown(() => waiter.stop())
