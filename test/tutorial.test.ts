@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { startWaiter, within } from '@waiter/testkit'
 import t from 'tap'
-import { maskNumbers, missingLines, readExamples } from './support/console-examples.ts'
+import { missingLines, readExamples } from './support/console-examples.ts'
 
 const TEST_MS_MAX = 300_000
 const COMMAND_MS_MAX = 90_000
@@ -50,7 +50,6 @@ async function follow(test: typeof t, examples: ReturnType<typeof readExamples>)
     const title = `${command.split('\n', 1)[0]} prints:\n${printed}`
     // A page shows an intended failure with `echo $?`.
     if (code !== 0 && examples[index + 1]?.command !== 'echo $?') throw new Error(`exit code ${code}: ${title}`)
-    const mask = /^(?:curl|echo) [^|]*$/.test(command) ? maskProcessId : maskMeasurements
     // A list with one line for each instance varies in length. Two lines show that the service has scaled.
     const required = output.filter((line, at) => at < 2 || mask(line) !== mask(output[at - 2] as string))
     test.strictSame(missingLines(required, printed, mask), [], title)
@@ -69,12 +68,15 @@ async function run(command: string): Promise<{ code: number; printed: string }> 
   throw new Error(`the shell ended during ${command}:\n${printed}`)
 }
 
-function maskProcessId(line: string): string {
-  return line.replace(/process \d+/, 'process N')
-}
-
-/** Masks hashes, numbers and units of time, which differ between runs. On a slow machine a service may also have stopped. */
-function maskMeasurements(line: string): string {
-  const masked = line.replace(/\b[0-9a-f]{8,}\b/g, 'HASH').replace(/^(\S+ +)idle /, '$1running ')
-  return maskNumbers(masked).replace(/N ?m?s\b/g, 'TIME')
+/** Masks only what differs between runs: hashes, process ids, the shares of the instances, and the measurements of a status. */
+function mask(line: string): string {
+  return (
+    line
+      .replace(/\b[0-9a-f]{12}\b/g, 'HASH')
+      .replace(/^ *\d+ (?=.* process \d+$)/, 'N ')
+      .replace(/process \d+/, 'process N')
+      // On a slow machine, the service may have stopped, but not within ten seconds of its last request.
+      .replace(/^(\S+) idle (?=HASH .* (?!\ds$)\S+$)/, '$1 running ')
+      .replace(/^(\S+ running HASH) \d+\/\d+ \d+ \d+ \S+ (\d+) \S+$/, '$1 with $2 errors')
+  )
 }

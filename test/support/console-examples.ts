@@ -47,6 +47,6 @@ export function missingLines(documented: readonly string[], printed: string, mas
 }
 
 /** Replaces each number with `N`. */
-export function maskNumbers(line: string): string {
+function maskNumbers(line: string): string {
   return line.replace(/\d+(?:\.\d+)?/g, 'N')
 }

@@ -11,11 +11,11 @@ import {
   openWal,
 } from '../../src/node/index.ts'
 import { FaultDisk } from './support/fault-disk.ts'
-import { createLogStorageContract } from './support/log-storage-contract.ts'
+import { createLogStorageContract, type StorageUnderTest } from './support/log-storage-contract.ts'
 
 createLogStorageContract(t, 'memory', () => {
   const disk = new MemoryDisk()
-  return { crashesAnywhere: true, open: async () => new MemoryLogStorage(disk), crash: random => disk.crash(random) }
+  return { open: async () => new MemoryLogStorage(disk), crash: random => disk.crash(random) }
 })
 
 let salt = 0
@@ -24,7 +24,6 @@ for (const segmentBytesMax of [120, 1 << 20]) {
     const disk = new FaultDisk()
     const newSalt = (): number => ++salt
     return {
-      crashesAnywhere: true,
       open: () => openWal({ directory: '/raft', fileSystem: disk.open(), segmentBytesMax, newSalt }),
       crash: random => {
         disk.crash()
@@ -34,7 +33,9 @@ for (const segmentBytesMax of [120, 1 << 20]) {
   })
 }
 
-createLogStorageContract(t, 'write-ahead log on the real file system', () => {
+createLogStorageContract(t, 'write-ahead log on the real file system', createOnRealDisk, { crashesAnywhere: false })
+
+function createOnRealDisk(): StorageUnderTest {
   const directory = mkdtempSync(join(tmpdir(), 'raft-wal-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   // The process dies without a power failure, so all writes survive.
@@ -53,8 +54,7 @@ createLogStorageContract(t, 'write-ahead log on the real file system', () => {
     lock: async path => (lock = await nodeFileSystem.lock(path)),
   }
   return {
-    crashesAnywhere: false,
     open: () => openWal({ directory, fileSystem, segmentBytesMax: 4096 }),
     crash: () => lock?.kind === 'locked' && lock.release(),
   }
-})
+}

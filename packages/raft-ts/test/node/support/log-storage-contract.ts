@@ -7,16 +7,23 @@ import type { LogStorage, SnapshotId } from '../../../src/node/index.ts'
 export interface StorageUnderTest {
   /** Opens the storage. It is empty the first time. */
   open(): Promise<LogStorage>
-  /** False when a crash can only be played while nothing is being written. */
-  readonly crashesAnywhere: boolean
   /** The process and the power go: nothing of what was opened is used any more. */
   crash(random: Prng): void
 }
 
 const CONF: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [4], learnersNext: [], autoLeave: false }
 
-/** The contract of `LogStorage`. The test of each implementation calls it. */
-export function createLogStorageContract(t: Test, name: string, create: () => StorageUnderTest): void {
+/**
+ * The contract of `LogStorage`. The test of each implementation calls it.
+ *
+ * @param options `crashesAnywhere` is false if a crash can only be played while nothing is being written
+ */
+export function createLogStorageContract(
+  t: Test,
+  name: string,
+  create: () => StorageUnderTest,
+  { crashesAnywhere = true } = {},
+): void {
   t.test(`${name}: starts empty`, async t => {
     const log = await create().open()
     t.strictSame(log.reader.initialState().hardState, { term: 0, vote: 0, commit: 0 })
@@ -149,10 +156,9 @@ export function createLogStorageContract(t: Test, name: string, create: () => St
     await log.close()
   })
 
+  if (!crashesAnywhere) return
   t.test(`${name}: any crash leaves a prefix of the writes that includes all completed ones`, async t => {
-    const isPlayed = create().crashesAnywhere
-    t.ok(true, isPlayed ? 'anywhere' : 'only at rest: see the tests above')
-    for (let seed = 1; isPlayed && seed <= 60; seed++) await crashSomewhere(t, create(), seed)
+    for (let seed = 1; seed <= 60; seed++) await crashSomewhere(t, create(), seed)
   })
 }
 
