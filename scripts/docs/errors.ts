@@ -50,7 +50,6 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_TOKEN_BUSY: '503. Others change the same token. Try again.',
     WTR_OVERRIDES_BUSY: '503. Others change the same overrides. Try again.',
     WTR_SERVICE_BUSY: '503. Others suspend or resume the same service. Try again.',
-    WTR_RECORD_BUSY: '503. Others write the same record. Try again.',
     WTR_TOO_MANY_WATCHERS: '503. There are too many watches ([limits.md](limits.md#the-api)).',
     WTR_TOO_MANY_QUESTIONS: '503. Routers are being asked too much. Try again.',
     WTR_NO_SUCH_RELEASE:

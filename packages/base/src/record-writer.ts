@@ -157,7 +157,7 @@ export class RecordWriter {
     const { store, prefix } = this.#options
     let stored = await store.get(prefix + name).catch(rethrow)
     for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-      if (this.#options.signal.aborted) return
+      if (this.#options.signal.aborted) throw notLeading()
       const text = change(stored?.value)
       // In doubt, write even the same text. The new version keeps the failed attempt from taking effect later.
       if (text === stored?.value && !isInDoubt) return

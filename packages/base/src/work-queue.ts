@@ -63,10 +63,15 @@ export class WorkQueue<Key = string> {
   /** Has the key worked on soon, even if it waits for a timer or a retry. */
   mark(key: Key): void {
     if (this.#options.signal.aborted) return
-    this.#timers.get(key)?.cancel()
-    this.#timers.delete(key)
+    this.#cancelTimer(key)
     this.#marked.add(key)
     this.#schedule()
+  }
+
+  /** Drops the key's mark and timer. Work that is running goes on. */
+  unmark(key: Key): void {
+    this.#cancelTimer(key)
+    this.#marked.delete(key)
   }
 
   /** Has the key worked on after a delay, unless it is due earlier. Any earlier work on the key cancels this. */
@@ -83,6 +88,11 @@ export class WorkQueue<Key = string> {
   /** Resolves when the work that is running now has ended. */
   async finishRunning(): Promise<void> {
     await Promise.all(this.#running.values())
+  }
+
+  #cancelTimer(key: Key): void {
+    this.#timers.get(key)?.cancel()
+    this.#timers.delete(key)
   }
 
   /** Starts work in a later turn of the event loop, so that thousands of keys do not hold up the process. */

@@ -323,10 +323,10 @@ export class ServiceLifecycle implements ServiceCommands {
   review(service: ManagedService, nowMs: Millis): Millis {
     service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)
+    this.#secrets.review(service)
     const nextMs = Math.min(
       this.#versions.review(service, nowMs),
       this.#locks.review(service, nowMs),
-      this.#secrets.review(service, nowMs),
       this.autoscaler.standby.review(service, nowMs),
       this.reviewer.review(service, nowMs),
     )

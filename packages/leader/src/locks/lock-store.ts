@@ -1,22 +1,16 @@
+import type { RecordWriter } from '@waiter/base'
 import { type LockRecord, STORE_PREFIXES } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
 
-/** The retry delay after a lock could not be stored. */
-const WRITE_RETRY_MS = 500
-
 /** The leader's copy of the stored locks. Each lock has at most one write in flight. */
 export class LockStore {
-  readonly #state: LeaderState
   readonly #onChange: (token: string) => void
   readonly #mirror: StoreMirror<{ readonly record: LockRecord; readonly version: number }>
-  readonly #writing = new Set<string>()
-  /** The locks whose last write failed. Such a write may still have been applied, so the copy cannot be trusted. */
-  readonly #uncertain = new Set<string>()
+  readonly #writer: RecordWriter
 
   /** @param onChange called when a lock has changed, or a write has ended */
   constructor(state: LeaderState, onChange: (token: string) => void) {
-    this.#state = state
     this.#onChange = onChange
     this.#mirror = new StoreMirror({
       store: state.options.store,
@@ -25,6 +19,7 @@ export class LockStore {
       onChange,
       log: state.log,
     })
+    this.#writer = state.openWriter(STORE_PREFIXES.locks, this.#mirror)
   }
 
   get ready(): Promise<void> {
@@ -49,32 +44,16 @@ export class LockStore {
 
   /** Starts to write the record unless the store has it. @returns true if the store is known to have it */
   ensure(token: string, record: LockRecord | undefined): boolean {
-    if (this.#writing.has(token)) return false
-    const text = record && JSON.stringify(record)
-    if (text === JSON.stringify(this.find(token)) && !this.#uncertain.has(token)) return true
-    this.#writing.add(token)
-    const done = (): void => {
-      this.#writing.delete(token)
-      this.#onChange(token)
-    }
-    this.#write(token, text).then(done, error => {
-      this.#uncertain.add(token)
-      this.#state.log.warn({ err: error, token }, 'could not store the lock of a single-instance token; retrying')
-      this.#state.later(WRITE_RETRY_MS, done)
-    })
-    return false
-  }
-
-  async #write(token: string, text: string | undefined): Promise<void> {
-    const { store, ownStore = store } = this.#state.options
-    const outcome = await ownStore.compareAndSet(
-      STORE_PREFIXES.locks + token,
-      this.#mirror.find(token)?.version ?? 0,
-      text,
+    if (this.#writer.isWriting(token)) return false
+    const text = JSON.stringify(record)
+    const known = this.#mirror.find(token)
+    if (text === JSON.stringify(known?.record)) return true
+    // A conflict means that an administrator has released the lock, so the caller must decide again.
+    this.#writer.replace(token, known?.version ?? 0, text).then(
+      () => this.#onChange(token),
+      // The writer has logged why it gave up. The next review of a service tries again.
+      () => undefined,
     )
-    if (outcome.kind === 'written') this.#mirror.learn(token, text, outcome.version)
-    else if (outcome.current !== undefined) this.#mirror.learn(token, outcome.current.value, outcome.current.version)
-    else throw new Error('the lock was removed meanwhile')
-    this.#uncertain.delete(token)
+    return false
   }
 }

@@ -1,6 +1,5 @@
-import { type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
+import { type Millis, type RecordWriter, type ServiceId, type WorkQueue, wallTimeOf } from '@waiter/base'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Restored } from '../services/service-scaler.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -22,27 +21,26 @@ interface HistoryRecord {
 /** Persists what scaling policies have learned, for the next leader and for services that are started again. */
 export class ScalingHistory {
   readonly #state: LeaderState
-  readonly #store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
+  readonly #writer: RecordWriter
   /** The stored histories, in the order in which they were written. */
-  readonly #stored = new Map<ServiceId, { readonly value: string; readonly version: number }>()
-  /** The services with unsaved history and when each write is due, earliest first. */
-  readonly #unsaved = new Map<ManagedService, Millis>()
-  /** Blocks writes until the histories have been loaded, and while another write is in progress. */
-  #isBusy = true
+  readonly #stored = new Map<ServiceId, string>()
+  /** The services with unsaved history. Nothing is saved until the histories have been loaded. */
+  readonly #unsaved: WorkQueue<ManagedService>
   #loading: Promise<void> | undefined
 
   constructor(state: LeaderState) {
     this.#state = state
-    this.#store = state.options.ownStore ?? state.options.store
+    this.#writer = state.openWriter(PREFIX)
+    this.#unsaved = state.openQueue({ work: service => this.#save(service), atOnce: 1, isPaused: true })
   }
 
   /** Reads all histories when the first is needed. Scaling does not wait for this. */
   async #load(): Promise<void> {
-    const { services, clock, log } = this.#state
+    const { services, options, clock, log } = this.#state
     try {
-      const entries = await Array.fromAsync(this.#store.list(PREFIX))
+      const entries = await Array.fromAsync(options.store.list(PREFIX))
       for (const entry of entries.sort((a, b) => a.version - b.version))
-        this.#stored.set(entry.key.slice(PREFIX.length), entry)
+        this.#stored.set(entry.key.slice(PREFIX.length), entry.value)
     } catch (error) {
       log.warn({ err: error }, 'could not read the scaling history; retrying')
       this.#state.later(RETRY_MS, () => void this.#load())
@@ -53,13 +51,13 @@ export class ScalingHistory {
       service.scaler.restart(this.find(service), clock.nowMs())
       this.#state.touch(service)
     }
-    this.#saveNext()
+    this.#unsaved.start()
   }
 
   find(service: ManagedService): Restored {
     if (service.scaler.policyName !== 'adaptive') return undefined
     this.#loading ??= this.#load()
-    const record = parseRecord(this.#stored.get(service.id)?.value)
+    const record = parseRecord(this.#stored.get(service.id))
     if (record === undefined) return undefined
     // A running instance may have served requests since the last write.
     const idleMs =
@@ -70,44 +68,26 @@ export class ScalingHistory {
   /** Schedules a save of the service's history after it has had traffic. */
   noteChange(service: ManagedService, nowMs: Millis): void {
     if (this.#unsaved.has(service) || this.#unsaved.size >= HISTORIES_MAX) return
-    this.#unsaved.set(service, nowMs + SAVE_AFTER_MS)
-    if (!this.#isBusy) this.#saveNext()
-  }
-
-  #saveNext(): void {
-    const [next] = this.#unsaved
-    this.#isBusy = next !== undefined
-    if (next === undefined) return
-    const [service, dueMs] = next
-    const { clock, log } = this.#state
-    this.#state.later(Math.max(WRITE_PAUSE_MS, dueMs - clock.nowMs()), () => {
-      this.#unsaved.delete(service)
-      this.#save(service).then(
-        () => this.#saveNext(),
-        error => {
-          log.warn({ err: error, serviceId: service.id }, 'could not save the scaling history')
-          this.#state.later(RETRY_MS, () => this.#saveNext())
-        },
-      )
-    })
+    this.#unsaved.markAfter(service, nowMs + SAVE_AFTER_MS - this.#state.clock.nowMs())
   }
 
   async #save({ id, scaler, lastModifiedMs }: ManagedService): Promise<void> {
+    const { clock } = this.#state
     const learned = scaler.learned()?.map(value => Number(value.toPrecision(4)))
     if (learned === undefined) return
     const [oldest] = this.#stored.keys()
     if (oldest !== undefined && this.#stored.size >= HISTORIES_MAX && !this.#stored.has(id))
       await this.#write(oldest, undefined)
-    const record: HistoryRecord = { learned, 'used-at': wallTimeOf(lastModifiedMs, this.#state.clock) }
+    const record: HistoryRecord = { learned, 'used-at': wallTimeOf(lastModifiedMs, clock) }
     await this.#write(id, JSON.stringify(record))
+    await new Promise<void>(resolve => this.#state.later(WRITE_PAUSE_MS, resolve))
   }
 
-  /** Writes one history. On a conflict the write is dropped, and the next write uses the current version. */
-  async #write(id: ServiceId, value: string | undefined): Promise<void> {
-    const outcome = await this.#store.compareAndSet(PREFIX + id, this.#stored.get(id)?.version ?? 0, value)
-    const entry = outcome.kind === 'written' ? { value, version: outcome.version } : outcome.current
+  async #write(id: ServiceId, text: string | undefined): Promise<void> {
     this.#stored.delete(id)
-    if (entry?.value !== undefined) this.#stored.set(id, { value: entry.value, version: entry.version })
+    if (text !== undefined) this.#stored.set(id, text)
+    // If the writer gives up, it logs why. The history is then only in memory.
+    await this.#writer.put(id, text).catch(() => undefined)
   }
 }
 

@@ -1,12 +1,13 @@
+import { type Millis, type RecordWriter, SetClock, type WorkQueue } from '@waiter/base'
 import { type CallOrder, type ScheduleRecord, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
-import { DueQueue } from '../state/due-queue.ts'
+import type { SchedulePlan } from '@waiter/services/schedule'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** The text by which tokens with a schedule are found without parsing them. */
 export const SCHEDULE_TEXT = '"schedule":[{'
-/** Timers ignore a step of the wall clock, so the one timer of all schedules reads that clock at least this often. */
+/** Timers ignore a step of the wall clock, so that clock is read this often while any token has a schedule. */
 const CLOCK_CHECK_MS = 5_000
-/** The pause before a failed write is repeated, or a call that no router has begun is ordered again. */
+/** The pause before a call that no router has begun is ordered again, or a plan that has failed is made again. */
 const RETRY_MS = 2_000
 const ORDER_TIMEOUT_MS = 5_000
 /** How many tokens are reconciled at a time. Many schedules name the same minute. */
@@ -25,19 +26,23 @@ export interface TokenSchedulesParts {
 export class TokenSchedules {
   readonly #state: LeaderState
   readonly #parts: TokenSchedulesParts
-  /** When each token's plan changes, on the wall clock. */
-  readonly #due = new DueQueue<string>()
+  readonly #writer: RecordWriter
   /** The tokens that have a schedule, or may still have its record. */
   readonly #known = new Set<string>()
-  readonly #queue = new Set<string>()
-  readonly #busy = new Set<string>()
-  #cancelTimer: (() => void) | undefined
-  #checkedAtMs = 0
+  readonly #queue: WorkQueue
+  readonly #wallClock: SetClock
+  #isWatchingClock = false
   #orders = 0
 
   constructor(state: LeaderState, parts: TokenSchedulesParts) {
     this.#state = state
     this.#parts = parts
+    this.#writer = state.openWriter(STORE_PREFIXES.schedules)
+    this.#wallClock = new SetClock(state.clock)
+    const onError = (err: unknown, token: string): void =>
+      state.log.warn({ err, token }, 'could not carry out a schedule; retrying')
+    const retry = { firstMs: RETRY_MS, maxMs: RETRY_MS, onError }
+    this.#queue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_AT_ONCE, retry })
   }
 
   /** Begins with these tokens, and removes the records that an earlier leader has left of others. */
@@ -54,58 +59,29 @@ export class TokenSchedules {
 
   tokenChanged(name: string, mayHaveSchedule: boolean): void {
     if (mayHaveSchedule) this.#known.add(name)
-    if (!this.#known.has(name)) return
-    this.#queue.add(name)
-    this.#work()
+    if (this.#known.has(name)) this.#queue.mark(name)
   }
 
-  stop(): void {
-    this.#cancelTimer?.()
-  }
-
-  #work(): void {
-    for (const name of this.#queue) {
-      if (this.#busy.size >= TOKENS_AT_ONCE || this.#state.isStopped) return
-      if (this.#busy.has(name)) continue
-      this.#queue.delete(name)
-      this.#busy.add(name)
-      void this.#reconcile(name)
-        .catch(error => {
-          this.#state.log.warn({ err: error, token: name }, 'could not carry out a schedule; retrying')
-          return this.#state.clock.wallMs() + RETRY_MS
-        })
-        .then(atMs => {
-          this.#busy.delete(name)
-          this.#due.set(name, atMs)
-          this.#arm()
-          this.#work()
-        })
-    }
-  }
-
-  /** @returns when the token must be reconciled again */
-  async #reconcile(name: string): Promise<number> {
-    const { clock, options } = this.#state
-    const { store, ownStore = store } = options
-    const key = STORE_PREFIXES.schedules + name
+  /** @returns after how long the token must be reconciled again */
+  async #reconcile(name: string): Promise<Millis | undefined> {
+    const { clock } = this.#state
     const token = this.#parts.findLive(name)
     const planner = token?.schedule?.length ? await import('@waiter/services/schedule') : undefined
-    const stored = await store.get(key)
-    if (this.#state.isStopped) return Number.POSITIVE_INFINITY
-    const before = stored && (JSON.parse(stored.value) as ScheduleRecord)
-    const nowMs = clock.wallMs()
-    const plan = planner?.planSchedule(token, before, nowMs)
-    this.#parts.keepInstances(name, plan?.instances)
-    const text = plan?.record && JSON.stringify(plan.record)
-    const isSame = text === stored?.value
-    // A conflict means that a router has just changed a call's state, so the plan is made again.
-    if (!isSame && (await ownStore.compareAndSet(key, stored?.version ?? 0, text)).kind !== 'written') return nowMs
+    let plan: SchedulePlan | undefined
+    // Routers change the state of calls in the same record. After such a conflict, the plan is made again.
+    await this.#writer.update(name, text => {
+      const stored = text === undefined ? undefined : (JSON.parse(text) as ScheduleRecord)
+      plan = planner?.planSchedule(this.#parts.findLive(name), stored, clock.wallMs())
+      this.#parts.keepInstances(name, plan?.instances)
+      return JSON.stringify(plan?.record)
+    })
     if (plan === undefined) {
-      if (!this.#queue.has(name)) this.#known.delete(name)
-      return Number.POSITIVE_INFINITY
+      if (this.#parts.findLive(name) === token) this.#known.delete(name)
+      return undefined
     }
+    this.#watchClock()
     for (const call of plan.pending) await this.#order({ token: name, ...call })
-    return plan.pending.length > 0 ? Math.min(plan.changesAtMs, clock.wallMs() + RETRY_MS) : plan.changesAtMs
+    return Math.min(plan.changesAtMs - clock.wallMs(), plan.pending.length > 0 ? RETRY_MS : Number.POSITIVE_INFINITY)
   }
 
   /** Offers a call to the next router in turn. The call's record shows later whether the router has begun it. */
@@ -117,18 +93,14 @@ export class TokenSchedules {
     await this.#state.askRouters([session], question, ORDER_TIMEOUT_MS)
   }
 
-  #arm(): void {
-    const { clock } = this.#state
-    this.#cancelTimer?.()
-    if (this.#state.isStopped || this.#due.nextAt === Number.POSITIVE_INFINITY) return
-    const nowMs = clock.wallMs()
-    // After a step back, windows may be open or closed that were not before.
-    if (nowMs < this.#checkedAtMs) for (const name of this.#known) this.#due.set(name, nowMs)
-    this.#checkedAtMs = nowMs
-    this.#cancelTimer = clock.schedule(Math.max(0, Math.min(CLOCK_CHECK_MS, this.#due.nextAt - nowMs)), () => {
-      for (const name of this.#due.takeDue(clock.wallMs())) this.#queue.add(name)
-      this.#arm()
-      this.#work()
+  /** Plans all schedules again after a step of the wall clock, because other windows may then be open. */
+  #watchClock(): void {
+    if (this.#isWatchingClock || this.#known.size === 0) return
+    this.#isWatchingClock = true
+    this.#state.later(CLOCK_CHECK_MS, () => {
+      this.#isWatchingClock = false
+      if (this.#wallClock.takeJumpMs() !== 0) for (const name of this.#known) this.#queue.mark(name)
+      this.#watchClock()
     })
   }
 }

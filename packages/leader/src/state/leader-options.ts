@@ -1,4 +1,4 @@
-import type { Clock, Logger, Term } from '@waiter/base'
+import type { Clock, LeaderStore, Logger, Term } from '@waiter/base'
 import type { HistoryHosts } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import type { SecretSealer, ServicesConfig } from '@waiter/services'
@@ -25,7 +25,7 @@ export interface LeaderOptions {
    * A view of the store whose writes fail once this leader's Raft term has ended, so that a deposed leader cannot
    * write. Defaults to `store`.
    */
-  readonly ownStore?: Pick<KeyValueStore, 'list' | 'compareAndSet'>
+  readonly ownStore?: LeaderStore
   /** Encrypts the secrets of tokens again after the cluster secret has changed. */
   readonly secretSealer?: SecretSealer
   /** The places for the history of services. Without them the leader records nothing. */

@@ -1,4 +1,14 @@
-import type { Clock, Logger, Millis, RouterId, ServiceId } from '@waiter/base'
+import {
+  type Clock,
+  type Logger,
+  type Millis,
+  RecordWriter,
+  type RecordWriterOptions,
+  type RouterId,
+  type ServiceId,
+  WorkQueue,
+  type WorkQueueOptions,
+} from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import type { Fence, InstanceRef, Scheduler } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -122,6 +132,17 @@ export class LeaderState {
    */
   publishUnreachable(instance: InstanceRef): void {
     for (const session of this.sessions.values()) session.markUnreachable(instance)
+  }
+
+  /** Opens the writer of the records below a prefix of `STORE_PREFIXES`. It ends with the term. */
+  openWriter(prefix: string, mirror?: RecordWriterOptions['mirror']): RecordWriter {
+    const { store, ownStore = store, clock, log } = this.options
+    return new RecordWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log })
+  }
+
+  /** Opens a work queue that ends with the term. */
+  openQueue<Key = string>(options: Omit<WorkQueueOptions<Key>, 'clock' | 'signal'>): WorkQueue<Key> {
+    return new WorkQueue({ ...options, clock: this.clock, signal: this.signal })
   }
 
   /** Runs a task after a delay, unless the leader has stopped by then. */

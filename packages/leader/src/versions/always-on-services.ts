@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import type { ServiceId, WorkQueue } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   computeEffectiveDescription,
@@ -47,14 +47,14 @@ export class AlwaysOnServices {
   readonly #keptBy = new WeakMap<ManagedService, Set<string>>()
   /** For each token whose schedule has windows, the instances that they keep at present. */
   readonly #scheduled = new Map<string, number>()
-  readonly #queue = new Set<string>()
+  readonly #queue: WorkQueue
   #isStarted = false
-  #isScheduled = false
 
   constructor(state: LeaderState, parts: AlwaysOnParts) {
     const { knowledge, findOverrides } = parts
     this.#state = state
     this.#parts = parts
+    this.#queue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_PER_TURN })
     this.#input = {
       findLive: name => knowledge.findLive(name),
       findRollout: name => knowledge.findRollout(name),
@@ -80,9 +80,7 @@ export class AlwaysOnServices {
   }
 
   tokenChanged(name: string): void {
-    if (!this.#isStarted) return
-    this.#queue.add(name)
-    this.#schedule()
+    if (this.#isStarted) this.#queue.mark(name)
   }
 
   /** Handles a service that has started, or has been reached through another write. */
@@ -105,8 +103,8 @@ export class AlwaysOnServices {
     }
   }
 
-  /** Notes that a user kills the service. @returns true if the kill must be stored, so that the service stays stopped */
-  noteKill(service: ManagedService): boolean {
+  /** Notes that a user kills the service. */
+  noteKill(service: ManagedService): void {
     const writes = service.references.tokenNames.flatMap(token => {
       const latest = this.#input.findLive(token)
       return latest === undefined ? [] : [{ token, version: tokenEtag(latest) }]
@@ -114,33 +112,15 @@ export class AlwaysOnServices {
     // Before the start it is unknown which services are always on.
     const isStored = writes.length > 0 && (isAlwaysOn(service) || !this.#isStarted)
     this.#killed.set(service, { writes, isStored })
-    return isStored
   }
 
-  /** Handles a service that the scheduler no longer has. @returns true if its stored record must stay */
-  forget(service: ManagedService): boolean {
+  /** Handles a service that the scheduler no longer has. @returns its record, if that must stay in the store */
+  forget(service: ManagedService): ArchivedService | undefined {
     const kill = this.#killed.get(service)
-    if (!(kill?.isStored ?? isAlwaysOn(service))) return false
+    if (!(kill?.isStored ?? isAlwaysOn(service))) return undefined
     const record = { ...archivedOf(service), 'killed-at': kill?.writes }
-    this.#parts.archive.put(service.id, record)
     this.addAbsent(service.id, record)
-    return true
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled || this.#queue.size === 0) return
-    this.#isScheduled = true
-    this.#state.clock.soon(() => {
-      this.#isScheduled = false
-      if (this.#state.isStopped) return
-      let left = TOKENS_PER_TURN
-      for (const name of this.#queue) {
-        if (left-- === 0) break
-        this.#queue.delete(name)
-        this.#reconcile(name)
-      }
-      this.#schedule()
-    })
+    return record
   }
 
   #reconcile(name: string): void {
@@ -166,7 +146,7 @@ export class AlwaysOnServices {
       // A kill ends with the window of a schedule, so that the next window starts the service again.
       const isBetweenWindows = this.#scheduled.get(name) === 0 && !this.#input.findLive(name)?.['always-on']
       if (isKillInForce(killedAt, this.#input) && !isBetweenWindows) return false
-      archive.remove(id)
+      void archive.remove(id)
       return true
     }
     const effective = computeEffectiveDescription(core, this.#input.config, findOverrides(id))
@@ -176,7 +156,7 @@ export class AlwaysOnServices {
     this.#need(wanted, name)
     if (this.#state.services.has(id)) return true
     // Keep the record instead of removing it, because the service may still run on a host that cannot be reached.
-    if (!isPaused) archive.put(id, { ...record, 'is-replaced': true })
+    if (!isPaused) void archive.put(id, { ...record, 'is-replaced': true })
     return !isPaused
   }
 

@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import type { ServiceId, WorkQueue } from '@waiter/base'
 import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -6,6 +6,7 @@ import { archivedOf, type ServiceArchive } from './service-archive.ts'
 
 /** The interval at which the leader checks whether the kept records are still needed. */
 const CHECK_EVERY_MS = 5_000
+const SERVICES_PER_TURN = 100
 
 /**
  * Removes the stored records of deleted services, but keeps each one while an unreachable host may run its service. If
@@ -14,41 +15,34 @@ const CHECK_EVERY_MS = 5_000
 export class DeletedServices {
   readonly #state: LeaderState
   readonly #archive: ServiceArchive
-  readonly #kept = new Set<ServiceId>()
-  #isScheduled = false
+  readonly #kept: WorkQueue<ServiceId>
 
   constructor(state: LeaderState, archive: ServiceArchive) {
     this.#state = state
     this.#archive = archive
+    this.#kept = state.openQueue({ work: id => this.#check(id), atOnce: SERVICES_PER_TURN })
   }
 
-  /** Handles a service that the scheduler has deleted on all reachable hosts. */
-  add(service: ManagedService): void {
-    if (mayRunUnseen(this.#state.scheduler, service.id)) {
-      this.#archive.put(service.id, { ...archivedOf(service), 'is-replaced': true, 'is-deleted': true })
-      this.removeLater(service.id)
-    } else this.#archive.remove(service.id)
+  /** Handles a service that the scheduler has deleted on all reachable hosts. Resolves when the store knows that. */
+  add(service: ManagedService): Promise<void> {
+    if (!mayRunUnseen(this.#state.scheduler, service.id)) return this.#archive.remove(service.id)
+    this.removeLater(service.id)
+    return this.#archive.put(service.id, { ...archivedOf(service), 'is-replaced': true, 'is-deleted': true })
   }
 
   /** Removes a kept record once no host can be running its service. */
   removeLater(id: ServiceId): void {
-    this.#kept.add(id)
-    if (this.#isScheduled) return
-    this.#isScheduled = true
-    this.#state.later(CHECK_EVERY_MS, () => this.#check())
+    this.#kept.markAfter(id, CHECK_EVERY_MS)
   }
 
   /** Cancels a removal that is pending from an earlier deletion of the service. */
   cancel(id: ServiceId): void {
-    this.#kept.delete(id)
+    this.#kept.unmark(id)
   }
 
-  #check(): void {
-    this.#isScheduled = false
-    const ids = [...this.#kept].filter(id => !this.#state.services.has(id))
-    this.#kept.clear()
-    for (const id of ids)
-      if (mayRunUnseen(this.#state.scheduler, id)) this.removeLater(id)
-      else this.#archive.remove(id)
+  #check(id: ServiceId): void {
+    if (this.#state.services.has(id)) return
+    if (mayRunUnseen(this.#state.scheduler, id)) this.removeLater(id)
+    else void this.#archive.remove(id)
   }
 }

@@ -1,3 +1,4 @@
+import type { RecordWriter, WorkQueue } from '@waiter/base'
 import {
   isPresumedSettled,
   nextRollout,
@@ -13,10 +14,8 @@ import {
 } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
-import { changeRecord } from './change-record.ts'
 
-/** The retry delay after a record could not be stored. */
-const RETRY_MS = 1_000
+const TOKENS_AT_ONCE = 32
 
 export interface RolloutRecordsOptions {
   readonly findToken: (name: string) => TokenRecord | undefined
@@ -32,6 +31,12 @@ interface Entry {
   readonly mustStore: boolean
 }
 
+/** The stored records below one prefix. */
+interface Records<Stored> {
+  readonly mirror: StoreMirror<Stored>
+  readonly writer: RecordWriter
+}
+
 /**
  * Computes the rollout records on the leader, and keeps the store equal to them. The leader acts on a record at once,
  * and writes it in the background. It also writes `withdrawals/` for the routers of earlier releases.
@@ -39,12 +44,12 @@ interface Entry {
 export class RolloutRecords {
   readonly #state: LeaderState
   readonly #options: RolloutRecordsOptions
-  readonly #stored: StoreMirror<RolloutRecord>
-  readonly #withdrawals: StoreMirror<WithdrawalRecord>
+  readonly #stored: Records<RolloutRecord>
+  readonly #withdrawals: Records<WithdrawalRecord>
   /** The records of the tokens that were updated or had a service in this term. */
   readonly #entries = new Map<string, Entry>()
-  /** The tokens whose records are being written. */
-  readonly #writing = new Set<string>()
+  /** The tokens whose records may have to be written. */
+  readonly #unsaved: WorkQueue
   /** The tokens whose stored record was restored from a snapshot before the token itself. */
   readonly #restored = new Set<string>()
   /** The live tokens whose last write this leader has seen arrive. */
@@ -56,37 +61,36 @@ export class RolloutRecords {
     this.#options = options
     this.#startedAtWallMs = state.clock.wallMs()
     const { store, log } = state.options
-    const mirror = <Stored>(prefix: string, onForeignChange: (name: string) => void): StoreMirror<Stored> =>
-      new StoreMirror({
-        store,
-        prefix,
-        parse: text => JSON.parse(text) as Stored,
-        onChange: name => {
-          if (this.#entries.has(name) && !this.#writing.has(name)) onForeignChange(name)
-        },
-        log,
-      })
-    this.#stored = mirror(STORE_PREFIXES.rollouts, name => this.#adoptRecord(name))
-    this.#withdrawals = mirror(STORE_PREFIXES.withdrawals, name => this.#adoptWithdrawals(name))
+    const open = <Stored>(prefix: string, onForeignChange: (name: string) => void): Records<Stored> => {
+      const onChange = (name: string): void => {
+        if (this.#entries.has(name) && !writer.isWriting(name)) onForeignChange(name)
+      }
+      const mirror = new StoreMirror({ store, prefix, parse: text => JSON.parse(text) as Stored, onChange, log })
+      const writer = state.openWriter(prefix, mirror)
+      return { mirror, writer }
+    }
+    this.#stored = open(STORE_PREFIXES.rollouts, name => this.#adoptRecord(name))
+    this.#withdrawals = open(STORE_PREFIXES.withdrawals, name => this.#adoptWithdrawals(name))
+    this.#unsaved = state.openQueue({ work: name => this.#save(name), atOnce: TOKENS_AT_ONCE })
   }
 
   async run(): Promise<void> {
-    await Promise.all([this.#stored.run(), this.#withdrawals.run()])
+    await Promise.all([this.#stored.mirror.run(), this.#withdrawals.mirror.run()])
   }
 
   stop(): void {
-    this.#stored.stop()
-    this.#withdrawals.stop()
+    this.#stored.mirror.stop()
+    this.#withdrawals.mirror.stop()
   }
 
   /** Resolves when the stored records have been loaded. No other method may be called before. */
   async loaded(): Promise<void> {
-    await Promise.all([this.#stored.ready, this.#withdrawals.ready])
+    await Promise.all([this.#stored.mirror.ready, this.#withdrawals.mirror.ready])
   }
 
   /** Returns the names of the tokens that have a stored record or stored withdrawals. */
   storedNames(): readonly string[] {
-    return [...this.#stored.entries(), ...this.#withdrawals.entries()].map(([name]) => name)
+    return [...this.#stored.mirror.entries(), ...this.#withdrawals.mirror.entries()].map(([name]) => name)
   }
 
   find(name: string): RolloutRecord | undefined {
@@ -102,7 +106,7 @@ export class RolloutRecords {
    */
   isAtRest(name: string): boolean {
     if (this.#entries.has(name) || this.#witnessed.has(name)) return false
-    if (this.#stored.find(name) !== undefined || this.#withdrawals.find(name) !== undefined) return false
+    if (this.#stored.mirror.find(name) !== undefined || this.#withdrawals.mirror.find(name) !== undefined) return false
     const token = this.#options.findToken(name)
     return token !== undefined && token.deleted !== true && isPresumedSettled(token, this.#state.clock.wallMs())
   }
@@ -113,7 +117,7 @@ export class RolloutRecords {
    */
   written(name: string, findBefore: (() => TokenRecord | undefined) | undefined): void {
     if (this.#restored.delete(name)) this.#entries.delete(name)
-    else if (!this.#entries.has(name) && this.#stored.find(name) === undefined) {
+    else if (!this.#entries.has(name) && this.#stored.mirror.find(name) === undefined) {
       // A new token says everything itself, so it is not even parsed.
       if (findBefore === undefined) {
         this.#witnessed.add(name)
@@ -128,7 +132,7 @@ export class RolloutRecords {
   /** Brings the token's record up to date, in memory and in the store. */
   reconcile(name: string): void {
     this.#step(name, this.#options.findToken(name))
-    void this.#write(name)
+    this.#unsaved.mark(name)
   }
 
   /** Applies an observation to the token's record. @returns true if the observed service is withdrawn by it */
@@ -136,7 +140,7 @@ export class RolloutRecords {
     const before = this.find(name)
     if (before === undefined) return false
     const { record, actions } = this.#step(name, this.#options.findToken(name), observation)
-    void this.#write(name)
+    this.#unsaved.mark(name)
     if (record !== before) this.#options.onChange(name)
     return actions.includes('go-back')
   }
@@ -144,9 +148,9 @@ export class RolloutRecords {
   #step(name: string, token: TokenRecord | undefined, observation?: RolloutObservation): RolloutStep {
     const entry = this.#entries.get(name)
     const step = nextRollout({
-      record: entry === undefined ? this.#stored.find(name) : entry.record,
+      record: entry === undefined ? this.#stored.mirror.find(name) : entry.record,
       token,
-      withdrawals: this.#withdrawals.find(name),
+      withdrawals: this.#withdrawals.mirror.find(name),
       observation,
       isLeader: true,
       isNew: this.#isNew(name, token),
@@ -169,7 +173,7 @@ export class RolloutRecords {
 
   /** Handles a record that somebody else has stored or removed, which the restore of a snapshot does. */
   #adoptRecord(name: string): void {
-    const [stored, token] = [this.#stored.find(name), this.#options.findToken(name)]
+    const [stored, token] = [this.#stored.mirror.find(name), this.#options.findToken(name)]
     if (stored !== undefined && stored.latest.etags[0] !== (token && tokenEtag(token))) {
       this.#restored.add(name)
       return
@@ -184,32 +188,23 @@ export class RolloutRecords {
     this.#options.onChange(name)
   }
 
-  async #write(name: string): Promise<void> {
+  async #save(name: string): Promise<void> {
     const entry = this.#entries.get(name)
-    if (entry === undefined || this.#writing.has(name) || this.#state.isStopped) return
+    if (entry === undefined) return
     const { record, mustStore } = entry
-    const wanted = mustStore || this.#stored.find(name) !== undefined ? record : undefined
-    this.#writing.add(name)
     try {
-      await this.#put(this.#stored, STORE_PREFIXES.rollouts, name, wanted)
-      await this.#put(this.#withdrawals, STORE_PREFIXES.withdrawals, name, projectWithdrawals(record))
-    } catch (error) {
-      this.#state.log.warn({ err: error, token: name }, 'could not store a rollout record; retrying')
-      this.#state.later(RETRY_MS, () => {
-        this.#writing.delete(name)
-        void this.#write(name)
-      })
+      await put(this.#stored, name, mustStore || this.#stored.mirror.find(name) !== undefined ? record : undefined)
+      await put(this.#withdrawals, name, projectWithdrawals(record))
+    } catch {
+      // The writer gives up only at the end of the term, or on a record that the store refuses. It logs the latter.
       return
     }
-    this.#writing.delete(name)
-    if (this.#entries.get(name)?.record !== record) void this.#write(name)
+    if (this.#entries.get(name)?.record !== record) this.#unsaved.mark(name)
     else if (record === undefined) this.#entries.delete(name)
   }
+}
 
-  async #put<Stored>(mirror: StoreMirror<Stored>, prefix: string, name: string, value: Stored | undefined) {
-    if (JSON.stringify(mirror.find(name)) === JSON.stringify(value)) return
-    // A leader that was deposed meanwhile leaves the value as it is, because its successor may have written it.
-    const change = (stored: Stored | undefined): Stored | undefined => (this.#state.isStopped ? stored : value)
-    await changeRecord({ store: this.#state.options.store, mirror, prefix, name, change })
-  }
+async function put<Stored>({ mirror, writer }: Records<Stored>, name: string, value: Stored | undefined) {
+  const text = JSON.stringify(value)
+  if (text !== JSON.stringify(mirror.find(name))) await writer.put(name, text)
 }

@@ -1,8 +1,8 @@
-import type { Logger, ServiceId } from '@waiter/base'
+import type { RecordWriter, ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import { type ServiceDescription, STORE_PREFIXES, type TokenSets } from '@waiter/services'
-import type { KeyValueStore } from '@waiter/store'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
 
 /** The stored record of a service. It adds what the scheduler does not keep: the tokens that refer to the service. */
 export interface ArchivedService {
@@ -32,38 +32,26 @@ export function archivedOf({ definition, references }: ManagedService): Archived
  * scheduler stores the data that it needs.
  */
 export class ServiceArchive {
-  readonly #store: KeyValueStore
-  readonly #log: Logger
-  /** Serializes writes, so that an earlier deletion cannot remove the record of a recreated service. */
-  #writes: Promise<void> = Promise.resolve()
+  readonly #state: LeaderState
+  readonly #writer: RecordWriter
 
-  constructor(store: KeyValueStore, log: Logger) {
-    this.#store = store
-    this.#log = log
+  constructor(state: LeaderState) {
+    this.#state = state
+    this.#writer = state.openWriter(STORE_PREFIXES.services)
   }
 
   save(service: ManagedService): void {
-    this.put(service.id, archivedOf(service))
+    void this.put(service.id, archivedOf(service))
   }
 
-  put(serviceId: ServiceId, record: ArchivedService): void {
-    this.#enqueue(serviceId, JSON.stringify(record))
-  }
-
-  /** Resolves when the writes that are queued now have ended. */
-  get written(): Promise<void> {
-    return this.#writes
+  /** Resolves when the record is stored. The promise may be ignored. */
+  put(serviceId: ServiceId, record: ArchivedService): Promise<void> {
+    return this.#writer.put(serviceId, JSON.stringify(record))
   }
 
   /** Removes the record of a deleted service, so that the store does not grow without limit. */
-  remove(serviceId: ServiceId): void {
-    this.#enqueue(serviceId, undefined)
-  }
-
-  #enqueue(serviceId: ServiceId, value: string | undefined): void {
-    this.#writes = this.#writes
-      .then(() => this.#write(STORE_PREFIXES.services + serviceId, value))
-      .catch(error => this.#log.warn({ err: error, serviceId }, 'could not record a service definition'))
+  remove(serviceId: ServiceId): Promise<void> {
+    return this.#writer.put(serviceId, undefined)
   }
 
   /**
@@ -76,22 +64,23 @@ export class ServiceArchive {
     onRestored: (service: ManagedService) => void,
     onAbsent?: (serviceId: ServiceId, record: ArchivedService) => void,
   ): Promise<boolean> {
+    const { store, log } = this.#state.options
     try {
       // List all records at once, because each single read would cost a round trip between the control nodes.
-      for await (const { key, value } of this.#store.list(STORE_PREFIXES.services)) {
+      for await (const { key, value } of store.list(STORE_PREFIXES.services)) {
         const serviceId = key.slice(STORE_PREFIXES.services.length)
         const service = services.get(serviceId)
         try {
           if (service === undefined) onAbsent?.(serviceId, JSON.parse(value) as ArchivedService)
           else this.#restore(service, JSON.parse(value) as ArchivedService)
         } catch (error) {
-          this.#log.warn({ err: error, serviceId }, 'could not read the stored service record')
+          log.warn({ err: error, serviceId }, 'could not read the stored service record')
         }
         if (service !== undefined) onRestored(service)
       }
       return true
     } catch (error) {
-      this.#log.warn({ err: error }, 'could not read the stored service records')
+      log.warn({ err: error }, 'could not read the stored service records')
       return false
     }
   }
@@ -102,15 +91,5 @@ export class ServiceArchive {
     service.references.addOthers(archived['other-references'] ?? [])
     // The service runs after all, so clear the marks that would keep it stopped after a reboot.
     if (archived['killed-at'] !== undefined || archived['is-replaced']) this.save(service)
-  }
-
-  async #write(key: string, value: string | undefined): Promise<void> {
-    const ATTEMPTS_MAX = 5
-    let current = await this.#store.get(key)
-    for (let attempt = 0; attempt < ATTEMPTS_MAX && current?.value !== value; attempt++) {
-      const outcome = await this.#store.compareAndSet(key, current?.version ?? 0, value)
-      if (outcome.kind === 'written') return
-      current = outcome.current
-    }
   }
 }

@@ -52,13 +52,14 @@ export class ServiceVersions {
   readonly #schedules: TokenSchedules
   /** Resolves when the stored records of all services have been read once. */
   readonly #restored = Promise.withResolvers<void>()
+  /** The write that has recorded the end of each service. */
+  readonly #lastWrites = new WeakMap<ManagedService, Promise<void>>()
   readonly #tracker = new StalenessTracker()
 
   constructor(state: LeaderState, commands: ServiceCommands, overrides: StoreMirror<OverridesRecord>) {
     this.#state = state
     this.#commands = commands
-    const { store, log } = state.options
-    this.#archive = new ServiceArchive(store, log)
+    this.#archive = new ServiceArchive(state)
     this.#deleted = new DeletedServices(state, this.#archive)
     this.#knowledge = new TokenKnowledge(state, token => this.#tokenChanged(token))
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
@@ -147,7 +148,6 @@ export class ServiceVersions {
   stop(): void {
     this.#knowledge.stop()
     this.#statusPages.stop()
-    this.#schedules.stop()
   }
 
   /** Records that a request has reached a service through these tokens, or on the fly. */
@@ -172,9 +172,9 @@ export class ServiceVersions {
 
   /** Notes that a user kills the service. Resolves when it has gone, and a later leader would not start it again. */
   async kill(service: ManagedService): Promise<void> {
-    const isStored = this.#alwaysOn.noteKill(service)
+    this.#alwaysOn.noteKill(service)
     await service.gone
-    if (isStored) await this.#archive.written
+    await this.#lastWrites.get(service)
   }
 
   /** Returns true if any of these tokens is known to have been deleted. */
@@ -203,7 +203,8 @@ export class ServiceVersions {
   forget(service: ManagedService): void {
     this.#tracker.forget(service)
     this.#deleted.cancel(service.id)
-    if (!this.#alwaysOn.forget(service)) this.#deleted.add(service)
+    const kept = this.#alwaysOn.forget(service)
+    this.#lastWrites.set(service, kept === undefined ? this.#deleted.add(service) : this.#archive.put(service.id, kept))
     const { references } = service
     this.history.add(service.id, [...(references.others ?? []), ...references.all().map(({ sources }) => sources)])
   }

@@ -1,4 +1,4 @@
-import { BoundedMap, type ServiceId } from '@waiter/base'
+import { BoundedMap, type RecordWriter, type ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   findStatusPage,
@@ -11,7 +11,6 @@ import {
 import { StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
-import { changeRecord } from './change-record.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
@@ -35,6 +34,7 @@ export class StatusPages {
   readonly #commands: ServiceCommands
   readonly #knowledge: TokenKnowledge
   readonly #mirror: StoreMirror<StatusPageRecord>
+  readonly #writer: RecordWriter
   /** For each service that passed a health check under this leader: whether the status was 2xx. */
   readonly #shown = new BoundedMap<ServiceId, boolean>(SHOWN_MAX)
 
@@ -52,6 +52,7 @@ export class StatusPages {
       },
       log,
     })
+    this.#writer = state.openWriter(STORE_PREFIXES.statusPages, this.#mirror)
   }
 
   /** Resolves when all stored records have been loaded. */
@@ -109,25 +110,22 @@ export class StatusPages {
     for (const token of tokensOf(service)) {
       const known = this.#mirror.find(token)
       const isNews = JSON.stringify(noteStatusPage(known, service.id, isFound)) !== JSON.stringify(known)
-      if (isNews && this.#knowledge.hasToken(token))
-        this.#change(token, stored => noteStatusPage(stored, service.id, isFound))
+      if (!isNews || !this.#knowledge.hasToken(token)) continue
+      void this.#writer.update(token, text => {
+        const stored = text === undefined ? undefined : (JSON.parse(text) as StatusPageRecord)
+        return JSON.stringify(noteStatusPage(stored, service.id, isFound))
+      })
     }
   }
 
   /** Removes the record of a token that no longer exists. */
   prune(token: string): void {
-    if (this.#mirror.find(token) !== undefined && !this.#knowledge.hasToken(token)) this.#change(token, () => undefined)
+    if (this.#mirror.find(token) !== undefined && !this.#knowledge.hasToken(token))
+      void this.#writer.put(token, undefined)
   }
 
   pruneAll(): void {
     for (const [token] of [...this.#mirror.entries()]) this.prune(token)
-  }
-
-  #change(token: string, change: (stored: StatusPageRecord | undefined) => StatusPageRecord | undefined): void {
-    const { store, log } = this.#state.options
-    changeRecord({ store, mirror: this.#mirror, prefix: STORE_PREFIXES.statusPages, name: token, change }).catch(
-      error => log.warn({ err: error, token }, 'could not store the status page record'),
-    )
   }
 }
 

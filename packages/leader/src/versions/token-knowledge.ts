@@ -65,7 +65,8 @@ export class TokenKnowledge {
     this.#rollouts = new RolloutRecords(state, { findToken: name => this.#find(name), onChange })
     this.ready = Promise.all([this.#tokens.ready, this.#rollouts.loaded()]).then(() => {
       this.#isLoaded = true
-      this.#reconcile(this.#findUnfinished())
+      const unfinished = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_PER_TURN })
+      for (const name of this.#findUnfinished()) unfinished.mark(name)
     })
   }
 
@@ -200,12 +201,9 @@ export class TokenKnowledge {
     return [...names]
   }
 
-  #reconcile(names: string[]): void {
-    for (const name of names.splice(0, TOKENS_PER_TURN)) {
-      this.#rollouts.reconcile(name)
-      this.#onChange(name)
-    }
-    if (names.length > 0) this.#state.later(1, () => this.#reconcile(names))
+  #reconcile(name: string): void {
+    this.#rollouts.reconcile(name)
+    this.#onChange(name)
   }
 }
 

@@ -3,7 +3,7 @@ import type { HistoryHosts } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import type { CallInstance } from '@waiter/schedulers'
 import { createServicesConfig, DEFAULT_JUDGE, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
-import { createMemoryStore } from '@waiter/store'
+import { createMemoryStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import { Leader } from '../../src/leader/leader.ts'
@@ -36,18 +36,30 @@ export class LeaderWorld {
   /** Answers the leader's own calls to instances. */
   callInstance: CallInstance = async () => ({ kind: 'refused' })
   history: HistoryHosts | undefined
+  /** Runs before each fenced write of a leader. It may delay the write, or make it fail. */
+  beforeWrite: ((key: string) => unknown) | undefined
   leader!: Leader
   #running: Promise<void> = Promise.resolve()
   #term = 0
 
   /** A leader begins; a former one is not told. */
   async start(settings: Partial<LeaderSettings> = {}): Promise<void> {
+    const term = ++this.#term
     this.leader = new Leader({
       leaderId: 'node-1',
-      term: ++this.#term,
+      term,
       scheduler: this.scheduler,
       callInstance: (call, signal) => this.callInstance(call, signal),
       store: this.store,
+      ownStore: {
+        get: key => this.store.get(key),
+        list: prefix => this.store.list(prefix),
+        compareAndSet: async (key, expected, value) => {
+          await this.beforeWrite?.(key)
+          if (term !== this.#term) throw storeUnavailable('The term has ended.')
+          return await this.store.compareAndSet(key, expected, value)
+        },
+      },
       history: this.history,
       services: createServicesConfig(),
       settings: { ...SETTINGS, ...settings },

@@ -320,6 +320,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
   })
   const end = new AbortController()
   const ownStore: LeaderStore = {
+    get: key => member.store.get(key),
     list: prefix => member.store.list(prefix),
     compareAndSet: (key, expected, value) => member.store.compareAndSetAsLeader(term, { key, expected, value }),
   }

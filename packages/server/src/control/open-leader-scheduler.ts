@@ -14,7 +14,7 @@ import { createPasswordFor } from '../service-password.ts'
 import { watchTokenOwners } from './watch-token-owners.ts'
 
 /** The cluster's store. It refuses writes once this node has stopped leading. */
-export type LeaderStore = Pick<KeyValueStore, 'list' | 'compareAndSet'>
+export type LeaderStore = Pick<KeyValueStore, 'get' | 'list' | 'compareAndSet'>
 
 /** The options of the scheduler that a new leader opens. */
 export interface LeaderSchedulerOptions {
