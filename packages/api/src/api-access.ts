@@ -2,7 +2,7 @@ import type { HeaderPair, Identity, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
 import { DOWNLOAD_PATH } from '@waiter/releases'
 import { FOREIGN_ORIGIN, isCorsByToken } from '@waiter/router'
-import type { WaiterHeaders } from '@waiter/services'
+import type { Discovery, WaiterHeaders } from '@waiter/services'
 import type { ApiParts } from './api-context.ts'
 
 type AccessParts = Pick<
@@ -77,17 +77,23 @@ export async function enterApi(
   const access = hasPrivateMetrics && head.path === '/metrics' ? 'user' : accessOf(head.path)
   const isOpen = access === 'ticket' && parts.asyncRequests.tickets.read(head.path, head.query)?.ticket.isOpen
   if (access === 'open' || isOpen) return { isRefused: false, identity: undefined, answerHeaders: cors }
-  const entry = await identify(parts, exchange, headers)
+  const discovery = access === 'token' ? await parts.finder.discover(exchange, headers) : undefined
+  const entry = await identify(parts, exchange, headers, discovery)
   // Check the `x-waiter-*` headers only after authentication. Whether they are allowed can depend on the credentials,
   // and some clients send their API key only after a 401.
-  const misplaced = entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers)
+  const misplaced =
+    entry.isRefused || access !== 'token' ? undefined : await refuseHeaders(parts, exchange, headers, discovery)
   if (misplaced !== undefined) return { isRefused: true, error: misplaced, answerHeaders: cors }
   return { ...entry, answerHeaders: [...cors, ...entry.answerHeaders] }
 }
 
-async function identify(parts: AccessParts, exchange: Exchange, headers: WaiterHeaders): Promise<Entry> {
+async function identify(
+  parts: AccessParts,
+  exchange: Exchange,
+  headers: WaiterHeaders,
+  discovery: Discovery | undefined,
+): Promise<Entry> {
   const { path } = exchange.head
-  const discovery = BY_TOKEN.has(path) ? await parts.finder.discover(exchange, headers) : undefined
   const early = discovery && parts.admission.refuseEarly(exchange, discovery)
   // Refuse the call now if its token is in maintenance or redirects to HTTPS. Pings are exempt, because the ping
   // handler reports both cases in its own response body.
@@ -128,8 +134,9 @@ async function refuseHeaders(
   parts: AccessParts,
   exchange: Exchange,
   headers: WaiterHeaders,
+  discovery: Discovery | undefined,
 ): Promise<RequestError | undefined> {
-  const refuse = () => parts.foreignPages.refuseHeaders(exchange, headers, exchange.head.path !== PING_PATH)
+  const refuse = () => parts.foreignPages.refuseHeaders(exchange, headers, discovery, exchange.head.path !== PING_PATH)
   if (refuse() === undefined) return undefined
   // Look up the request's host name before refusing, because it may name a token that another router wrote a moment ago
   // and that this router has not seen yet.

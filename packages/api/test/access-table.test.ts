@@ -137,7 +137,7 @@ const NAMINGS: readonly (readonly (readonly [path: string, fields: Readonly<Reco
   [
     ...['/', '/waiter-ping', '/service-id', '/app-name'].map(path => [path, { token: 'notes' }] as const),
     ['/', { token: 'site,notes' }],
-    ['/', { token: 'open' }],
+    ['/', { token: 'open,notes' }],
     ['/service-id', PROGRAM],
   ],
   [
@@ -217,6 +217,75 @@ t.test('limits what browsers and programs may name on each kind of host', async 
   )
   const refusal = await withKeys.call({ path: '/token?token=notes', headers: { ...page, accept: 'application/json' } })
   t.notMatch(refusal.text, 'service-owner')
+})
+
+/** Each of these alone shows that a browser has sent the request. */
+const SIGNS_OF_A_BROWSER: Record<string, Fields> = {
+  'sec-fetch-site': { 'sec-fetch-site': 'same-origin' },
+  'sec-fetch-site of a typed address': { 'sec-fetch-site': 'none' },
+  origin: { origin: 'http://page.test' },
+  'a listed origin': { origin: 'https://portal.example' },
+  referer: { referer: 'http://page.test/' },
+  'user-agent': { 'user-agent': CHROMIUM['user-agent'] },
+  'both accept- headers': { 'accept-language': 'en', 'accept-encoding': 'gzip' },
+}
+
+/** The outcomes of a request, a ping and a call for the service id, or their common outcome. */
+async function nameToken(router: StartedRouter, token: string, sender: Fields): Promise<string> {
+  const outcomes = new Set<string | number>()
+  for (const path of ['/', '/waiter-ping', '/service-id'])
+    outcomes.add(await outcomeOf(router, path, { host: 'page.test', 'x-waiter-token': token, ...sender }))
+  return [...outcomes].join('/')
+}
+
+t.test('with logins, only a program may name a token without authentication under any host', async t => {
+  for (const [login, router, ofProgram] of [
+    ['API keys', withKeys, 'ok'],
+    ['a trusted header', behindProxy, 'ok'],
+    ['one user', oneUser, '403'],
+  ] as const) {
+    for (const [sender, fields] of Object.entries({ 'no headers': {}, ...PROGRAMS }))
+      t.equal(await nameToken(router, 'open', fields), ofProgram, `${login}, ${sender}`)
+    for (const [sign, fields] of Object.entries(SIGNS_OF_A_BROWSER))
+      t.equal(await nameToken(router, 'open', fields), '403', `${login}, ${sign}`)
+    t.equal(await nameToken(router, 'open', { ...CHROMIUM, host: 'site.localhost' }), '403', `${login}, a page`)
+  }
+  t.equal(await nameToken(withKeys, 'open', { ...CHROMIUM, ...unbound }), 'ok', 'a browser with a key still may')
+})
+
+t.test('a token without authentication gives a program nothing else under a foreign host', async t => {
+  const { text: id } = await withKeys.call({ path: '/service-id', headers: { host: 'open' } })
+  for (const token of ['notes', 'open,notes', 'notes,open', 'open,open', `^SERVICE-ID#${id}`]) {
+    t.equal(await nameToken(withKeys, token, {}), '401', `${token} needs a login`)
+    t.equal(await nameToken(behindProxy, token, proxied), '403', `${token} needs a key`)
+  }
+  for (const fields of [{ mem: 129 }, { 'param-colour': 'red' }, { authentication: 'disabled' }])
+    t.equal(await nameToken(withKeys, 'open', waiterHeaders(fields)), '403', `with ${Object.keys(fields)}`)
+  const reader = { host: 'page.test', 'x-waiter-token': 'open', ...proxied }
+  t.equal(await outcomeOf(behindProxy, '/token', reader), 403, 'reading the token')
+
+  const hers = { ...PROGRAM, 'run-as-user': 'alice', 'permitted-user': '*' }
+  await write(withKeys, basic('alice'), 'closing', { ...hers, authentication: 'disabled' })
+  t.equal(await nameToken(withKeys, 'closing', {}), 'ok')
+  await write(withKeys, basic('alice'), 'closing', hers)
+  t.equal(await nameToken(withKeys, 'closing', {}), '401', 'the token needs a login again')
+})
+
+t.test('a cookie that a browser got shows a browser, also when its host is no token’s any more', async t => {
+  const host = 'former.test'
+  await write(withKeys, basic('alice'), host, PROGRAM)
+  const cookie = cookieOf(
+    await withKeys.call({ path: '/waiter-auth', headers: { host, ...basic('alice'), ...CHROMIUM } }),
+  )
+  await withKeys.call({ method: 'DELETE', path: `/token?token=${host}`, headers: basic('alice') })
+  const erased = await withKeys.call({
+    method: 'DELETE',
+    path: `/token?token=${host}&hard-delete=true`,
+    headers: basic('root'),
+  })
+  t.equal(erased.status, 200, erased.text)
+  t.equal(await nameToken(withKeys, 'open', { host }), 'ok')
+  t.equal(await nameToken(withKeys, 'open', { host, ...cookie }), '403')
 })
 
 t.test('a cookie that a browser gets on a token’s host is valid for that token only', async t => {

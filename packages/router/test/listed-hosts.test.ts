@@ -145,11 +145,12 @@ t.test('a page on a listed host is a page of its token', async t => {
     isWaiterHost: () => false,
     tokens: replica,
     credentialOf: () => 'key',
+    isOneUser: () => false,
     isAllowedInApi: () => false,
     unsupportedHeaders: [],
   })
   const page = exchangeOf('a.com')
-  t.match(pages.refuseHeaders(page, new Map([['token', 'other']])), { status: 403 })
+  t.match(pages.refuseHeaders(page, new Map([['token', 'other']]), undefined), { status: 403 })
   t.equal(pages.withoutOwnToken(page, new Map([['token', 'site']])).size, 0)
   t.equal(pages.refuseTicket(page, 'api'), undefined, 'it may poll a request to another token of its host')
   t.match(pages.refuseTicket(page, 'other'), { status: 403 })

@@ -146,7 +146,7 @@ export class AdmissionGates {
     const page = origin === undefined ? this.#admitWithoutOrigin(request) : this.#admitPage(request, origin)
     if ('status' in page) return refuse(page, identity)
     let answerHeaders = page.answerHeaders.length === 0 ? cookies : [...cookies, ...page.answerHeaders]
-    const misplaced = headers && foreignPages.refuseHeaders(exchange, headers)
+    const misplaced = headers && foreignPages.refuseHeaders(exchange, headers, discoveryOf(selection))
     if (misplaced !== undefined) return refuse(misplaced, identity)
     let resolution = selection.resolveFor(identity ?? NOBODY, exchange.head)
     if (!resolution.ok && resolution.error.kind === 'consent-required' && consent && identity) {
@@ -173,8 +173,13 @@ export class AdmissionGates {
     const { foreignPages, cors } = this.#options
     if (headers !== undefined && foreignPages.describes(headers) && !cors.isAllowedInApi(exchange, origin))
       return FOREIGN_ORIGIN
-    return cors.admit(exchange, origin, selection.discovery.ok ? selection.discovery.value : undefined)
+    return cors.admit(exchange, origin, discoveryOf(selection))
   }
+}
+
+/** Returns the tokens that a request names, or undefined if they cannot be found. */
+export function discoveryOf({ discovery }: Selection): Discovery | undefined {
+  return discovery.ok ? discovery.value : undefined
 }
 
 function refuse(

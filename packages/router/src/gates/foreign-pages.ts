@@ -1,6 +1,7 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange } from '@waiter/proxy'
 import {
+  type Discovery,
   type HostKind,
   isCacheableSelection,
   isFromBrowser,
@@ -54,6 +55,7 @@ export interface ForeignPagesOptions {
   readonly machineHostname?: string | undefined
   readonly tokens: Pick<TokenReplica, 'find' | 'findByHost' | 'findRoutes' | 'mayHavePages'>
   readonly credentialOf: (exchange: Exchange) => Sender['credential']
+  readonly isOneUser: () => boolean
   /** Returns true if pages of this origin may use the API. */
   readonly isAllowedInApi: (exchange: Exchange, origin: string) => boolean
   readonly unsupportedHeaders: readonly string[]
@@ -115,12 +117,19 @@ export class ForeignPages {
    * Returns an error if the web page or program that sent the request may not select a service by `x-waiter-` headers
    * on this host.
    *
+   * @param discovery the tokens that the request names, if they exist
    * @param isIdOnly true if the request only asks for the service id and starts nothing
    */
-  refuseHeaders(exchange: Exchange, headers: WaiterHeaders, isIdOnly = false): RequestError | undefined {
+  refuseHeaders(
+    exchange: Exchange,
+    headers: WaiterHeaders,
+    discovery: Discovery | undefined,
+    isIdOnly = false,
+  ): RequestError | undefined {
     if (this.#isOwnHost(exchange)) return undefined
     if (this.describes(headers)) return this.#judge(exchange, isIdOnly ? 'service' : 'description')
-    return headers.has('token') ? this.#judge(exchange, 'service') : undefined
+    if (!headers.has('token')) return undefined
+    return this.#judge(exchange, discovery?.isAuthenticationDisabled ? 'open-token' : 'service')
   }
 
   /** Returns an error if the sender may not read this token on the request's host. */
@@ -155,6 +164,7 @@ export class ForeignPages {
       isBrowser: isFromBrowser(exchange.head),
       isTrustedOrigin: origin !== undefined && this.#options.isAllowedInApi(exchange, origin),
       credential: this.#options.credentialOf(exchange),
+      isOneUser: this.#options.isOneUser(),
     }
   }
 

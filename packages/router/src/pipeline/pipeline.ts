@@ -21,7 +21,7 @@ import { contextOf, type RequestContext } from '../client/request-context.ts'
 import { toRequestError } from '../errors/error-response.ts'
 import { type OwnAnswers, VARY } from '../errors/own-answers.ts'
 import { visibleDetails } from '../errors/visible-details.ts'
-import type { Admission, AdmissionGates, IncomingRequest } from '../gates/admission.ts'
+import { type Admission, type AdmissionGates, discoveryOf, type IncomingRequest } from '../gates/admission.ts'
 import { type CorsGate, isCorsByToken } from '../gates/cors-gate.ts'
 import type { ForeignPages } from '../gates/foreign-pages.ts'
 import { joinLines, viaOf } from '../http/headers.ts'
@@ -267,12 +267,13 @@ export class Pipeline {
     }
     const { exchange, headers, selection } = request
     const { host } = exchange.head
-    const found = selection.discovery.ok ? selection.discovery.value.records[0]?.token : undefined
-    const token = headers?.get('token') ?? found ?? host
+    const discovery = discoveryOf(selection)
+    const token = headers?.get('token') ?? discovery?.records[0]?.token ?? host
     // Waiter's own host name is not a token, although a request to it may describe a service in headers.
     const isToken = headers?.has('token') || !this.#options.isWaiterHost(host)
     // An error page shows the token's owner. Only a sender that may use the token may see that.
-    const isShown = isToken && (headers && this.#options.foreignPages.refuseHeaders(exchange, headers)) === undefined
+    const isShown =
+      isToken && (headers && this.#options.foreignPages.refuseHeaders(exchange, headers, discovery)) === undefined
     const { identity, answerHeaders, error, descriptor } = admission
     const context = { ...request.context, identity, answerHeaders }
     const service = descriptor && this.#planOf(descriptor).logPart

@@ -125,6 +125,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     isWaiterHost,
     tokens,
     credentialOf: exchange => authentication.credentialOf(exchange),
+    isOneUser: () => authentication.isOneUser,
     isAllowedInApi: (exchange, origin) => cors.isAllowedInApi(exchange, origin),
   })
   const cors = new CorsGate({ ...options.cors, foreignPages, isHttps: exchange => clientFacts.isHttps(exchange) })

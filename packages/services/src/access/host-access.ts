@@ -17,7 +17,9 @@ export type HostKind =
 
 /** The ways in which a request can refer to a token or service other than the token that its `Host` header names. */
 export type Naming =
-  /** The request selects a service with `x-waiter-token`, or asks only for a service id. */
+  /** The request names one token with `authentication: disabled` in `x-waiter-token`, and changes nothing about it. */
+  | 'open-token'
+  /** The request selects any other service with `x-waiter-token`, or asks only for a service id. */
   | 'service'
   /** The request's headers describe or modify a service. */
   | 'description'
@@ -42,6 +44,8 @@ export interface Sender {
   /** The request's `origin` is Waiter itself, or is listed in `cors-config.patterns.allowed-origins`. */
   readonly isTrustedOrigin: boolean
   readonly credential: Credential
+  /** Waiter requires no logins, and takes every sender for its one user. */
+  readonly isOneUser: boolean
 }
 
 export type HostVerdict = 'allowed' | 'page-of-a-token' | 'foreign-name'
@@ -57,15 +61,20 @@ export function judgeNaming(
 ): HostVerdict {
   if (host.kind === 'waiter') return 'allowed'
   if (host.kind === 'token') return isUntrustedPage(sender) ? 'page-of-a-token' : 'allowed'
-  if (naming !== 'service') return 'foreign-name'
+  if (naming !== 'service' && naming !== 'open-token') return 'foreign-name'
+  if (naming === 'open-token' && !sender.isOneUser && !showsBrowser(sender)) return 'allowed'
   const hasKey = sender.credential === 'bearer-key' || sender.credential === 'key'
   const isPrivate = !host.name.includes('.') || (PRIVATE_NAME.test(host.name) && !sender.isBrowser)
   return hasKey || isPrivate ? 'allowed' : 'foreign-name'
 }
 
 /** Returns true if the request may come from an untrusted page, with credentials that the browser added. */
-export function isUntrustedPage({ isBrowser, isTrustedOrigin, credential }: Sender): boolean {
-  return (isBrowser || credential === 'host-cookie') && !isTrustedOrigin && credential !== 'bearer-key'
+export function isUntrustedPage(sender: Sender): boolean {
+  return showsBrowser(sender) && !sender.isTrustedOrigin && sender.credential !== 'bearer-key'
+}
+
+function showsBrowser({ isBrowser, credential }: Sender): boolean {
+  return isBrowser || credential === 'host-cookie'
 }
 
 /** Matches the user agents of browsers. PowerShell's also starts with `Mozilla`, so it is excluded. */
