@@ -18,11 +18,6 @@ t.test('tokens keep their promises under writes and faults (packages/server/test
   }
 })
 
-t.test('sessions keep their instance under updates and faults', async t => {
-  for (let seed = 1; seed <= SEEDS; seed++)
-    t.strictSame((await simulate({ seed, tokens: ['sticky'] })).violation, undefined, `seed ${seed}`)
-})
-
 for (const mutant of TOKEN_MUTANTS) {
   t.test(`the check "${mutant.shownBy}" finds a planted bug: ${mutant.story}`, async t => {
     const seen: unknown[] = []

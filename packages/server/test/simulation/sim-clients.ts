@@ -19,7 +19,7 @@ const CODECS = {
   borrow: { request: through(BorrowRequest), response: through(BorrowResponse) },
   watchLeader: AS_IS,
 }
-const UNARY_CALLS = ['listServices', 'readStatus', 'explainServices', 'deleteService', 'signalInstance']
+const UNARY_CALLS = ['listServices', 'readStatus', 'explainServices', 'deleteService', 'signalInstance', 'askRouters']
 
 export type StreamKind = keyof typeof CODECS
 type Callback = (error: unknown, response?: unknown) => void

@@ -22,6 +22,8 @@ export interface RouterProcess {
 export interface LeaderParts extends Pick<LeaderOptions, 'scheduler' | 'services' | 'settings' | 'clock' | 'log'> {
   /** The store's contents as this leader sees them. A planted bug may change them. */
   readonly store: KeyValueStore
+  /** Sends busy checks. Without it, every instance refuses them. */
+  readonly callInstance?: LeaderOptions['callInstance']
   /** Called when the leader is deposed. */
   readonly stop?: () => void
 }
@@ -51,6 +53,9 @@ export abstract class SimCluster<Router extends RouterProcess = RouterProcess> {
 
   /** Called when a router opens its stream to a control node. */
   watchAttach(_control: SimControl, _call: ServerEnd, _stream: SimStream): void {}
+
+  /** Called when a router's unary call reaches a control node. */
+  watchCall(_control: SimControl, _kind: string, _call: ServerEnd): void {}
 
   /** Called when a control node has crashed. */
   controlEnded(_process: SimProcess): void {}

@@ -102,7 +102,10 @@ export class SimControl {
           this.#world.watchAttach(this, call, stream)
           coordinator.attach(call as never)
         } else if (kind === 'watchLeader') cluster.watchLeader(call as never)
-        else serveUnary(call, coordinator[kind] as never)
+        else {
+          this.#world.watchCall(this, kind, call)
+          serveUnary(call, coordinator[kind] as never)
+        }
       },
     })
   }

@@ -38,6 +38,10 @@ export function connectStore({ time, network }: SimCluster, store: KeyValueStore
       await agree(PATIENCE_MS, access.isDeposed)
       return await store.compareAndSet(key, expected, value)
     },
+    compareAndSetAll: async writes => {
+      await agree(PATIENCE_MS, access.isDeposed)
+      return await store.compareAndSetAll!(writes)
+    },
     list: async function* (prefix) {
       await agree()
       yield* store.list(prefix)

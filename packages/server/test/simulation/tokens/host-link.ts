@@ -6,8 +6,8 @@ import {
   type InstanceRef,
   type KillResult,
   type Scheduler,
-  schedulerError,
   type SchedulerEvent,
+  schedulerError,
 } from '@waiter/schedulers'
 import { AS_IS } from '../sim-clients.ts'
 import type { ClientEnd, ServerEnd } from '../sim-network.ts'
@@ -41,7 +41,10 @@ export function serveMachine(world: TokenWorld, machine: SimMachine): void {
           return
         }
         machine.admit(request.term)
-        if (world.happens(world.hostErrorsPerMille)) throw schedulerError('WTR_STATE_NOT_WRITTEN', 'The disk is full.')
+        if (world.happens(world.hostErrorsPerMille)) {
+          world.hostErrorsAtMs = world.time.nowMs
+          throw schedulerError('WTR_STATE_NOT_WRITTEN', 'The disk is full.')
+        }
         call.write({ id: request.id, value: await request.order(machine) })
       } catch (error) {
         if ('id' in request) call.write({ id: request.id, error })
@@ -95,6 +98,7 @@ export class HostLink implements FleetHost {
       kill: request => this.#order<KillResult>(host => host.kill(request)),
       delete: id => this.#order(host => host.delete(id)),
       update: definition => this.#order(host => host.update(definition)),
+      setStandby: (instance, note) => this.#order<boolean>(host => host.setStandby(instance, note)),
       noteUse: id => this.#noteUse(id),
       isUnheard: ({ instanceId }: InstanceRef) => this.#firstIds?.has(instanceId) === false,
       logs: async () => [],

@@ -1,30 +1,8 @@
+import { type Keys, type TokenMix, USER } from './mix.ts'
 import { type Behaviour, commandOf } from './programs.ts'
-import type { ClientRequest } from './sim-exchange.ts'
+import type { Answer, ClientRequest } from './sim-exchange.ts'
+import { upload } from './sim-releases.ts'
 import type { TokenWorld } from './token-world.ts'
-import { USER } from './whole-router.ts'
-
-type Body = Record<string, unknown>
-
-/** The tokens of every seed, with the keys that each version of them has. */
-export const TOKENS: Readonly<Record<string, Body>> = {
-  plain: {},
-  limited: { 'max-instances': 2, 'concurrency-level': 1 },
-  single: { 'single-instance': true, 'concurrency-level': 8 },
-  always: { 'always-on': true, 'min-instances': 1, 'idle-timeout-mins': 0 },
-}
-/** A token that is simulated only if it is named. It gets only good versions, so that its sessions may last. */
-export const STICKY = 'sticky'
-const STICKY_KEYS: Body = { affinity: 'header:x-session', 'session-idle-secs': 20, 'concurrency-level': 2 }
-const COMMON: Body = {
-  'cmd-type': 'shell',
-  cpus: 0.1,
-  mem: 64,
-  'health-check-url': '/status',
-  'run-as-user': USER,
-  'permitted-user': '*',
-  'concurrency-level': 4,
-  'idle-timeout-mins': 1,
-}
 
 /** Each action with its weight. */
 const ACTIONS = {
@@ -40,31 +18,35 @@ const ACTIONS = {
   deploy: 1,
   maintenance: 1,
   delete: 1,
+  secret: 5,
+  stop: 1,
+  kill: 1,
+  'end schedule': 0,
+  remove: 0,
 } as const
 export type Action = keyof typeof ACTIONS
 const DECK = Object.entries(ACTIONS).flatMap(([action, weight]) => Array<Action>(weight).fill(action as Action))
+const LAST_ACTIONS: readonly Action[] = ['good', 'restart', 'secret', 'rollback']
 /** A series of writes is longer than a token's history. */
 const SERIES = 7
-const PAUSE_MS_MAX = 8_000
 const SERIES_PAUSE_MS_MAX = 2_000
 
 /** Changes one token through the API of any router, one call after the other. */
 export class Operator {
   readonly token: string
   readonly #world: TokenWorld
-  readonly #settings: Body
+  readonly #mix: TokenMix
   readonly #deck: readonly Action[]
   #versions = 0
+  #secrets = 0
   #plan: Action[] = ['good']
   #isOver = false
 
-  constructor(world: TokenWorld, token: string, deck: readonly Action[] = DECK) {
-    const { random } = world
+  constructor(world: TokenWorld, mix: TokenMix, deck: readonly Action[] = DECK) {
     this.#world = world
-    this.token = token
-    this.#deck = deck
-    const periods = { 'fallback-period-secs': 5 + random.below(30), 'stale-timeout-mins': random.below(2) }
-    this.#settings = { ...COMMON, ...periods, ...(token === STICKY ? STICKY_KEYS : TOKENS[token]) }
+    this.token = mix.name
+    this.#mix = mix
+    this.#deck = deck.filter(action => action !== 'secret' || mix.features.includes('secrets'))
   }
 
   /** Performs the next action, and schedules the one after it. */
@@ -72,52 +54,69 @@ export class Operator {
     if (this.#isOver) return
     const { time, random } = this.#world
     const action = this.#plan.shift() ?? this.#world.pick(this.#deck) ?? 'good'
-    this.perform(action, () =>
-      time.after(random.below(this.#plan.length > 0 ? SERIES_PAUSE_MS_MAX : PAUSE_MS_MAX), () => this.start()),
-    )
+    void this.perform(action).then(() => {
+      const pauseMsMax = this.#plan.length > 0 ? SERIES_PAUSE_MS_MAX : this.#mix.pauseMsMax
+      time.after(random.below(pauseMsMax), () => this.start())
+    })
   }
 
   stop(): void {
     this.#isOver = true
   }
 
-  perform(action: Action, onDone: () => void = () => undefined): void {
-    const router = this.#world.pick(this.#world.readyRouters())
-    const request = this.#requestOf(action)
-    if (router === undefined || request === undefined) {
-      onDone()
-      return
-    }
-    this.#world.checks.calling(this.token, 1)
-    router.send({ ...request, query: `token=${this.token}&${request.query ?? ''}` }, ({ status, text = '' }) => {
-      this.#world.checks.calling(this.token, -1)
-      this.#world.note(`${action} of ${this.token} at ${router.id}: ${status} ${status === 200 ? '' : text}`)
-      if (status === 400 || status === 500) this.#world.checks.refusedCall(`${action} of ${this.token}`, status, text)
-      onDone()
-    })
+  /** Makes a last change, which no later write can overtake. */
+  async finish(): Promise<void> {
+    await this.perform(this.#world.pick(this.#deck.filter(action => LAST_ACTIONS.includes(action))) ?? 'deploy')
   }
 
-  #requestOf(action: Action): ClientRequest | undefined {
+  /** Resolves when the API has answered. */
+  async perform(action: Action): Promise<void> {
+    const world = this.#world
+    const request = await this.#requestOf(action)
+    const router = world.pick(world.readyRouters())
+    if (router === undefined || request === undefined) return
+    world.checks.calling(this.token, 1)
+    const { status, text = '' } = await new Promise<Answer>(resolve =>
+      router.send({ ...request, query: `token=${this.token}&${request.query ?? ''}` }, resolve),
+    )
+    world.checks.calling(this.token, -1)
+    world.note(`${action} of ${this.token} at ${router.id}: ${status} ${status === 200 ? '' : text}`)
+    if (status === 400 || status === 500) world.checks.refusedCall(`${action} of ${this.token}`, status, text)
+  }
+
+  async #requestOf(action: Action): Promise<ClientRequest | undefined> {
     const present = this.#world.checks.tokens.editableOf(this.token)
-    const write = (body: Body): ClientRequest => ({ method: 'POST', path: '/token', body })
-    if (this.token === STICKY && action !== 'good') return undefined
-    if (action === 'good' || action === 'broken' || action === 'failing') return write(this.#nextVersion(action))
+    const write = (body: Keys): ClientRequest => ({ method: 'POST', path: '/token', body })
+    if (action === 'good' || action === 'broken' || action === 'failing') return write(await this.#nextVersion(action))
+    if (action === 'end schedule') {
+      const { schedule, ...others } = present ?? {}
+      return schedule === undefined ? undefined : write(others)
+    }
+    if (action === 'remove') return present && { method: 'DELETE', path: '/token' }
     if (present === undefined)
       return this.#world.happens(200)
         ? { method: 'DELETE', path: '/token', query: 'hard-delete=true' }
-        : write(this.#nextVersion('good'))
+        : write(await this.#nextVersion('good'))
     switch (action) {
       case 'many broken':
       case 'many splits':
         this.#plan = Array<Action>(SERIES).fill(action === 'many broken' ? 'broken' : 'split')
         return undefined
       case 'split':
-        return this.token === 'single' ? undefined : write(this.#nextSplit(present))
+        return this.token === 'single' ? undefined : write(await this.#nextSplit(present))
       case 'maintenance': {
         const { maintenance, ...others } = present
-        if (maintenance === undefined) this.#plan = ['maintenance']
+        if (maintenance === undefined && this.#plan.length === 0) this.#plan = ['maintenance']
         return write(maintenance === undefined ? { ...others, maintenance: { message: 'Back soon' } } : others)
       }
+      case 'secret':
+        this.#secrets += 1
+        return { method: 'POST', path: '/token-secrets', body: { set: [{ name: 'KEY', value: `${this.#secrets}` }] } }
+      case 'stop':
+        this.#plan = ['maintenance', 'kill', 'maintenance']
+        return undefined
+      case 'kill':
+        return this.#nextKill()
       case 'delete':
         return { method: 'DELETE', path: '/token' }
       default:
@@ -125,19 +124,30 @@ export class Operator {
     }
   }
 
-  #nextVersion(behaviour: Behaviour): Body {
+  async #nextVersion(behaviour: Behaviour): Promise<Keys> {
     this.#versions += 1
     const version = `v${this.#versions}`
-    const body: Body = { ...this.#settings, version, cmd: commandOf({ token: this.token, version, behaviour }) }
+    const body: Keys = { ...this.#mix.keys, version, cmd: commandOf({ token: this.token, version, behaviour }) }
+    if (this.#mix.features.includes('releases'))
+      body['release'] = await upload(this.#world.store, this.#world.host('client'), `${this.token} ${version}`, USER)
     // The limit must also hold while the flag is added or removed.
     if (this.token === 'single' && this.#world.happens(150)) delete body['single-instance']
     return body
   }
 
+  #nextKill(): ClientRequest | undefined {
+    const { instances, checks } = this.#world
+    const victim = this.#world.pick([...instances.values()].filter(({ program }) => program.token === this.token))
+    const life = checks.tokens.find(this.token)
+    if (victim === undefined || life === undefined) return undefined
+    life.isKilled = true
+    return { method: 'DELETE', path: `/apps/${victim.definition.id}` }
+  }
+
   /** Begins a split with a new version, or raises the share of the present one. */
-  #nextSplit(present: Body): Body {
+  async #nextSplit(present: Keys): Promise<Keys> {
     const split = present['traffic-split'] as { percent: number } | undefined
-    const body = split === undefined ? this.#nextVersion(this.#world.happens(700) ? 'good' : 'broken') : present
+    const body = split === undefined ? await this.#nextVersion(this.#world.happens(700) ? 'good' : 'broken') : present
     return { ...body, 'traffic-split': { percent: Math.min(100, (split?.percent ?? 0) + 10) } }
   }
 }

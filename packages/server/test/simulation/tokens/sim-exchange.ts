@@ -1,6 +1,7 @@
 import type { ForwardTarget, OwnResponse, RequestHead } from '@waiter/proxy'
 import type { SimProcess } from '../sim-time.ts'
-import type { Program } from './programs.ts'
+import { MONITOR_PATH } from './mix.ts'
+import type { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
 
 /** A client's request. Without `token`, it goes to Waiter's API. */
@@ -14,13 +15,15 @@ export interface ClientRequest {
   readonly body?: unknown
   /** How long an instance works on it. */
   readonly tookMs?: number
+  /** How long the instance goes on working after its response. */
+  readonly jobMs?: number | undefined
 }
 
 /** The end of a request. The status is 0 if its router has crashed. */
 export interface Answer {
   readonly status: number
-  /** The program that answered. Absent if Waiter answered itself. */
-  readonly program?: Program
+  /** The instance that answered. Absent if Waiter answered itself. */
+  readonly instance?: SimInstance
   /** The message of Waiter's own error response. */
   readonly text?: string
 }
@@ -65,9 +68,8 @@ export class SimExchange {
 
   forward(target: ForwardTarget): void {
     const { clock, host } = this.#process
-    const { network, instances } = this.#world
-    const instance = instances.get(target.port)
-    if (network.isCut(host, target.host) || network.isCut(target.host, host)) {
+    const instance = this.#world.instances.get(target.port)
+    if (this.#world.isCut(host, target.host)) {
       const outcome = { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' } as const
       clock.schedule(target.connectTimeoutMs, () => target.onOutcome(outcome))
       return
@@ -76,23 +78,23 @@ export class SimExchange {
       clock.schedule(1, () => target.onOutcome({ kind: 'not-sent', reason: 'refused', code: 'ECONNREFUSED' }))
       return
     }
-    const { program, requests } = instance
-    if (this.#request.session !== undefined) this.#world.checks.reached(this.#request.session, instance)
-    const breakOff = (): void => {
-      cancel()
-      const retryable = target.isRepeated !== true
-      clock.soon(() =>
-        target.onOutcome({ kind: 'failed-before-response', reason: 'reset', detail: 'reset', retryable }),
-      )
-    }
-    const cancel = clock.schedule(this.#request.tookMs ?? 1, () => {
-      requests.delete(breakOff)
-      const status = program.behaviour === 'good' ? 200 : 500
-      target.onResponseHead?.(status, name => (name === 'content-length' ? '0' : undefined), 1)
-      this.finish({ status, program })
-      target.onOutcome({ kind: 'completed', status, requestBytes: 0, responseBytes: 0 })
+    const { tookMs = 1, jobMs, session } = this.#request
+    if (session !== undefined) this.#world.checks.stays.reached(session, instance)
+    if (this.#request.path !== MONITOR_PATH) instance.askedAtMs = this.#world.time.nowMs
+    if (jobMs !== undefined) instance.beginJob(tookMs + jobMs)
+    instance.serve(clock, tookMs, {
+      onAnswer: status => {
+        target.onResponseHead?.(status, name => (name === 'content-length' ? '0' : undefined), 1)
+        this.finish({ status, instance })
+        target.onOutcome({ kind: 'completed', status, requestBytes: 0, responseBytes: 0 })
+      },
+      onReset: () => {
+        const retryable = target.isRepeated !== true
+        clock.soon(() =>
+          target.onOutcome({ kind: 'failed-before-response', reason: 'reset', detail: 'reset', retryable }),
+        )
+      },
     })
-    requests.add(breakOff)
   }
 }
 

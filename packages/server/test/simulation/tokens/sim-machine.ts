@@ -1,12 +1,13 @@
 import type { ServiceId, Term } from '@waiter/base'
 import {
-  type InstanceRecord,
+  type InstanceRef,
   type KillRequest,
   type KillResult,
-  schedulerError,
   type SchedulerEvent,
+  type StandbyNote,
+  schedulerError,
 } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { SECRETS_REVISION_FIELD, type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import { createInstanceRecord } from '@waiter/testkit/memory-scheduler'
 import {
   applyEnded,
@@ -20,59 +21,13 @@ import {
   staysDown,
 } from '../../../../drivers/src/process/service-state.ts'
 import { SimProcess } from '../sim-time.ts'
-import { type Program, programOf } from './programs.ts'
+import { MEM_MB } from './mix.ts'
+import { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
 
 const START_MS_MAX = 2_500
 const STOP_MS_MAX = 3_000
-
-/** An instance, with the fields that the process scheduler's pure functions read. */
-export class SimInstance {
-  record: InstanceRecord
-  readonly machine: SimMachine
-  readonly definition: ServiceDefinition
-  readonly program: Program
-  readonly setup: { readonly streak: number }
-  /** Set when the instance is told to stop or fails. Its process exists until `exited` resolves. */
-  ending: 'killed' | 'failed' | undefined
-  healthySinceMs: number | undefined
-  readonly exited = Promise.withResolvers<void>()
-  /** The callbacks that break the requests in progress. */
-  readonly requests = new Set<() => void>()
-
-  constructor(machine: SimMachine, { definition, streak }: ServiceState, record: InstanceRecord) {
-    this.machine = machine
-    this.definition = definition
-    this.program = programOf(definition)
-    this.setup = { streak }
-    this.record = record
-  }
-
-  get isActive(): boolean {
-    return this.ending === undefined
-  }
-
-  get isStopping(): boolean {
-    return this.ending !== undefined
-  }
-
-  get isFailing(): boolean {
-    return this.ending === 'failed'
-  }
-
-  get isListening(): boolean {
-    return this.isActive && this.record.state === 'healthy'
-  }
-
-  get healthyMs(): number {
-    return this.healthySinceMs === undefined ? 0 : this.machine.process.clock.nowMs() - this.healthySinceMs
-  }
-
-  toString(): string {
-    const { definition, machine, record } = this
-    return `"${definition.effective.cmd}" ${definition.id.slice(-6)} on ${machine.name}:${record.port}`
-  }
-}
+const LAUNCH_RETRY_MS = 1_000
 
 type Service = Omit<ServiceState, 'running'> & ServiceState & { readonly running: Map<string, SimInstance> }
 
@@ -150,6 +105,7 @@ export class SimMachine {
     if (service === undefined || instance === undefined) return { kind: 'no-such-instance' }
     const hasEnded = instance.record.endedAtMs !== null
     if (instance.isActive) {
+      this.#world.checks.stays.stopping(instance)
       this.#stop(service, instance, 'killed', graceMs)
       this.#request(service, Math.max(0, service.requested - 1))
     }
@@ -160,15 +116,28 @@ export class SimMachine {
   async delete(id: ServiceId): Promise<void> {
     const service = this.services.get(id)
     if (service === undefined) return
-    service.deletion ??= this.#remove(service)
-    await service.deletion
+    for (const instance of service.running.values()) this.#world.checks.stays.stopping(instance as SimInstance)
+    await this.#discard(service)
   }
 
   update(definition: ServiceDefinition): void {
     const service = this.#find(definition.id)
     if (service === undefined) return
     service.definition = definition
+    if (secretsRefOf(definition.core) !== undefined) service.startsFromMs = this.#nowMs
     this.#request(service, service.requested)
+  }
+
+  setStandby({ serviceId, instanceId }: InstanceRef, note: StandbyNote | null): boolean {
+    const instance = this.services.get(serviceId)?.running.get(instanceId)
+    if (!instance?.isActive) return false
+    instance.wasOfferedStandby = true
+    const { standby: _, ...record } = instance.record
+    const memMb = MEM_MB - this.#world.random.below(MEM_MB / 2)
+    instance.record = note === null ? record : { ...record, standby: { note, place: 'this host', memMb } }
+    this.#world.note(`${note === null ? 'resume' : 'standby'} ${instance}`)
+    this.#publish({ kind: 'instance', instance: instance.record })
+    return true
   }
 
   noteUse(id: ServiceId): void {
@@ -188,14 +157,16 @@ export class SimMachine {
     this.#stop(service, instance, 'failed', how === 'crashes' ? 0 : STOP_MS_MAX)
     this.#publish({ kind: 'service', ...describeRequest(service) })
     if (how !== 'hangs') this.#reportEnd(service, instance)
-    applyFailure(service, instance as never, this.#nowMs)
+    // An instance that ends on standby is not replaced.
+    if (instance.record.standby !== undefined) this.#request(service, Math.max(0, service.requested - 1))
+    else applyFailure(service, instance as never, this.#nowMs)
     this.#reconcile(service)
   }
 
   /** Stops all instances and forgets all services, as Waiter does when it is shut down. */
   async stopAll(): Promise<void> {
     this.endWatches()
-    await Promise.all([...this.services.keys()].map(id => this.delete(id)))
+    await Promise.all([...this.services.values()].map(service => this.#discard(service)))
   }
 
   get #nowMs(): number {
@@ -211,6 +182,11 @@ export class SimMachine {
     service.requested = requested
     this.#publish({ kind: 'service', ...describeRequest(service) })
     this.#reconcile(service)
+  }
+
+  #discard(service: Service): Promise<void> {
+    service.deletion ??= this.#remove(service)
+    return service.deletion
   }
 
   async #remove(service: Service): Promise<void> {
@@ -230,15 +206,29 @@ export class SimMachine {
     if (waitMs > 0) {
       service.cancelRetry?.()
       service.cancelRetry = this.process.clock.schedule(waitMs, () => this.#reconcile(service))
-    } else if (!staysDown(service, this.#nowMs)) for (let count = 0; count < missing; count++) this.#start(service)
+    } else if (!staysDown(service, this.#nowMs)) this.#launch(service, missing)
   }
 
-  #start(service: Service): void {
+  /** Starts instances with the present secrets of their token, unless those were removed. */
+  #launch(service: Service, count: number): void {
+    const ref = secretsRefOf(service.definition.core)
+    const revision = ref && this.#world.checks.tokens.revisionOf(ref)
+    if (ref === undefined || revision !== undefined) {
+      const extra = revision === undefined ? {} : { [SECRETS_REVISION_FIELD]: revision }
+      for (let started = 0; started < count; started++) this.#start(service, extra)
+      return
+    }
+    service.problem = schedulerError('WTR_SECRETS_UNAVAILABLE', 'The secrets of this version were removed.')
+    service.startsFromMs = this.#nowMs + LAUNCH_RETRY_MS
+    this.#request(service, service.requested)
+  }
+
+  #start(service: Service, extra: Record<string, number>): void {
     const { clock } = this.process
     const { id } = service.definition
     const port = this.#world.nextPort()
-    const record = { ...createInstanceRecord(`${id}.${port}`, id, 'starting', clock.wallMs(), this.name), port }
-    const instance = new SimInstance(this, service, record)
+    const record = { ...createInstanceRecord(`${id}.${port}`, id, 'starting', clock.wallMs(), this.name), port, extra }
+    const instance = new SimInstance(this, service, record, this.#world.time.nowMs)
     service.running.set(record.instanceId, instance as never)
     this.#world.started(instance)
     this.#publish({ kind: 'instance', instance: record })
@@ -246,6 +236,7 @@ export class SimMachine {
       if (!instance.isActive) return
       if (instance.program.behaviour === 'broken') return this.fail(instance, 'crashes')
       instance.healthySinceMs = clock.nowMs()
+      instance.healthyAtMs = this.#world.time.nowMs
       const flags = ['has-connected', 'has-responded'] as const
       instance.record = { ...record, state: 'healthy', healthyAtMs: clock.wallMs(), healthCheckStatus: 200, flags }
       this.#publish({ kind: 'instance', instance: instance.record })

@@ -2,11 +2,15 @@ import type { ServiceId, Term } from '@waiter/base'
 import type { ServiceDefinition } from '@waiter/services'
 import { type Finding, Violation } from '@waiter/testkit/simulation'
 import type { SimProcess } from '../sim-time.ts'
+import { checkCapacity } from './capacity-check.ts'
 import { programOf } from './programs.ts'
 import type { Answer } from './sim-exchange.ts'
-import type { SimInstance, SimMachine } from './sim-machine.ts'
+import type { SimInstance } from './sim-instance.ts'
+import type { SimMachine } from './sim-machine.ts'
+import { StayChecks } from './stay-checks.ts'
 import { TokenLog } from './token-log.ts'
 import type { TokenWorld } from './token-world.ts'
+import { WantedChanges } from './wanted-changes.ts'
 import type { WholeRouter } from './whole-router.ts'
 
 const SAMPLE_MS = 100
@@ -17,14 +21,11 @@ const FIRST_LISTING_MS = 800
 /** Orders that were sent while a host was unreachable have arrived after this time. */
 const ORDERS_MS = 1_000
 
-/** An instance that has lost its sessions has been stopped after this time, even if a leader had to be elected. */
-const STOPPED_MS = 45_000
-/** A version that is this many writes old has left the token's history. */
-const HISTORY_WRITES = 5
-
-/** The rules T1 to T4 and T7 of README.md, which hold at every step. */
+/** The rules of README.md that hold at every step, and the facts that they share. */
 export class TokenChecks {
   readonly tokens: TokenLog
+  readonly stays: StayChecks
+  readonly changes: WantedChanges
   violation: Finding | undefined
   requests = 0
   calls = 0
@@ -38,12 +39,17 @@ export class TokenChecks {
   readonly #exempt = new Map<ServiceId, Set<SimMachine>>()
   /** When each node was last paused, or unable to read the store. */
   readonly #laggedAtMs = new Map<SimProcess, number>()
-  readonly #sessions = new Map<string, SimInstance>()
+  /** When the last API call for each token ended. */
+  readonly #calledAtMs = new Map<string, number>()
+  /** When each scheduled call reached an instance, by token and by the time that the schedule names. */
+  readonly #scheduledCalls = new Map<string, Map<string, number>>()
   #sampledAtMs = 0
 
   constructor(world: TokenWorld) {
     this.#world = world
     this.tokens = new TokenLog(world)
+    this.stays = new StayChecks(world)
+    this.changes = new WantedChanges(world)
   }
 
   fail(check: string, message: string): void {
@@ -76,7 +82,18 @@ export class TokenChecks {
   /** Counts an API call that begins (1) or ends (-1). */
   calling(token: string, change: 1 | -1): void {
     if (change === 1) this.calls += 1
+    this.#calledAtMs.set(token, this.#world.time.nowMs)
     this.#calling.set(token, this.openCalls(token) + change)
+  }
+
+  /** Whether an API call for the token has been open at any time since then. */
+  wasCalled(token: string, sinceMs: number): boolean {
+    return this.openCalls(token) > 0 || (this.#calledAtMs.get(token) ?? 0) >= sinceMs
+  }
+
+  /** Whether a leader has been unable to reach the host at any time since then. */
+  wasAway(machine: SimMachine, sinceMs: number): boolean {
+    return (this.#awayAtMs.get(machine) ?? Number.NEGATIVE_INFINITY) >= sinceMs
   }
 
   refusedCall(call: string, status: number, text: string): void {
@@ -93,9 +110,12 @@ export class TokenChecks {
     const isOwed = life?.goodSinceMs !== undefined && this.#knows(router.process, life.sinceMs)
     this.requests += 1
     this.#open.set(token, this.openRequests(token) + 1)
-    return ({ status, program, text = '' }) => {
+    return ({ status, instance, text = '' }) => {
       this.#open.set(token, this.openRequests(token) - 1)
-      if (program !== undefined) return this.tokens.served(program)
+      if (instance !== undefined) {
+        this.stays.used(instance, router)
+        return this.tokens.served(instance.program)
+      }
       // A crashed router or instance ends its requests, and maintenance refuses them on purpose.
       const { record, maintenanceAtMs } = life ?? {}
       const isPaused =
@@ -116,22 +136,22 @@ export class TokenChecks {
     return this.#world.time.nowMs >= Math.max(writtenAtMs, this.#laggedAtMs.get(process) ?? 0) + NEWS_MS
   }
 
-  // -- T7: sessions ----------------------------------------------------------------------------------------------------
+  // -- T12: scheduled calls --------------------------------------------------------------------------------------------
 
-  /** A request of a session has reached an instance. */
-  reached(session: string, instance: SimInstance): void {
-    const { time } = this.#world
-    const before = this.#sessions.get(session)
-    this.#sessions.set(session, instance)
-    if (before === undefined || before === instance || this.#awayAtMs.has(before.machine)) return
-    const numberOf = (version: unknown): number => Number(String(version).slice(1))
-    const latest = this.tokens.find(before.program.token)?.record?.version
-    if (numberOf(latest) - numberOf(before.program.version) >= HISTORY_WRITES) return
-    const atMs = time.nowMs
-    time.after(STOPPED_MS, () => {
-      if (before.isActive)
-        this.fail('session', `${session} moved at ${atMs} from ${before}, which stays, to ${instance}`)
-    })
+  called(instance: SimInstance, due: string): void {
+    const { token } = instance.program
+    const { nowMs } = this.#world.time
+    const calls = this.#scheduledCalls.get(token) ?? new Map<string, number>()
+    this.#world.note(`call of ${due} at ${instance}`)
+    instance.askedAtMs = nowMs
+    // A token that is created again has a new schedule.
+    if ((calls.get(due) ?? -1) >= (this.tokens.find(token)?.sinceMs ?? 0))
+      this.fail('call once', `${token} is called again for ${due}, after a call at ${calls.get(due)}`)
+    this.#scheduledCalls.set(token, calls.set(due, nowMs))
+  }
+
+  hadCall(token: string, sinceMs: number): boolean {
+    return [...(this.#scheduledCalls.get(token)?.values() ?? [])].some(atMs => atMs >= sinceMs)
   }
 
   // -- T2: deleted tokens ----------------------------------------------------------------------------------------------
@@ -154,6 +174,10 @@ export class TokenChecks {
     const { definition, program, machine } = instance
     const ofToken = [...this.#world.instances.values()].filter(other => other.program.token === program.token)
     this.starts += 1
+    checkCapacity(this.#world, instance)
+    const { release } = definition.core
+    if (release !== undefined && !this.tokens.hasRelease(release))
+      this.fail('release kept', `${instance} starts, but its release has been collected`)
     if (ofToken.length > 1 && ofToken.some(other => other.definition.effective['single-instance'] === true))
       this.fail('single-instance', `these instances exist at once: ${ofToken.join(', ')}`)
     const ofService = ofToken.filter(other => other.definition.id === definition.id)

@@ -1,4 +1,11 @@
-import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import {
+  type RolloutRecord,
+  type SecretsRecord,
+  type SecretsRef,
+  STORE_PREFIXES,
+  type TokenRecord,
+  writesOf,
+} from '@waiter/services'
 import { editableOf } from '@waiter/services/status'
 import type { Program } from './programs.ts'
 import type { TokenWorld } from './token-world.ts'
@@ -12,16 +19,31 @@ export interface TokenLife {
   goodSinceMs: number | undefined
   /** When a write last followed one that had `maintenance`. */
   maintenanceAtMs?: number
+  /** True if a user has tried to kill a service of the token since its last write. */
+  isKilled?: boolean
 }
 
 /** Follows the committed writes of tokens, without delay and independently of any node. */
 export class TokenLog {
   readonly #world: TokenWorld
   readonly #lives = new Map<string, TokenLife>()
+  readonly #secrets = new Map<string, SecretsRecord>()
+  /** The versions that were withdrawn at any time, as `token version`. */
+  readonly #withdrawn = new Set<string>()
+  readonly #releases = new Set<string>()
 
   constructor(world: TokenWorld) {
     this.#world = world
-    void this.#follow()
+    void this.#follow<TokenRecord>(STORE_PREFIXES.tokens, (token, stored) => stored && this.#written(token, stored))
+    void this.#follow<SecretsRecord>(STORE_PREFIXES.secrets, (token, record) =>
+      record === undefined ? this.#secrets.delete(token) : this.#secrets.set(token, record),
+    )
+    void this.#follow<RolloutRecord>(STORE_PREFIXES.rollouts, (token, record) => {
+      for (const { write } of record?.withdrawn ?? []) this.#withdrawn.add(`${token} ${write?.version}`)
+    })
+    void this.#follow(STORE_PREFIXES.releases, (id, record) =>
+      this.#releases[record === undefined ? 'delete' : 'add'](id),
+    )
   }
 
   find(token: string): TokenLife | undefined {
@@ -33,6 +55,30 @@ export class TokenLog {
     return record && editableOf(record)
   }
 
+  /** Returns the present revision of these secrets, or undefined if they were removed. */
+  revisionOf({ token, id }: SecretsRef): number | undefined {
+    const record = this.#secrets.get(token)
+    return record?.id === id ? record.revision : undefined
+  }
+
+  /** Whether the token's history still has a write of this version. */
+  isInHistory({ token, version }: Program): boolean {
+    const record = this.find(token)?.record
+    return record !== undefined && writesOf(record).some(write => write.version === version)
+  }
+
+  wasWithdrawn({ token, version }: Pick<Program, 'token' | 'version'>): boolean {
+    return this.#withdrawn.has(`${token} ${version}`)
+  }
+
+  isSplit(token: string): boolean {
+    return this.find(token)?.record?.['traffic-split'] !== undefined
+  }
+
+  hasRelease(id: string): boolean {
+    return this.#releases.has(id)
+  }
+
   /** Records that a program has answered a request. */
   served({ token, version, behaviour }: Program): void {
     const life = this.find(token)
@@ -40,20 +86,20 @@ export class TokenLog {
       life.goodSinceMs ??= this.#world.time.nowMs
   }
 
-  async #follow(): Promise<void> {
-    const { store, time } = this.#world
-    for await (const change of store.watch(STORE_PREFIXES.tokens, new AbortController().signal)) {
-      if (change.kind !== 'put') continue
-      const { key, value } = change.entry
-      const token = key.slice(STORE_PREFIXES.tokens.length)
-      const stored = JSON.parse(value) as TokenRecord
-      const record = stored.deleted === true ? undefined : stored
-      const life = this.find(token)
-      if (life?.record?.maintenance !== undefined) life.maintenanceAtMs = time.nowMs
-      if (life?.record !== undefined && record !== undefined) life.record = record
-      else this.#lives.set(token, { record, sinceMs: time.nowMs, goodSinceMs: undefined })
-      const extras = JSON.stringify([stored['traffic-split'], stored.maintenance, stored['single-instance']])
-      this.#world.note(`stored ${record === undefined ? `the deletion of ${token}` : `"${record.cmd}" ${extras}`}`)
-    }
+  async #follow<Stored>(prefix: string, onChange: (name: string, stored: Stored | undefined) => void): Promise<void> {
+    for await (const change of this.#world.store.watch(prefix, new AbortController().signal))
+      if (change.kind === 'put') onChange(change.entry.key.slice(prefix.length), JSON.parse(change.entry.value))
+      else if (change.kind === 'delete') onChange(change.key.slice(prefix.length), undefined)
+  }
+
+  #written(token: string, stored: TokenRecord): void {
+    const { nowMs } = this.#world.time
+    const record = stored.deleted === true ? undefined : stored
+    const life = this.find(token)
+    if (life?.record?.maintenance !== undefined) life.maintenanceAtMs = nowMs
+    if (life?.record !== undefined && record !== undefined) Object.assign(life, { record, isKilled: false })
+    else this.#lives.set(token, { record, sinceMs: nowMs, goodSinceMs: undefined })
+    const extras = JSON.stringify([stored['traffic-split'], stored.maintenance, stored['single-instance']])
+    this.#world.note(`stored ${record === undefined ? `the deletion of ${token}` : `"${record.cmd}" ${extras}`}`)
   }
 }

@@ -5,9 +5,15 @@ import { FleetScheduler } from '@waiter/schedulers'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { type LeaderParts, SimCluster } from '../sim-cluster.ts'
 import { SETTINGS, type SimControl } from '../sim-control.ts'
+import type { ServerEnd } from '../sim-network.ts'
+import { connectStore } from '../sim-store.ts'
 import type { SimProcess } from '../sim-time.ts'
 import { HostLink, serveMachine } from './host-link.ts'
-import { type SimInstance, SimMachine } from './sim-machine.ts'
+import { connectBusyChecks } from './instance-calls.ts'
+import type { Mix } from './mix.ts'
+import type { SimInstance } from './sim-instance.ts'
+import { SimMachine } from './sim-machine.ts'
+import { collectReleases } from './sim-releases.ts'
 import { TokenChecks } from './token-checks.ts'
 import type { TokenMutant } from './token-mutants.ts'
 import { WholeRouter } from './whole-router.ts'
@@ -21,6 +27,7 @@ const LEADER_SETTINGS: LeaderSettings = {
 export interface TokenWorldOptions {
   readonly seed: number
   readonly routers: number
+  readonly mix: Mix
   /** If true, instances run on the hosts of the three control nodes. Otherwise they run on one other host. */
   readonly isFleet: boolean
   readonly mutant: TokenMutant | undefined
@@ -39,6 +46,7 @@ export interface LeaderTerm {
 /** The cluster of the scenario `tokens`: whole routers, and the real fleet scheduler over simulated hosts. */
 export class TokenWorld extends SimCluster<WholeRouter> {
   readonly mutant: TokenMutant | undefined
+  readonly mix: Mix
   readonly services: ServicesConfig = createServicesConfig({ waiterHostnames: ['localhost'] })
   readonly machines: readonly SimMachine[]
   readonly checks: TokenChecks
@@ -47,12 +55,15 @@ export class TokenWorld extends SimCluster<WholeRouter> {
   /** The leader of the highest term so far. */
   newest: LeaderTerm | undefined
   hostErrorsPerMille = 0
+  /** When a host last refused an order. */
+  hostErrorsAtMs = 0
   readonly #trace: TokenWorldOptions['trace']
   #lastPort = 0
 
-  constructor({ seed, routers, isFleet, mutant, trace }: TokenWorldOptions) {
+  constructor({ seed, routers, mix, isFleet, mutant, trace }: TokenWorldOptions) {
     super(seed, silentLogger)
     this.mutant = mutant
+    this.mix = mix
     this.#trace = trace
     this.machines = (isFleet ? ['c1', 'c2', 'c3'] : ['h1']).map(name => new SimMachine(this, name))
     for (const machine of this.machines) serveMachine(this, machine)
@@ -76,8 +87,21 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     if (term > (this.newest?.term ?? 0)) this.newest = { term, control, links, startedAtMs: this.time.nowMs }
     this.note(`${control.name} leads in term ${term}`)
     const store = this.mutant?.leaderStore?.(this.store) ?? this.store
-    const { services } = this
-    return { scheduler: fleet, store, services, settings: LEADER_SETTINGS, clock, log, stop: () => fleet.stop() }
+    const access = { process, canCommit: () => control.reachesQuorum }
+    const stopCollecting = collectReleases(connectStore(this, store, access), clock, log)
+    return {
+      scheduler: fleet,
+      callInstance: connectBusyChecks(this, process),
+      store,
+      services: this.services,
+      settings: { ...LEADER_SETTINGS, ...this.mix.settings },
+      clock,
+      log,
+      stop: () => {
+        fleet.stop()
+        stopCollecting()
+      },
+    }
   }
 
   /** Shows the checks the leader's own orders. The hosts also get those that the fleet scheduler makes by itself. */
@@ -94,9 +118,27 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     }
   }
 
+  /** Marks the instances that a user asks the leader to replace or to kill. */
+  override watchCall(control: SimControl, kind: string, call: ServerEnd): void {
+    call.on('data', ({ serviceId, instanceId }: { serviceId?: string; instanceId?: string }) => {
+      const term = control.leads ? control.leaderSession?.term : undefined
+      if (term === undefined) return
+      for (const instance of this.instances.values()) {
+        if (instance.definition.id !== serviceId) continue
+        if (kind === 'deleteService') instance.killedInTerm = term
+        if (kind === 'signalInstance' && instance.record.instanceId === instanceId) instance.restartedInTerm = term
+      }
+    })
+  }
+
   /** The routers that take requests. */
   readyRouters(): WholeRouter[] {
     return this.livingRouters().filter(({ agent }) => agent !== undefined)
+  }
+
+  /** Whether a request or its response cannot pass between two hosts. */
+  isCut(one: string, other: string): boolean {
+    return this.network.isCut(one, other) || this.network.isCut(other, one)
   }
 
   nextPort(): number {

@@ -1,8 +1,11 @@
 import crypto from 'node:crypto'
+import http from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
-import type { Clock, Prng } from '@waiter/base'
+import timers from 'node:timers/promises'
+import type { Clock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import type { SimTime } from '../sim-time.ts'
+import { requestFromInstance } from './instance-calls.ts'
+import type { TokenWorld } from './token-world.ts'
 
 /** The part of Node's `Timeout` that routers use. */
 class VirtualTimer {
@@ -14,10 +17,11 @@ class VirtualTimer {
 }
 
 /**
- * Replaces the clocks, timers and random numbers of this thread with those of the simulated process that is running. A
- * whole router can then run unchanged, although it calls `Date.now` and `setTimeout` directly.
+ * Replaces the clocks, timers, random numbers and HTTP client of this thread with those of the simulated process that
+ * is running. A whole router can then run unchanged, although it calls `Date.now` and `setTimeout` directly.
  */
-export function virtualizeGlobals(time: SimTime, random: Prng): Disposable {
+export function virtualizeGlobals(world: TokenWorld): Disposable {
+  const { time, random } = world
   const clock = (): Clock => {
     if (time.current === undefined) throw new Error('code that belongs to no simulated process has used a global clock')
     return time.current.clock
@@ -48,7 +52,19 @@ export function virtualizeGlobals(time: SimTime, random: Prng): Disposable {
     replace(Date, { now: wallMs }),
     replace(performance, { now: nowMs }),
     replace(Math, { random: () => random.next() }),
-    replace(crypto, { randomInt: (bound: number) => random.below(bound) }),
+    replace(crypto, {
+      randomInt: (bound: number) => random.below(bound),
+      randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random.below(256))),
+    }),
+    replace(timers, { setTimeout: (delayMs: number) => new Promise<void>(resolve => start(resolve, delayMs, false)) }),
+    replace(AbortSignal, {
+      timeout: (delayMs: number) => {
+        const controller = new AbortController()
+        start(() => controller.abort(), delayMs, false)
+        return controller.signal
+      },
+    }),
+    replace(http, { request: requestFromInstance.bind(undefined, world) }),
   ]
   syncBuiltinESMExports()
   return {

@@ -9,10 +9,10 @@ import { createSimClients } from '../sim-clients.ts'
 import type { RouterProcess } from '../sim-cluster.ts'
 import { connectStore } from '../sim-store.ts'
 import { SimProcess } from '../sim-time.ts'
+import { USER } from './mix.ts'
 import { type Answer, type ClientRequest, SimExchange } from './sim-exchange.ts'
+import { connectReleases } from './sim-releases.ts'
 import type { TokenWorld } from './token-world.ts'
-
-export const USER = 'alice'
 
 const FIXED_OPTIONS = {
   entitlements: createSimpleEntitlements([USER]),
@@ -31,6 +31,7 @@ const FIXED_OPTIONS = {
   connectTimeoutMs: 5_000,
   clientIdleTimeoutMs: 60_000,
   passwordFor: () => 'password',
+  secretSealer: { seal: text => text, open: text => text, renew: text => text },
   handshakeTimeoutMs: 10_000,
   handshakesMax: 100,
   webSocketAgeMsMax: 86_400_000,
@@ -68,6 +69,14 @@ export class WholeRouter implements RouterProcess {
     )
   }
 
+  /** Whether nothing has stood between this router and the newest leader for so long. */
+  hasReachedLeaderFor(ms: number): boolean {
+    const { newest, network, time } = this.#world
+    if (newest === undefined || !this.process.isAlive || this.agent?.leader.isConnected !== true) return false
+    const sinceMs = Math.max(this.process.calmSinceMs, newest.control.process.calmSinceMs, newest.startedAtMs)
+    return Math.min(time.nowMs - sinceMs, network.undisturbedMs(this.nodeId, newest.control.name)) >= ms
+  }
+
   send(request: ClientRequest, onAnswer: (answer: Answer) => void): void {
     const exchange = new SimExchange(this.#world, this.process, request, answer => {
       this.#exchanges.delete(exchange)
@@ -98,13 +107,15 @@ export class WholeRouter implements RouterProcess {
     const log = world.logOf(routerId)
     const clients = createSimClients(network, process)
     const ignore = (): void => undefined
+    const store = connectStore(world, world.store, { process, canCommit: () => this.reachesStore })
     const router = await startRouter({
       ...FIXED_OPTIONS,
       routerId,
       nodeId,
       services,
       log,
-      store: connectStore(world, world.store, { process, canCommit: () => this.reachesStore }),
+      store,
+      releases: connectReleases(store, clock),
       createSlotExchange: find => new SlotExchange({ routerId, clients, find, clock, log }),
       createProxyServer: ({ onExchange }) => {
         this.#handle = onExchange
