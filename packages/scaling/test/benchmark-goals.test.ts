@@ -1,7 +1,7 @@
 /** The goals of `npm run sim -- scaling` that need no trace files. */
 import t from 'tap'
-import { runCases, summarize } from '../benchmarks/scaling/cases.ts'
-import { runEvenLoads, runSteps } from '../benchmarks/scaling/responses.ts'
+import { runCases, summarize } from '../../../benchmarks/scaling/cases.ts'
+import { runEvenLoads, runSteps } from '../../../benchmarks/scaling/responses.ts'
 
 void t.test('adaptive follows steps within a start time, and settles under even load', async t => {
   const results = [...[0.05, 2, 20].flatMap(startSeconds => runSteps(startSeconds, [1, 2, 3])), ...runEvenLoads(2)]
