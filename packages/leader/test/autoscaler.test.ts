@@ -203,7 +203,7 @@ t.test('an idle instance that exits with code 0 is replaced only if the service 
   for (const { id } of services) {
     w.scheduler.setState(w.scheduler.running(id)[0]!.instanceId, 'killed', {
       exitCode: 0,
-      message: 'Exited with code 0',
+      endCause: { kind: 'exit' },
     })
     await w.pass(500)
     w.scheduler.machine.reconcile(id)

@@ -1,5 +1,5 @@
 import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
-import type { ServiceDefinition, StartFindings } from '@waiter/services'
+import type { EndCause, ServiceDefinition, StartFindings } from '@waiter/services'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
 import type { StandbyNote, StandbyRecord } from './standby.ts'
 import type { ServiceUsage } from './usage.ts'
@@ -314,6 +314,8 @@ export interface InstanceRecord extends InstanceRef {
   readonly healthCheckStatus: number | null
   /** A human-readable message, such as `Exited with code 127`. */
   readonly message: string | null
+  /** What has ended the instance, if it is one of these causes. */
+  readonly endCause?: EndCause
   /** The last lines of a failed instance's stderr. Empty for other instances. */
   readonly stderrTail: string
   /** Diagnostics for a slow or failed start. Absent if there are none, or if the host runs an older Waiter release. */

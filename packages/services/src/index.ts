@@ -118,7 +118,7 @@ export {
   type InstanceEnvironmentInput,
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
-export { describeOversize } from './description/oversize.ts'
+export { findOversize } from './description/oversize.ts'
 export { explainNoBuild, explainNoDownload, explainOwnHostsOnly, HOW_TO_RUN_IMAGES } from './description/own-hosts.ts'
 export {
   type BackendProto,
@@ -161,6 +161,7 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
+export { describeObstacle, type EndCause, type Obstacle } from './diagnosis/causes.ts'
 export { describeCalm } from './diagnosis/describe-calm.ts'
 export {
   type Fault,
@@ -171,6 +172,7 @@ export {
   type TroubleFacts,
 } from './diagnosis/facts.ts'
 export { findTroubles } from './diagnosis/find-troubles.ts'
+export { withEndCause } from './diagnosis/released-messages.ts'
 export { doInstancesFail } from './diagnosis/trouble.ts'
 export {
   describeObject,

@@ -39,6 +39,7 @@ import type {
   StandbyNote,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import { parseEvent } from './parse-event.ts'
 
 /**
  * If the host's event stream is silent for this long (four heartbeats), the leader connects to another control process
@@ -302,7 +303,7 @@ export class RemoteHost implements FleetHost, Scheduler {
       if (!isWhole) continue
       this.#keeper = address
       const json = news.$case === 'eventJson' ? news.value : Buffer.concat(pieces.splice(0)).toString()
-      const event = JSON.parse(json) as SchedulerEvent
+      const event = parseEvent(json)
       if (event.kind === 'listing') this.#firstIds ??= idsOf(event)
       yield event
     }

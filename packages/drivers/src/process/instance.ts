@@ -368,6 +368,7 @@ export class Instance {
       endedAtMs: this.#context.clock.wallMs(),
       exitCode: this.#exit?.code ?? null,
       message: ending.message,
+      ...(ending.endCause && { endCause: ending.endCause }),
       flags: ending.flag === null ? this.record.flags : [...new Set([...this.record.flags, ending.flag])],
       stderrTail,
       findings: { ...findings, ...ending.findings, ...lastWords },
@@ -408,6 +409,7 @@ function describeExit(exit: Exit, wasHealthy: boolean): Ending {
   return {
     state: exit.code === 0 && wasHealthy ? 'killed' : 'failed',
     message: `Exited with code ${exit.code}`,
+    endCause: { kind: 'exit' },
     flag: null,
   }
 }

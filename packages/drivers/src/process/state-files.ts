@@ -15,6 +15,7 @@ import type { InstanceId, Logger, ServiceId } from '@waiter/base'
 import { type ReplaceOptions, replaceFile } from '@waiter/base/node'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import { withEndCause } from '@waiter/services'
 import { Sandboxes } from './sandboxes.ts'
 
 /** The limit on unreadable files kept for inspection. The oldest is removed first. */
@@ -263,7 +264,7 @@ function parseStoredInstance(value: unknown): StoredInstance | null {
     isDefinition(definition) &&
     isRecord(record)
   if (!isShaped) return null
-  const stored = { format: 1, bootId, pid, startTicks, hasEnded, definition, record } as const
+  const stored = { format: 1, bootId, pid, startTicks, hasEnded, definition, record: withEndCause(record) } as const
   if (container !== undefined) return isContainer(container) ? { ...stored, container } : null
   return typeof cgroup === 'string' ? { ...stored, cgroup } : stored
 }

@@ -1,5 +1,5 @@
 import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
-import type { StartFindings } from '@waiter/services'
+import type { EndCause, StartFindings } from '@waiter/services'
 import type { Exit } from './spawn/spawn-shell.ts'
 import type { StoredInstance } from './state-files.ts'
 import type { PendingReading } from './usage-meter.ts'
@@ -10,6 +10,7 @@ const BYTES_PER_MIB = 1024 * 1024
 export interface Ending {
   readonly state: 'failed' | 'killed'
   readonly message: string
+  readonly endCause?: EndCause
   readonly flag: InstanceFlag | null
   /** The known causes of a failed or slow start. */
   readonly findings?: StartFindings

@@ -70,11 +70,11 @@ export class ServiceReviewer {
       try {
         await scheduler.create(service.definition, count, fence)
         service.isCreated = true
-        service.refusal = null
+        service.obstacles.clearRefusal()
       } catch (error) {
         if (!(error instanceof WaiterError) || error.retryable) throw error
         // The refusal is permanent until the user changes something. Requests for the service fail with this reason.
-        service.refusal = { key: error.code, message: error.message, details: error.details, sinceMs: clock.nowMs() }
+        service.obstacles.refuse(error, clock.nowMs())
       }
     })
   }
@@ -86,7 +86,7 @@ export class ServiceReviewer {
    */
   #createAgain(service: ManagedService, nowMs: number): number {
     if (service.isCreated || service.isScaling) return Number.POSITIVE_INFINITY
-    const { refusal } = service
+    const { refusal } = service.obstacles
     const isAskedFor = refusal === null || service.usage().outstanding > 0 || service.lastModifiedMs >= refusal.sinceMs
     const notBeforeMs = refusal === null ? nowMs : refusal.sinceMs + REFUSED_RETRY_MS
     if (!isAskedFor) return Number.POSITIVE_INFINITY

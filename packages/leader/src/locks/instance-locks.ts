@@ -2,6 +2,7 @@ import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
 import type { SilentHost } from '@waiter/schedulers'
 import {
   decideLock,
+  describeObstacle,
   isSingleInstance,
   type LockInput,
   type LockMember,
@@ -13,7 +14,7 @@ import {
 } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
-import type { StartWait } from '../services/service-ending.ts'
+import type { StartWait } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
 import { describeWait, hasInstances, isShared, lockNamesOf, ownTokenOf } from './lock-members.ts'
@@ -23,7 +24,7 @@ import { LockStore } from './lock-store.ts'
 const SILENT_CHECK_MS = 1_000
 /** The limit on absent services that are remembered because an unreachable host may still run them. */
 const ABSENT_MAX = 10_000
-const NOT_LOADED: StartWait = { message: 'The leader is loading its records.', isTrouble: false }
+const NOT_LOADED: StartWait = { cause: 'single-instance', message: 'The leader is loading its records.' }
 
 /** The leader's knowledge of tokens. */
 export interface LockTokens {
@@ -117,7 +118,7 @@ export class InstanceLocks {
     for (const token of locks) this.#reconcile(token)
     if (to <= from) return to
     // A service that is being deleted gets no `lockWait`, so it is refused here.
-    if (service.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return from
+    if (service.obstacles.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return from
     this.#admitted.add(service)
     const isSingle = locks.some(token => this.#modeOf(token) === 'single-instance' && this.#isMember(service, token))
     return isSingle ? Math.max(from, 1) : to
@@ -128,7 +129,7 @@ export class InstanceLocks {
     let nextMs = Number.POSITIVE_INFINITY
     for (const token of this.#names.get(service) ?? []) {
       const isInUse = this.#isInUse(token)
-      if (isInUse || service.lockWait !== null) this.#reconcile(token)
+      if (isInUse || service.obstacles.lockWait !== null) this.#reconcile(token)
       const isLeaving = service.removals.size > 0 || service.deletion !== undefined
       if (isLeaving && (isInUse || service.deletion?.closeStreamsAtMs !== undefined)) {
         const limits = drainLimitsOf(this.#state, this.#tokens.findLive(token))
@@ -256,17 +257,17 @@ export class InstanceLocks {
 
   /** Trouble is shown at once. An ordinary wait matters only to a service that wants an instance. */
   #showWait(service: ManagedService, token: string, wait: StartWait | undefined): void {
-    this.#setWait(service, token, wait?.isTrouble || this.#wantsInstance(service) ? wait : undefined)
+    const isTrouble = wait?.cause === 'single-instance-lock'
+    this.#setWait(service, token, isTrouble || this.#wantsInstance(service) ? wait : undefined)
   }
 
   #setWait(service: ManagedService, token: string, wait: StartWait | undefined): void {
     if (wait === undefined && (this.#waitsFor.get(service) ?? token) !== token) return
     if (wait === undefined) this.#waitsFor.delete(service)
     else this.#waitsFor.set(service, token)
-    if (wait?.message === service.lockWait?.message) return
-    if (wait?.isTrouble)
-      this.#state.log.warn({ serviceId: service.id, token, reason: wait.message }, 'a lock waits for a host')
-    service.lockWait = wait ?? null
+    if (!service.obstacles.setLockWait(wait ?? null)) return
+    if (wait?.cause === 'single-instance-lock')
+      this.#state.log.warn({ serviceId: service.id, token, reason: describeObstacle(wait) }, 'a lock waits for a host')
     this.#state.touch(service)
   }
 

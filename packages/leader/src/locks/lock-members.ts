@@ -1,7 +1,7 @@
 import { quoteWord } from '@waiter/base'
 import { CONFIG_TOKEN_VARIABLE, isSingleInstance, type LockWait, type ServiceDefinition } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
-import type { StartWait } from '../services/service-ending.ts'
+import type { StartWait } from '../services/service-obstacles.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
 /** Returns the token that a service's description names, if the service belongs to one token only. */
@@ -46,10 +46,11 @@ const MESSAGES: Readonly<Record<Exclude<LockWait, 'silent-host'>, string>> = {
 
 /** Explains a wait to users. @param hostIds the lost hosts that may run an instance */
 export function describeWait(wait: LockWait, token: string, hostIds: readonly string[]): StartWait {
-  if (wait !== 'silent-host') return { message: MESSAGES[wait], isTrouble: false }
-  if (hostIds.length === 0) return { message: 'A host has yet to report its instances.', isTrouble: false }
-  const message =
-    `The single instance may still run on an unreachable host (${hostIds.join(', ')}), so no other one starts. ` +
-    `If you are sure that it has ended, run: waiter unlock ${quoteWord(token)}`
-  return { message, isTrouble: true }
+  if (wait !== 'silent-host') return { cause: 'single-instance', message: MESSAGES[wait] }
+  if (hostIds.length === 0) return { cause: 'single-instance', message: 'A host has yet to report its instances.' }
+  return {
+    cause: 'single-instance-lock',
+    message: `The single instance may still run on an unreachable host (${hostIds.join(', ')}), so no other one starts.`,
+    advice: `If you are sure that it has ended, run: waiter unlock ${quoteWord(token)}`,
+  }
 }

@@ -1,10 +1,10 @@
 import type { InstanceId, Millis } from '@waiter/base'
 import type { ScaleDecision, Traffic } from '@waiter/scaling'
-import { isBypassService } from '@waiter/services'
+import { describeObstacle, isBypassService } from '@waiter/services'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
-import { STANDBY_GIVES_WAY } from '../services/standby.ts'
+import type { Shortage } from '../services/service-obstacles.ts'
 import type { Lingering } from '../services/staying-instances.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
@@ -89,7 +89,7 @@ export class Autoscaler {
   earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
     // A decision for zero that could not be carried out must not be repeated without a pause.
     const isAtZero = last.to === 0 && service.requested <= service.pendingRemovals
-    const isColdStart = isAtZero && service.shortage === null && isAskedFor(service, nowMs)
+    const isColdStart = isAtZero && service.obstacles.shortage === null && isAskedFor(service, nowMs)
     return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
   }
 
@@ -116,7 +116,7 @@ export class Autoscaler {
     const spec = scaleSpecFor(service, floor, clock)
     // After a leader change, a policy without history would mistake a scaled-to-zero service for a new one and start
     // it.
-    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.shortage === null) {
+    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.obstacles.shortage === null) {
       // An instance that this leader has found on standby holds its room until it has ended.
       this.#shares?.grant(service, 0)
       return Number.POSITIVE_INFINITY
@@ -182,14 +182,15 @@ export class Autoscaler {
     const from = wish.scaleTo - wish.amount
     const to = this.#locks.admit(service, from, wish.scaleTo)
     if (to === wish.scaleTo) return wish
-    return decisionOf(from, to, service.lockWait?.message ?? 'The token allows a single instance.')
+    const { lockWait } = service.obstacles
+    return decisionOf(from, to, lockWait ? describeObstacle(lockWait) : 'The token allows a single instance.')
   }
 
   #withinShare(
     service: ManagedService,
     wanted: ScaleDecision,
     isReplacing: boolean,
-    shortage: string | null = null,
+    shortage: Shortage | null = null,
   ): ScaleDecision {
     const wish = this.#withinLock(service, wanted)
     // Instances that stay for sessions or jobs need room, too. They are the first to lose it.
@@ -202,14 +203,20 @@ export class Autoscaler {
       service.changeRemoval(removal, { isHurried: true })
     const grant = granted < wish.scaleTo ? share : undefined
     this.#report(service, grant?.shortage ?? shortage)
-    return grant?.shortage ? decisionOf(wish.scaleTo - wish.amount, grant.count, grant.shortage) : wish
+    return grant?.shortage
+      ? decisionOf(wish.scaleTo - wish.amount, grant.count, describeObstacle(grant.shortage))
+      : wish
   }
 
-  #report(service: ManagedService, shortage: string | null): void {
-    if (shortage === service.shortage) return
-    if (isTrouble(shortage) && !isTrouble(service.shortage))
-      this.#state.log.warn({ serviceId: service.id, reason: shortage }, 'a service gets fewer instances than it needs')
-    service.shortage = shortage
+  #report(service: ManagedService, shortage: Shortage | null): void {
+    const { obstacles } = service
+    const wasLasting = obstacles.hasLastingShortage
+    if (!obstacles.setShortage(shortage)) return
+    if (shortage !== null && obstacles.hasLastingShortage && !wasLasting)
+      this.#state.log.warn(
+        { serviceId: service.id, reason: describeObstacle(shortage) },
+        'a service gets fewer instances than it needs',
+      )
     this.#state.touch(service)
   }
 }
@@ -222,10 +229,6 @@ function findUnneeded({ lingering }: ManagedService, { amount }: ScaleDecision):
   if (lingering.length === 0 || amount <= 0) return lingering
   const spared = new Set(lingering.filter(({ removal }) => !removal.isFinal).slice(0, amount))
   return lingering.filter(one => !spared.has(one))
-}
-
-function isTrouble(shortage: string | null): boolean {
-  return shortage !== null && shortage !== STANDBY_GIVES_WAY
 }
 
 function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {

@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import { type CapacityConfig, CapacityUsage, shareInTurns } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
-import { STANDBY_GIVES_WAY } from '../services/standby.ts'
+import { type Shortage, STANDBY_GIVES_WAY } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { CallFinder } from './call-finder.ts'
 import { ShareAccount } from './share-account.ts'
@@ -115,7 +115,7 @@ export class FairShares {
       account.borrows = borrows
       // A single-instance service asks for nothing until its old instance has ended. Without a share of 0, it would then
       // take back the room that it has just made for a waiting service.
-      const isHeldBack = isRoomAwaited && account.wanted === 0 && service.lockWait !== null
+      const isHeldBack = isRoomAwaited && account.wanted === 0 && service.obstacles.lockWait !== null
       account.share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
       // Count a borrowed instance at once, so that no other service starts in the room that was found for it.
       this.#usage.set(account, Math.max(this.#usage.countOf(account), borrows ? 1 : 0))
@@ -123,7 +123,7 @@ export class FairShares {
       if (count !== account.held) this.#state.touch(service)
       const { inCluster, inQuota } = this.#usage.roomFor(account)
       const isOverLimit = account.running > 0 && Math.min(inCluster, inQuota) < 0
-      if (service.shortage !== null || account.hasSurge || isOverLimit)
+      if (service.obstacles.shortage !== null || account.hasSurge || isOverLimit)
         this.#rebalanceAfter(rebalanceMsFor(accounts.length))
     }
   }
@@ -131,7 +131,8 @@ export class FairShares {
   #hurryRemovals(service: ManagedService, share: number, nowMs: Millis): void {
     for (const removal of service.removals.values()) {
       removal.isPatient = false
-      const isLate = share === 0 && service.shortage !== null && nowMs >= removal.sinceMs + CLOSE_STREAMS_AFTER_MS
+      const isLate =
+        share === 0 && service.obstacles.shortage !== null && nowMs >= removal.sinceMs + CLOSE_STREAMS_AFTER_MS
       if (!isLate || removal.isClosing) continue
       removal.isClosing = true
       this.#state.publish(service)
@@ -146,7 +147,8 @@ export class FairShares {
   }
 }
 
-function describeShortage({ user, wanted }: ShareAccount, granted: number, isQuota: boolean): string {
-  const cause = isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
-  return `${cause}: the service gets ${granted} of ${wanted} instances.`
+function describeShortage({ user, wanted }: ShareAccount, granted: number, isQuota: boolean): Shortage {
+  const limit = isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
+  const message = `${limit}: the service gets ${granted} of ${wanted} instances.`
+  return { cause: isQuota ? 'quota' : 'cluster-full', message }
 }

@@ -1,9 +1,10 @@
 import { countOf, type InstanceId, type Millis } from '@waiter/base'
 import { chooseSurplus, LINGERING_REQUEST_MS, type ScaleDecision } from '@waiter/scaling'
-import { describeOversize, isParameterSet } from '@waiter/services'
+import { describeObstacle, findOversize, isParameterSet } from '@waiter/services'
 import { decisionOf } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Removal } from '../services/service-ending.ts'
+import type { Shortage } from '../services/service-obstacles.ts'
 import { victimCandidatesOf } from '../services/victim-candidates.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -50,9 +51,9 @@ export class InstanceLimit {
    */
   refuseOversize(service: ManagedService): boolean {
     const { effective } = service.definition
-    const message = describeOversize(effective, effective['run-as-user'], this.#state.settings.capacity)
-    if (message === undefined) return false
-    service.refusal = { key: 'WTR_UNSUPPORTED_SERVICE', message, details: {}, sinceMs: this.#state.clock.nowMs() }
+    const oversize = findOversize(effective, effective['run-as-user'], this.#state.settings.capacity)
+    if (oversize === undefined) return false
+    service.obstacles.refuseAsUnsupported(oversize, this.#state.clock.nowMs())
     this.#state.touch(service)
     return true
   }
@@ -110,12 +111,18 @@ export function withinLimit(
   { definition: { effective } }: ManagedService,
   wish: ScaleDecision,
   limit: number,
-): { readonly decision: ScaleDecision; readonly shortage: string | null } {
+): { readonly decision: ScaleDecision; readonly shortage: Shortage | null } {
   if (wish.scaleTo <= limit) return { decision: wish, shortage: null }
-  const shortage =
+  const shortage: Shortage | null =
     wish.target > limit && limit < effective['max-instances']
-      ? `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}. To allow more, lower mem or set max-instances.`
+      ? {
+          cause: 'hosts-full',
+          message: `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}.`,
+          advice: 'To allow more, lower mem or set max-instances.',
+        }
       : null
-  const reason = shortage ?? `The maximum is ${limit}, so expired instances stop before their replacements start.`
+  const reason = shortage
+    ? describeObstacle(shortage)
+    : `The maximum is ${limit}, so expired instances stop before their replacements start.`
   return { decision: decisionOf(wish.scaleTo - wish.amount, limit, reason), shortage }
 }

@@ -2,7 +2,7 @@ import { type Millis, NO_MEMBERS } from '@waiter/base'
 import { type Contender, FullPlatform } from '@waiter/scaling'
 import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
-import type { RoomGiver } from '../services/standby.ts'
+import type { RoomGiver, Shortage } from '../services/service-obstacles.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { findIdleNeighbours, hasDemand, mayGiveWay } from './idle-neighbours.ts'
@@ -21,7 +21,10 @@ const NAMES: Readonly<Record<PlatformResource, string>> = {
   instances: 'room for instances',
 }
 
-const GAVE_WAY = 'The platform is full, so the idle service has made room for another. The next request starts it.'
+const GAVE_WAY: Shortage = {
+  cause: 'platform-full',
+  message: 'The platform is full, so the idle service has made room for another. The next request starts it.',
+}
 
 type Place = FullPlatform<ManagedService, PlatformResource>
 
@@ -59,8 +62,8 @@ export class PlatformShares {
       const count = place.shareOf(service)
       if (count >= (grant?.count ?? wanted)) continue
       const scarce = place.scarce.map(resource => NAMES[resource]).join(' and ')
-      const cause = `The platform has run out of ${scarce}, so services share it`
-      grant = { count, shortage: `${cause}: the service gets ${count} of ${wanted} instances.` }
+      const message = `The platform has run out of ${scarce}, so services share it: the service gets ${count} of ${wanted} instances.`
+      grant = { count, shortage: { cause: 'platform-full', message } }
     }
     return grant
   }
@@ -153,10 +156,10 @@ export class PlatformShares {
   }
 
   #setRoomGiver(service: ManagedService, giver: RoomGiver): void {
-    if (service.roomGiver === giver) return
-    if (service.roomGiver === null)
+    if (service.obstacles.roomGiver === giver) return
+    if (service.obstacles.roomGiver === null)
       this.#state.log.info({ serviceId: service.id }, 'the platform is full; making room for a service')
-    service.roomGiver = giver
+    service.obstacles.roomGiver = giver
     this.#state.touch(service)
   }
 }

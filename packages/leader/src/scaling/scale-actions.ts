@@ -35,7 +35,7 @@ export function carryOut(
   const nowMs = clock.nowMs()
   if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
   // Cancel pending instances first. Otherwise they would take the capacity that the stopped instances free.
-  if (decision.amount < 0 && service.shortage !== null && noRoomOf(service) !== undefined) {
+  if (decision.amount < 0 && service.obstacles.shortage !== null && noRoomOf(service) !== undefined) {
     const placed = countPlaced(service) - service.pendingRemovals
     lowerRequest(state, service, Math.max(decision.scaleTo, placed), decision.reason)
     return
@@ -107,7 +107,7 @@ function remove(
     lingeringRequestMs: LINGERING_REQUEST_MS,
   }
   const idle = chooseVictims(input)
-  const isPreempted = service.shortage !== null
+  const isPreempted = service.obstacles.shortage !== null
   const hasSessions = sessionIdleSecsOf(effective) !== undefined
   const drains = idle.length === 0 && (isPreempted || hasSessions || service.scaler.policyName !== 'waiter')
   const victims = drains ? chooseSurplus(input) : idle
@@ -134,7 +134,7 @@ function withoutAsync(
   instances: readonly VictimCandidate[],
   nowMs: number,
 ): readonly VictimCandidate[] {
-  if (service.scaler.policyName === 'waiter' || service.shortage !== null) return instances
+  if (service.scaler.policyName === 'waiter' || service.obstacles.shortage !== null) return instances
   const held = service.loads.asyncInstances(nowMs)
   return instances.filter(({ instanceId, isExpired }) => isExpired || !held.has(instanceId))
 }

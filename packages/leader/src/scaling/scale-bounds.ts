@@ -60,8 +60,8 @@ function countLeftAfterExit(service: ManagedService, clocks: Clocks): number | u
   const isAskedFor = service.loads.outstanding > 0 || clocks.nowMs() < service.scaler.expectsRequestUntilMs
   if (isAskedFor || !mayLoseLast(service, clocks)) return undefined
   let exitedAtMs = Number.POSITIVE_INFINITY
-  for (const { state, message, endedAtMs } of service.instances.values()) {
-    const isOwnExit = state === 'killed' && message === 'Exited with code 0' && endedAtMs !== null
+  for (const { state, endCause, endedAtMs } of service.instances.values()) {
+    const isOwnExit = state === 'killed' && endCause?.kind === 'exit' && endedAtMs !== null
     if (isOwnExit && endedAtMs > service.lastModifiedMs) exitedAtMs = Math.min(exitedAtMs, endedAtMs)
   }
   if (exitedAtMs === Number.POSITIVE_INFINITY) return undefined

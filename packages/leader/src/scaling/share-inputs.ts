@@ -1,7 +1,9 @@
 /** The per-service inputs for fair sharing, both of configured capacity and of full platforms. */
+
 import type { Millis } from '@waiter/base'
 import type { NoRoom } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
+import type { Shortage } from '../services/service-obstacles.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
 /** The interval for recomputing shares during a shortage. It grows with the number of services to limit CPU use. */
@@ -15,7 +17,7 @@ const IDLE_AFTER_MS = 10_000
 export interface Grant {
   readonly count: number
   /** The reason why the service gets fewer instances than it wants, or null. */
-  readonly shortage: string | null
+  readonly shortage: Shortage | null
 }
 
 export function rebalanceMsFor(services: number): number {
@@ -53,5 +55,6 @@ export function countPlaced(service: ManagedService): number {
  * requested instances are placed, because the report is then out of date.
  */
 export function noRoomOf(service: ManagedService): NoRoom | undefined {
-  return service.noRoom !== undefined && countPlaced(service) < service.requested ? service.noRoom : undefined
+  const { noRoom } = service.obstacles
+  return noRoom !== undefined && countPlaced(service) < service.requested ? noRoom : undefined
 }

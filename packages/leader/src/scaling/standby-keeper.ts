@@ -94,7 +94,7 @@ export class StandbyKeeper {
     const [record, other] = service.staying()
     if (record === undefined || other !== undefined || nowMs < this.#settledAtMs) return undefined
     const hasWork = service.loads.outstanding > 0 || service.loads.asyncInstances(nowMs).size > 0
-    if (hasWork || service.shortage !== null || service.lockWait !== null) return undefined
+    if (hasWork || service.obstacles.shortage !== null || service.obstacles.lockWait !== null) return undefined
     const isWorthIt = startSecondsOf(record) > STANDBY_START_SECONDS_MIN
     return isWorthIt && this.#findObstacle(service, record, nowMs) === undefined ? record : undefined
   }

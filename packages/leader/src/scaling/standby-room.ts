@@ -3,7 +3,6 @@ import type { Millis } from '@waiter/base'
 import type { CapacityUsage } from '@waiter/scaling'
 import type { PlatformResource } from '@waiter/schedulers'
 import type { ManagedService } from '../services/managed-service.ts'
-import { STANDBY_GIVES_WAY } from '../services/standby.ts'
 import { placeOf } from './idle-neighbours.ts'
 import type { ShareAccount } from './share-account.ts'
 import { countPlaced, noRoomOf } from './share-inputs.ts'
@@ -31,7 +30,8 @@ export function takeCapacityFromStandby(
   // Instances that are stopping already will free their room, and the services for which they stop will take it.
   for (const account of accounts.values()) {
     const { service, wanted } = account
-    const isChanging = wanted === 0 ? standby.isMakingRoom(service) : service.shortage === STANDBY_GIVES_WAY
+    const isChanging =
+      wanted === 0 ? standby.isMakingRoom(service) : service.obstacles.shortage?.cause === 'standby-gives-way'
     if (isChanging && account !== taker) assume(account, wanted)
   }
   const ranked = standby.rank().flatMap(service => accounts.get(service) ?? [])

@@ -10,9 +10,9 @@ import {
   withoutEntry,
   withoutMember,
 } from '@waiter/base'
-import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem, type ServiceSummary } from '@waiter/protocol'
-import { type DeploymentErrorConfig, decideExpired, statusLabel } from '@waiter/scaling'
-import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
+import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
+import { type DeploymentErrorConfig, decideExpired } from '@waiter/scaling'
+import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
@@ -30,14 +30,16 @@ import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import { LenderLists } from './lender-lists.ts'
 import { LostInstances } from './lost-instances.ts'
-import type { Deletion, Removal, StartWait } from './service-ending.ts'
+import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
+import { ServiceObstacles } from './service-obstacles.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
-import { type RoomGiver, STANDBY_GIVES_WAY, type Standby } from './standby.ts'
+import type { Standby } from './standby.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
+import { summarizeService } from './summarize-service.ts'
 import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import { forgetEnded, isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
@@ -45,8 +47,6 @@ import { TrafficTotals } from './traffic-totals.ts'
 /** How many ended instances are kept per service for display to users. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
-
-const GETTING_ROOM = 'The platform is full. Other services make room when their running requests have ended.'
 
 const NO_HOLD = { untilMs: 0, size: 0 }
 
@@ -119,8 +119,7 @@ export class ManagedService {
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined
   readonly decisions: DecisionLog = new DecisionLog()
-  #shortage: string | null = null
-  #lockWait: StartWait | null = null
+  readonly obstacles: ServiceObstacles = new ServiceObstacles()
   lastModifiedMs: Millis
   /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
@@ -128,13 +127,6 @@ export class ManagedService {
   starts: StartReview = NOTHING_KNOWN
   /** True once the scheduler has listed or created the service. The service cannot be scaled before that. */
   isCreated = false
-  /** The scheduler's reason for refusing the service, such as an unsupported image, and the time of the refusal. */
-  #refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null = null
-  /** The reason why the scheduler currently cannot start instances. The scheduler keeps retrying. */
-  #startTrouble: string | null = null
-  startError: StartError | null = null
-  /** The resources that the platform lacks to start the missing instances. */
-  noRoom: NoRoom | undefined
   /**
    * The number of instances for which the platform has found a node, including those that are not running yet. It
    * matters only if it exceeds the number of running instances.
@@ -146,7 +138,6 @@ export class ManagedService {
   instanceLimit: number = Number.POSITIVE_INFINITY
   /** The number of serving instances whose last busy check kept them from stopping. */
   busyCount = 0
-  #roomGiver: RoomGiver = null
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
   /** The pending deletion. It is set from the decision to delete until the scheduler has deleted the service. */
@@ -245,45 +236,6 @@ export class ManagedService {
 
   get lastDecision(): LoggedDecision | undefined {
     return this.decisions.last
-  }
-
-  /** The reason why a full cluster or a quota limits the service. */
-  get shortage(): string | null {
-    return this.#shortage
-  }
-
-  set shortage(shortage: string | null) {
-    if (shortage !== this.#shortage) this.#changeFigures()
-    this.#shortage = shortage
-  }
-
-  /** The reason why the lock of its token keeps the service from starting an instance. */
-  get lockWait(): StartWait | null {
-    return this.#lockWait
-  }
-
-  set lockWait(wait: StartWait | null) {
-    this.#lockWait = wait
-    this.#changeFigures()
-  }
-
-  /** Is set while others are freeing platform capacity for this service, so its requests should keep waiting. */
-  get roomGiver(): RoomGiver {
-    return this.#roomGiver
-  }
-
-  set roomGiver(roomGiver: RoomGiver) {
-    this.#roomGiver = roomGiver
-    this.#changeFigures()
-  }
-
-  get refusal(): (ServiceProblem & { readonly sinceMs: Millis }) | null {
-    return this.#refusal
-  }
-
-  set refusal(refusal: (ServiceProblem & { readonly sinceMs: Millis }) | null) {
-    this.#refusal = refusal
-    this.#changeFigures()
   }
 
   get deletion(): Deletion | undefined {
@@ -522,11 +474,9 @@ export class ManagedService {
 
   /** Applies the instance counts that the scheduler reports. */
   setRequested(state: Omit<ServiceRecord, 'definition' | 'instances'>): void {
-    const { requested, startTrouble, startError, noRoom, placed = 0, stopping = 0 } = state
+    const { requested, placed = 0, stopping = 0 } = state
     this.requested = requested
-    this.#startTrouble = startTrouble ?? null
-    this.startError = startError ?? null
-    this.noRoom = noRoom
+    this.obstacles.setReported(state)
     this.placed = placed
     this.stopping = stopping
     this.#changeFigures()
@@ -565,26 +515,27 @@ export class ManagedService {
     // No other host can replace an instance that has a data directory. So once such instances have stopped answering
     // on a dead host, requests fail with the scheduler's reason instead of waiting.
     const isStranded =
-      this.startError?.code === 'data-unavailable' &&
+      this.obstacles.isDataUnavailable &&
       !this.lost.isEmpty &&
       this.staying().every(record => this.lost.isWithdrawn(record))
-    const isKnown = this.#reviewedRevision === this.#revision && (!isStranded || this.problem !== null)
+    const revision = this.#revision + this.obstacles.revision
+    const isKnown = this.#reviewedRevision === revision && (!isStranded || this.problem !== null)
     if (isKnown && nowMs < this.#nextPublishMs) return 'none'
-    this.#reviewedRevision = this.#revision
+    this.#reviewedRevision = revision
     this.starts = examineStarts({
       definition: this.definition,
       instances: this.instances,
       staying: isStranded ? [] : this.staying(),
       healthy: isStranded ? 0 : this.healthyCount,
       hadHealthyAtMs: this.#hadHealthyAtMs,
-      refusal: this.refusal,
-      startError: this.#roomGiver === null ? this.startError : null,
+      refusal: this.obstacles.refusal,
+      startError: this.obstacles.hopelessError,
       config,
       nowMs,
     })
     const { nextMs } = this.starts
     const audience = { routers, subscribers: this.subscribers.size }
-    const { urgency, postponedUntilMs } = this.#throttle.offer(this.summary(), audience, nowMs)
+    const { urgency, postponedUntilMs } = this.#throttle.offer(summarizeService(this), audience, nowMs)
     this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
     return urgency
   }
@@ -592,11 +543,6 @@ export class ManagedService {
   /** The reason why no instance of the service can start. */
   get problem(): ServiceProblem | null {
     return this.starts.problem
-  }
-
-  /** True if the platform is full or the data directory is unavailable. Neither is a reason to withdraw the version. */
-  get isBlockedByPlatform(): boolean {
-    return this.noRoom !== undefined || this.startError?.code === 'data-unavailable'
   }
 
   /** The reason why the first or further instances fail to start, or null. */
@@ -613,49 +559,5 @@ export class ManagedService {
   /** When a postponed summary is due, or when the summary changes through the passage of time alone. */
   get nextPublishMs(): Millis {
     return this.#nextPublishMs
-  }
-
-  summary(): ServiceSummary {
-    const staying = this.staying()
-    const scheduled = staying.length + this.lingering.length
-    const healthy = this.#staying.healthyWithLingering
-    const { outstanding, total, lastRequestMs } = this.usage()
-    // A service that waits for its lock or for standby is starting, although the scheduler has no request for it yet.
-    const waitsForStandby = this.#shortage === STANDBY_GIVES_WAY || (this.#roomGiver === 'standby' && this.noRoom)
-    const wait = this.#lockWait?.message ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
-    const requested = wait === null ? this.requested : Math.max(1, this.requested)
-    return {
-      status: statusLabel({
-        hasDeploymentError: this.problem !== null,
-        requested: this.#shortage === null ? requested : Math.max(1, requested),
-        scheduled,
-        healthy,
-      }),
-      healthy,
-      unhealthy: scheduled - healthy,
-      requested,
-      scalingState: this.lastDecision?.label ?? 'stable',
-      problem: this.problem,
-      startTrouble: this.#describeTrouble(staying.length),
-      startProgress: wait ?? this.starts.progress,
-      startOutput: this.starts.output,
-      recentFailure: this.starts.recentFailure,
-      startingSinceMs: healthy === 0 ? this.startingSinceMs : 0,
-      sourceTokens: this.references.sourceTokens,
-      isOnTheFly: this.references.isOnTheFly,
-      isStale: this.staleness !== undefined,
-      successions: this.successions.size === 0 ? [] : [...this.successions.values()].map(one => one.describe()),
-      outstanding,
-      total,
-      lastRequestMs,
-    }
-  }
-
-  #describeTrouble(scheduled: number): string | null {
-    if (this.#lockWait?.isTrouble) return this.#lockWait.message
-    const refusal = scheduled < this.requested && this.#roomGiver !== 'standby' ? this.#startTrouble : null
-    if (this.#roomGiver === 'services') return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
-    if (this.noRoom !== undefined && this.#shortage !== null) return this.#shortage
-    return refusal ?? this.starts.failing ?? (this.#shortage === STANDBY_GIVES_WAY ? null : this.#shortage)
   }
 }

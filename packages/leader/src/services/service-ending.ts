@@ -49,10 +49,3 @@ export interface Deletion {
   isClosing?: boolean
   isStarted: boolean
 }
-
-/** The reason why a service may not start an instance before another one has ended. */
-export interface StartWait {
-  readonly message: string
-  /** True if the wait may last until an operator acts. */
-  readonly isTrouble: boolean
-}

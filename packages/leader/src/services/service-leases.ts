@@ -4,6 +4,7 @@ import type { AssignedInstance } from '@waiter/slots'
 import type { ManagedService } from './managed-service.ts'
 import { listSessionInstances } from './session-instances.ts'
 import type { Subscriber } from './subscriber.ts'
+import { summarizeService } from './summarize-service.ts'
 import { isEnded } from './tracked-instance.ts'
 
 const NO_INSTANCES: readonly InstanceId[] = []
@@ -25,7 +26,7 @@ export function leasesOf(
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)
     : 0
   const closingInstanceIds = findClosing(service)
-  const summary = awaitsVerdict(service) ? { ...service.summary(), problem: null } : service.summary()
+  const summary = awaitsVerdict(service) ? { ...summarizeService(service), problem: null } : summarizeService(service)
   const { definition } = service
   const common = { definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
   if (definition.effective.affinity === undefined) return common
@@ -36,8 +37,8 @@ export function leasesOf(
  * Returns true if a version that cannot start is about to be withdrawn. Routers are not told of the problem yet, because
  * they would fail the requests that the previous version can still get.
  */
-function awaitsVerdict({ problem, isBlockedByPlatform, successions }: ManagedService): boolean {
-  if (problem === null || isBlockedByPlatform) return false
+function awaitsVerdict({ problem, obstacles, successions }: ManagedService): boolean {
+  if (problem === null || obstacles.isBlockedByPlatform) return false
   return [...successions.values()].some(({ isWithdrawable, isWithdrawn }) => isWithdrawable && !isWithdrawn)
 }
 

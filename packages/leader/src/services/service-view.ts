@@ -2,6 +2,7 @@ import { type Clocks, wallTimeOf } from '@waiter/base'
 import type { ServiceView } from '@waiter/protocol'
 import type { StandbyStatus } from '@waiter/services/status'
 import type { ManagedService } from './managed-service.ts'
+import { summarizeService } from './summarize-service.ts'
 import { recordOf } from './tracked-instance.ts'
 
 /** Builds the full view of a service, with wall-clock times. */
@@ -17,7 +18,7 @@ export function viewOf(service: ManagedService, clocks: Clocks): ServiceView {
   ])
   return {
     definition: service.definition,
-    summary: service.summary(),
+    summary: summarizeService(service),
     ...(service.references.others && { otherReferences: service.references.others }),
     ...(service.externalMetrics.size > 0 && { externalMetrics: [...service.externalMetrics.values()] }),
     instances: [...service.instances.values()]

@@ -142,10 +142,15 @@ export class Succession {
   judge(settings: SuccessionSettings, nowMs: Millis): VersionVerdict {
     const { successor, predecessor } = this
     // An instance that is still starting has its whole grace period.
-    const isWaiting = successor.isBlockedByPlatform || (successor.refusal === null && successor.staying().length > 0)
+    const isWaiting =
+      successor.obstacles.isBlockedByPlatform ||
+      (successor.obstacles.refusal === null && successor.staying().length > 0)
     const isBlocked = successor.problem !== null && successor.healthyCount === 0 && !isWaiting
     this.#problemSinceMs = isBlocked ? (this.#problemSinceMs ?? nowMs) : null
-    if (this.#problemSinceMs !== null && (successor.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX))
+    if (
+      this.#problemSinceMs !== null &&
+      (successor.obstacles.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX)
+    )
       return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startFailure}` }
     return judgeVersion({
       candidate: {

@@ -7,7 +7,8 @@ import type { ManagedService } from '../services/managed-service.ts'
  */
 export function describeHold(service: ManagedService, clocks: Clocks): string | undefined {
   const { scaler, lastDecision, requested } = service
-  const isAtRest = lastDecision?.label === 'stable' && service.loads.outstanding === 0 && service.shortage === null
+  const isAtRest =
+    lastDecision?.label === 'stable' && service.loads.outstanding === 0 && service.obstacles.shortage === null
   if (!isAtRest || requested === 0 || service.staleness !== undefined) return undefined
   if (requested === scaler.scheduledInstances)
     return `A window of its schedule is open and keeps ${countOf(requested, 'instance')}.`

@@ -1,8 +1,9 @@
 import type { Clocks, Millis } from '@waiter/base'
 import { type LeaderFacts, obstacleOf } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
-import type { Fault, Supply } from '@waiter/services'
+import { describeObstacle, type Fault, type Supply } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
+import { summarizeService } from '../services/summarize-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
 /** A queue that has not been empty for this long is more than a burst. */
@@ -37,8 +38,9 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
 
 /** Says how many instances serve, and what keeps others from starting. */
 export function supplyOf(service: ManagedService): Supply {
-  const { starts, startError, healthyCount: healthy } = service
-  const summary = service.summary()
+  const { starts, healthyCount: healthy } = service
+  const { startError } = service.obstacles
+  const summary = summarizeService(service)
   const { problem, startTrouble } = summary
   const obstacle = obstacleOf(summary)
   if (obstacle === undefined) return { healthy }
@@ -48,15 +50,15 @@ export function supplyOf(service: ManagedService): Supply {
     return { healthy, obstacle: { kind, text: `Further instances do not start. ${text}`, advice } }
   }
   if (startError === null || !startTrouble?.startsWith(startError.message))
-    return { healthy, obstacle: { ...obstacle, lacks: service.noRoom?.resources } }
+    return { healthy, obstacle: { ...obstacle, lacks: service.obstacles.noRoom?.resources } }
   return { healthy, obstacle: { kind: startError.code, text: startError.message, advice: startError.advice } }
 }
 
-function describeStart({ lockWait, loads, starts }: ManagedService): Fault | undefined {
+function describeStart({ obstacles: { lockWait }, loads, starts }: ManagedService): Fault | undefined {
   if (lockWait === null || loads.waiting === 0) return starts.progress === null ? undefined : faultOf(starts.cause)
   return {
     kind: 'single-instance',
-    text: `The token allows only one instance at a time. ${lockWait.message}`,
+    text: `The token allows only one instance at a time. ${describeObstacle(lockWait)}`,
     advice:
       'An instance ends when its requests have, so shorten those, stream-close-secs or termination-grace-period-secs.',
   }

@@ -4,6 +4,7 @@ import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
+import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { describeHold } from './describe-hold.ts'
 import { gatherFacts } from './gather-facts.ts'
@@ -133,7 +134,7 @@ export class StatusReporter {
     return describeStatus({
       standby: describeStandby(service),
       definition,
-      summary: service.summary(),
+      summary: summarizeService(service),
       wanted: Math.max(0, service.requested - service.pendingRemovals),
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.

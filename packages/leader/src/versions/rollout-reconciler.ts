@@ -136,6 +136,6 @@ export class RolloutReconciler {
 }
 
 /** A service that was refused has no requested instance, but its start has been tried. */
-function isStarting({ requested, refusal }: ManagedService): boolean {
-  return requested > 0 || refusal !== null
+function isStarting({ requested, obstacles }: ManagedService): boolean {
+  return requested > 0 || obstacles.refusal !== null
 }

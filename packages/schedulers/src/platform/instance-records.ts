@@ -10,7 +10,7 @@ export type InstanceFacts = Pick<
   Partial<Pick<InstanceRecord, 'healthyAtMs' | 'logDirectory'>>
 
 /** How an instance ended. `flags` are added to its existing flags. */
-export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'stderrTail' | 'flags'>> {
+export interface Ending extends Partial<Pick<InstanceRecord, 'exitCode' | 'endCause' | 'stderrTail' | 'flags'>> {
   readonly state: 'failed' | 'killed'
   readonly message: string
   /** The time of the end. Default: now. */
@@ -55,7 +55,7 @@ export function describeExit({ exitCode, output = '', isOutOfMemory, atMs }: Exi
   if (isOutOfMemory)
     return { ...facts, state: 'failed', message: 'Exceeded allocated memory usage', flags: ['memory-limit-exceeded'] }
   const state = exitCode === 0 && wasHealthy ? 'killed' : 'failed'
-  return { ...facts, state, message: `Exited with code ${exitCode}` }
+  return { ...facts, state, message: `Exited with code ${exitCode}`, endCause: { kind: 'exit' } }
 }
 
 /** Describes the end of an instance that failed too many health checks. */
