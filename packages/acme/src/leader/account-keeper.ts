@@ -6,7 +6,7 @@ import { createKey } from '../client/x509.ts'
 import type { AccountRecord, CertificateRecord } from '../decide/records.ts'
 import { addAccountOrder } from '../decide/schedule.ts'
 import type { KeeperOptions } from './keeper-options.ts'
-import { StoredRecord } from './stored-record.ts'
+import { openRecords, type StoredRecord } from './stored-record.ts'
 
 /** How often the leader compares the account's contact address with the configured one. */
 const EMAIL_CHECK_MS = 3_600_000
@@ -16,6 +16,7 @@ const LIMIT_REACHED =
 /** Keeps the cluster's one account with the authority. The first order creates it. */
 export class AccountKeeper {
   readonly #options: KeeperOptions
+  readonly #read: () => Promise<StoredRecord<AccountRecord>>
   #opening: Promise<Account> | undefined
   /** The URL of an account that the authority has refused. It is set until the next registration ends. */
   #lostUrl: string | undefined
@@ -24,6 +25,9 @@ export class AccountKeeper {
 
   constructor(options: KeeperOptions) {
     this.#options = options
+    const parse = (text: string | undefined) => JSON.parse(text ?? '{"sealedKey":""}') as AccountRecord
+    const read = openRecords(options, STORE_PREFIXES.acmeAccounts, parse)
+    this.#read = () => read(hash('sha256', options.directory))
   }
 
   /** Returns the account. Orders that run at the same time share one registration. */
@@ -114,10 +118,5 @@ export class AccountKeeper {
     const result = this.#turn.then(async () => use(await this.#read()))
     this.#turn = result.catch(() => undefined)
     return result
-  }
-
-  #read(): Promise<StoredRecord<AccountRecord>> {
-    const key = STORE_PREFIXES.acmeAccounts + hash('sha256', this.#options.directory)
-    return StoredRecord.read(this.#options, key, text => JSON.parse(text ?? '{"sealedKey":""}') as AccountRecord)
   }
 }

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Millis, sleep } from '@waiter/base'
+import { type Millis, sleep, WorkQueue } from '@waiter/base'
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import { OrderError } from '../client/authority.ts'
@@ -14,7 +14,7 @@ import { readTokenNames, WantedNames } from '../decide/wanted-names.ts'
 import { AccountKeeper } from './account-keeper.ts'
 import type { KeeperOptions } from './keeper-options.ts'
 import { type OrderParts, OrderRun } from './order-run.ts'
-import { StoredRecord } from './stored-record.ts'
+import { openRecords, type ReadRecord, type StoredRecord } from './stored-record.ts'
 
 /** How many names the leader works on at the same time. */
 export const ORDERS_AT_ONCE_MAX = 8
@@ -32,16 +32,26 @@ export class CertificateKeeper {
   readonly #wanted: WantedNames
   /** The names that count against the limits of their owners. */
   readonly #admissions = new Map<string, Admission>()
-  /** The names that need a review, in the order of their arrival. */
-  readonly #due = new Set<string>()
-  readonly #running = new Map<string, Promise<void>>()
-  readonly #timers = new Map<string, CancelTimer>()
-  #isStarted = false
+  readonly #read: ReadRecord<CertificateRecord>
+  /** The names that need a review. */
+  readonly #queue: WorkQueue
 
   constructor(options: KeeperOptions) {
     this.#options = options
     this.#wanted = new WantedNames(options.rules)
     this.#parts = { options, accounts: new AccountKeeper(options), admit: (name, owner) => this.#admit(name, owner) }
+    this.#read = openRecords(options, STORE_PREFIXES.certificates, text => (text ? parseRecord(text) : EMPTY_RECORD))
+    const { clock, signal, log } = options
+    const onError = (err: unknown, host: string): void =>
+      log.warn({ err, host }, 'could not update the record of a certificate; retrying')
+    this.#queue = new WorkQueue({
+      work: name => this.#review(name),
+      atOnce: ORDERS_AT_ONCE_MAX,
+      retry: { firstMs: STORE_RETRY_MS, maxMs: STORE_RETRY_MS, onError },
+      isPaused: true,
+      clock,
+      signal,
+    })
   }
 
   /** Sets the names that certificate files cover, and that therefore need no order. */
@@ -60,20 +70,20 @@ export class CertificateKeeper {
       else signal.addEventListener('abort', resolve, { once: true })
     })
     await Promise.race([ended, Promise.all([...mirrors.map(({ ready }) => ready), sleep(clock, ATTACH_MS, signal)])])
-    while (!signal.aborted && !this.#isStarted) {
+    while (!signal.aborted) {
       try {
         await this.#parts.accounts.reseal()
-        this.#isStarted = true
+        break
       } catch (error) {
         if (!signal.aborted) log.warn({ err: error }, 'could not read or write the ACME account; retrying')
         await sleep(clock, STORE_RETRY_MS, signal)
       }
     }
     this.#touch(this.#wanted.list())
+    this.#queue.start()
     await Promise.all([ended, this.#parts.accounts.keepEmail()])
     for (const mirror of mirrors) mirror.stop()
-    await Promise.all([...following, ...this.#running.values()])
-    for (const cancel of this.#timers.values()) cancel()
+    await Promise.all([...following, this.#queue.finishRunning()])
   }
 
   #mirrorTokens(): StoreMirror<TokenRecord> {
@@ -107,47 +117,22 @@ export class CertificateKeeper {
   }
 
   #touch(names: Iterable<string>): void {
-    for (const name of names) this.#due.add(name)
-    if (!this.#isStarted || this.#options.signal.aborted) return
-    for (const name of this.#due) {
-      if (this.#running.size >= ORDERS_AT_ONCE_MAX) return
-      if (this.#running.has(name)) continue
-      this.#due.delete(name)
-      this.#running.set(name, this.#work(name))
-    }
-  }
-
-  async #work(name: string): Promise<void> {
-    const { clock, signal, log } = this.#options
-    this.#timers.get(name)?.()
-    this.#timers.delete(name)
-    const delayMs = await this.#review(name).catch(error => {
-      if (!signal.aborted)
-        log.warn({ err: error, host: name }, 'could not update the record of a certificate; retrying')
-      return STORE_RETRY_MS
-    })
-    this.#running.delete(name)
-    if (delayMs !== undefined && delayMs > 0)
-      this.#timers.set(
-        name,
-        clock.schedule(Math.min(delayMs, TIMER_MS_MAX), () => this.#touch([name])),
-      )
-    this.#touch(delayMs === 0 ? [name] : [])
+    for (const name of names) this.#queue.mark(name)
   }
 
   /** Takes one step for a name. Returns the time until its next review, or undefined if it needs none. */
   async #review(name: string): Promise<Millis | undefined> {
     const { clock, sealer, directory } = this.#options
-    const key = STORE_PREFIXES.certificates + name
-    const record = await StoredRecord.read(this.#options, key, text => (text ? parseRecord(text) : EMPTY_RECORD))
+    const record = await this.#read(name)
     await this.#reseal(record)
     const { certificate } = record.value
-    const isCurrent = certificate?.directory === directory && sealer.open(certificate.sealedKey, key) !== undefined
+    const isCurrent =
+      certificate?.directory === directory && sealer.open(certificate.sealedKey, record.key) !== undefined
     const nowMs = clock.wallMs()
     const step = decideStep(record.value, isCurrent ? certificate : undefined, this.#wishOf(name), nowMs)
     switch (step.kind) {
       case 'wait':
-        return step.untilMs - nowMs
+        return Math.min(step.untilMs - nowMs, TIMER_MS_MAX)
       case 'delete':
         await record.delete()
         return undefined

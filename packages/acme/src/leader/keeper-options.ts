@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@waiter/base'
+import type { Clock, LeaderStore, Logger } from '@waiter/base'
 import type { KeyValueStore } from '@waiter/store/port'
 import type { Authority } from '../client/authority.ts'
 import type { KeySealer } from '../decide/records.ts'
@@ -18,8 +18,7 @@ export interface KeeperOptions {
   /** Returns true for an owner to whom that limit does not apply. */
   readonly isAdministrator: (owner: string) => boolean
   readonly store: KeyValueStore
-  /** Writes to the store, and fails once another node leads. */
-  readonly write: KeyValueStore['compareAndSet']
+  readonly ownStore: LeaderStore
   readonly sealer: KeySealer
   readonly authority: Authority
   readonly dns: Dns

@@ -78,8 +78,8 @@ export class World {
             return result
           },
       })
-    const { write, askRouters } = mortal({
-      write: this.store.compareAndSet,
+    const { compareAndSet, askRouters } = mortal({
+      compareAndSet: this.store.compareAndSet,
       askRouters: async () => ({ confirmed: 1, missing: this.missingRouters }),
     })
     this.keeper = new CertificateKeeper({
@@ -89,7 +89,7 @@ export class World {
       namesPerOwner: 20,
       isAdministrator: owner => owner === 'admin',
       store: this.store,
-      write,
+      ownStore: { ...this.store, compareAndSet },
       askRouters,
       sealer: createStoreSealer([SECRET], 'test'),
       authority: mortal(this.#createAuthority(), call => {

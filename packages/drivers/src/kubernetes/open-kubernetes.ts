@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
-import type { Clock, Logger, ServiceId, Term } from '@waiter/base'
+import type { Clock, LeaderStore, Logger, ServiceId, Term } from '@waiter/base'
 import { schedulerClock } from '@waiter/schedulers'
-import { Inventory, KeyedLock, type LeaderStore, type RemoteInstance } from '@waiter/schedulers/driver'
+import { Inventory, KeyedLock, type RemoteInstance } from '@waiter/schedulers/driver'
 import { createServicesConfig, type ServicesConfig } from '@waiter/services'
 import { ApiClient } from './api/api-client.ts'
 import { type ConnectionSettings, openConnection } from './api/connection.ts'
@@ -77,7 +77,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     objectNamespaces = [],
     capacityWaitMs = 0,
   } = options
-  const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock })
+  const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock, signal, log })
   await pins?.load()
   const connection = await openConnection(options)
   const namespace = options.namespace ?? connection.namespace

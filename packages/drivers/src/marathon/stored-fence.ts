@@ -1,6 +1,6 @@
-import type { Term } from '@waiter/base'
+import type { LeaderStore, StoreEntry, Term } from '@waiter/base'
 import type { Fence } from '@waiter/schedulers'
-import { fencedError, type LeaderStore, type StoreEntry } from '@waiter/schedulers/driver'
+import { fencedError } from '@waiter/schedulers/driver'
 import { STORE_PREFIXES } from '@waiter/services'
 
 export interface StoredFenceOptions {

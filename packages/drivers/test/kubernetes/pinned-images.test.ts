@@ -1,12 +1,12 @@
+import { type LeaderStore, type StoreEntry, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import type { LeaderStore, StoreEntry } from '@waiter/schedulers/driver'
 import t from 'tap'
+import { PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
 import { pinImages, readPin } from '../../src/kubernetes/spec/pinned-images.ts'
 import { createService } from '../../src/kubernetes/state/kube-service.ts'
 import { runsOtherImage } from '../../src/kubernetes/state/pinning.ts'
 import { readPod } from '../../src/kubernetes/state/read-pod.ts'
 import type { SetFacts } from '../../src/kubernetes/state/read-replica-set.ts'
-import { PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
 import { PinRecords } from '../../src/kubernetes/write/pin-records.ts'
 
 const [A, B] = ['a', 'b'].map(digit => `sha256:${digit.repeat(64)}`)
@@ -72,6 +72,7 @@ t.test('a pod from before the pin must go only if it has pulled another digest',
 t.test('records outlive a leader, and go when they are too old or too many', async t => {
   const entries = new Map<string, StoreEntry>()
   const store: LeaderStore = {
+    get: async key => entries.get(key),
     async *list() {
       yield* entries.values()
     },
@@ -82,7 +83,15 @@ t.test('records outlive a leader, and go when they are too old or too many', asy
     },
   }
   let wallMs = 0
-  const options = { store, platform: 'k', clock: { ...systemClock, wallMs: () => wallMs }, recordsMax: 2 }
+  const clock = { ...systemClock, wallMs: () => wallMs }
+  const options = {
+    store,
+    platform: 'k',
+    clock,
+    signal: new AbortController().signal,
+    log: silentLogger,
+    recordsMax: 2,
+  }
   const former = new PinRecords(options)
   for (const id of ['a', 'b', 'c', 'a']) {
     wallMs += 1

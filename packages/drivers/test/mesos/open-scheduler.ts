@@ -1,8 +1,7 @@
-import { silentLogger } from '@waiter/base'
+import { type LeaderStore, silentLogger } from '@waiter/base'
 import { computeInstanceEnvironment } from '@waiter/services'
 import type { SchedulerUnderTest } from '@waiter/testkit/scheduler-contract'
 import { MesosScheduler, type MesosSchedulerOptions } from '../../src/mesos/mesos-scheduler.ts'
-import type { LeaderStore } from '../../../schedulers/src/platform/leader-store.ts'
 
 export const FENCE = { term: 5 }
 export const FRAMEWORK = { name: 'waiter', roles: ['*'], failoverTimeoutSecs: 3_600 }
@@ -18,6 +17,10 @@ export class TestStore implements LeaderStore {
   /** Runs after a write has taken effect. If it throws, the writer gets the error. */
   onWrite: (key: string) => void = () => undefined
   #version = 0
+
+  async get(key: string) {
+    return this.entries.get(key)
+  }
 
   async *list(prefix: string) {
     yield* [...this.entries.values()].filter(({ key }) => key.startsWith(prefix))

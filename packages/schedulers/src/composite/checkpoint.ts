@@ -1,7 +1,14 @@
-import { alignPause, type Clock, type Logger, type ServiceId, sleep } from '@waiter/base'
+import {
+  type Clock,
+  type LeaderStore,
+  type Logger,
+  type Millis,
+  RecordWriter,
+  type ServiceId,
+  WorkQueue,
+} from '@waiter/base'
 import { type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 import type { InstanceFacts } from '../platform/instance-records.ts'
-import type { LeaderStore, StoreEntry } from '../platform/leader-store.ts'
 import type { ServiceRecord } from '../scheduler.ts'
 
 /**
@@ -29,6 +36,8 @@ export interface CheckpointOptions {
   readonly platform: string
   readonly store: LeaderStore
   readonly clock: Clock
+  /** Aborts when this node stops leading. */
+  readonly signal: AbortSignal
   readonly log: Logger
   /** Returns the current state of a service, or undefined if it no longer exists. */
   find(id: ServiceId): ServiceRecord | undefined
@@ -41,13 +50,18 @@ export interface CheckpointOptions {
 export class Checkpoint {
   readonly #options: CheckpointOptions
   readonly #prefix: string
-  /** The stored entries, by key without the prefix. */
-  readonly #stored = new Map<string, Omit<StoreEntry, 'key'>>()
-  readonly #changed = new Set<ServiceId>()
+  readonly #writer: RecordWriter
+  /** The stored texts, by key without the prefix. */
+  readonly #stored = new Map<string, string>()
+  /** The keys that may be outdated. They are saved one by one, so that a confirmation follows the earlier changes. */
+  readonly #unsaved: WorkQueue
 
   constructor(options: CheckpointOptions) {
     this.#options = options
     this.#prefix = `${STORE_PREFIXES.checkpoints}${options.platform}/`
+    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix })
+    const work = (key: string) => (key === CONFIRMED_KEY ? this.#confirm() : this.#saveService(key))
+    this.#unsaved = new WorkQueue({ ...options, work, atOnce: 1, isPaused: true })
   }
 
   /** Reads what the previous leader saved. An unreadable or old checkpoint counts as empty. */
@@ -57,9 +71,9 @@ export class Checkpoint {
       const texts: string[] = []
       for await (const entry of store.list(this.#prefix)) {
         const key = entry.key.slice(this.#prefix.length)
-        this.#stored.set(key, entry)
+        this.#stored.set(key, entry.value)
         if (!key.startsWith(SERVICE_PREFIX)) continue
-        this.markChanged(key.slice(SERVICE_PREFIX.length))
+        this.#unsaved.mark(key)
         texts.push(entry.value)
       }
       return this.#ageMs() <= AGE_MS_MAX ? texts.map(text => JSON.parse(text) as SavedService) : []
@@ -73,55 +87,43 @@ export class Checkpoint {
   }
 
   markChanged(id: ServiceId): void {
-    this.#changed.add(id)
+    this.#unsaved.markAfter(SERVICE_PREFIX + id, SAVE_EVERY_MS)
   }
 
-  /** Saves changes until the signal aborts. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, platform, log } = this.#options
-    let isFailing = false
-    while (!signal.aborted) {
-      try {
-        await this.#save(signal)
-        isFailing = false
-      } catch (error) {
-        if (!isFailing && !signal.aborted)
-          log.warn({ err: error, platform }, 'cannot save the instance list for the next leader; retrying')
-        isFailing = true
-      }
-      await sleep(clock, alignPause(clock, SAVE_EVERY_MS), signal)
-    }
+  /** Begins to save changes. */
+  start(): void {
+    this.#unsaved.mark(CONFIRMED_KEY)
+    this.#unsaved.start()
   }
 
-  async #save(signal: AbortSignal): Promise<void> {
-    const { find, clock } = this.#options
-    for (const id of [...this.#changed]) {
-      if (signal.aborted) return
-      this.#changed.delete(id)
-      await this.#write(SERVICE_PREFIX + id, renderService(find(id))).catch(error => {
-        this.markChanged(id)
-        throw error
-      })
-    }
+  async #saveService(key: string): Promise<void> {
+    await this.#write(key, renderService(this.#options.find(key.slice(SERVICE_PREFIX.length))))
+    this.#unsaved.mark(CONFIRMED_KEY)
+  }
+
+  /** @returns after how long the next confirmation is due */
+  async #confirm(): Promise<Millis | undefined> {
     const hasServices = this.#stored.size > (this.#stored.has(CONFIRMED_KEY) ? 1 : 0)
-    if (!hasServices) await this.#write(CONFIRMED_KEY, undefined)
-    else if (this.#ageMs() >= CONFIRM_EVERY_MS) await this.#write(CONFIRMED_KEY, String(Math.floor(clock.wallMs())))
+    const leftMs = CONFIRM_EVERY_MS - this.#ageMs()
+    if (hasServices && leftMs > 0) return leftMs
+    await this.#write(CONFIRMED_KEY, hasServices ? String(Math.floor(this.#options.clock.wallMs())) : undefined)
+    return hasServices ? CONFIRM_EVERY_MS : undefined
   }
 
   #ageMs(): number {
-    return Math.abs(this.#options.clock.wallMs() - Number(this.#stored.get(CONFIRMED_KEY)?.value ?? 0))
+    return Math.abs(this.#options.clock.wallMs() - Number(this.#stored.get(CONFIRMED_KEY) ?? 0))
   }
 
-  async #write(key: string, value: string | undefined): Promise<void> {
-    const known = this.#stored.get(key)
-    if (known?.value === value) return
-    const outcome = await this.#options.store.compareAndSet(this.#prefix + key, known?.version ?? 0, value)
-    this.#stored.delete(key)
-    if (outcome.kind === 'conflict') {
-      if (outcome.current !== undefined) this.#stored.set(key, outcome.current)
-      throw new Error(`${this.#prefix}${key} has changed in the store`)
+  async #write(key: string, text: string | undefined): Promise<void> {
+    if (this.#stored.get(key) === text) return
+    try {
+      await this.#writer.put(key, text)
+    } catch {
+      // The writer gives up only at the end of the term, or on a record that the store refuses. It logs the latter.
+      return
     }
-    if (value !== undefined) this.#stored.set(key, { value, version: outcome.version })
+    if (text === undefined) this.#stored.delete(key)
+    else this.#stored.set(key, text)
   }
 }
 

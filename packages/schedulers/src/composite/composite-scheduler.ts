@@ -1,9 +1,8 @@
-import { type Clock, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
+import { type Clock, type LeaderStore, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import { schedulerClock } from '../clock.ts'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
-import type { LeaderStore } from '../platform/leader-store.ts'
 import type {
   FailedPlace,
   Fence,

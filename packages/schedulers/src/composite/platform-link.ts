@@ -1,8 +1,16 @@
-import { alignPause, type Clock, type InstanceId, type Logger, type Millis, type ServiceId, sleep } from '@waiter/base'
+import {
+  alignPause,
+  type Clock,
+  type InstanceId,
+  type LeaderStore,
+  type Logger,
+  type Millis,
+  type ServiceId,
+  sleep,
+} from '@waiter/base'
 import { schedulerError } from '../errors.ts'
 import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
-import type { LeaderStore } from '../platform/leader-store.ts'
 import { Reachability } from '../platform/reachability.ts'
 import { computeRetryDelayMs } from '../platform/retry-delay.ts'
 import type { PlatformOutage, Scheduler, SchedulerEvent } from '../scheduler.ts'
@@ -87,6 +95,7 @@ export class PlatformLink {
         platform: platform.name,
         store,
         clock,
+        signal,
         log,
         find: id => this.mirror.find(id),
       })
@@ -174,7 +183,7 @@ export class PlatformLink {
     const outage = { sinceMs: clock.wallMs(), reason: 'It has not answered the new leader yet.' }
     await sleep(clock, FIRST_LISTING_MS_MAX, late)
     if (!late.aborted) void this.#fallBack(saved, outage, late)
-    await checkpoint.run(signal)
+    checkpoint.start()
   }
 
   /** Fills the mirror from the checkpoint, then checks the health of those instances until the signal aborts. */

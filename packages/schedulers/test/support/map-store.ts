@@ -1,6 +1,6 @@
-import type { LeaderStore } from '../../src/platform/leader-store.ts'
-import { Conditions } from '../../src/platform/conditions.ts'
+import type { LeaderStore } from '@waiter/base'
 import { schedulerClock } from '../../src/clock.ts'
+import { Conditions } from '../../src/platform/conditions.ts'
 
 /** The cluster's store as a map. */
 export class MapStore implements LeaderStore {
@@ -9,6 +9,10 @@ export class MapStore implements LeaderStore {
   lostAnswers = 0
   readonly #conditions = new Conditions(schedulerClock, new AbortController().signal)
   #version = 0
+
+  async get(key: string) {
+    return this.entries.get(key)
+  }
 
   async *list(prefix: string) {
     yield* [...this.entries.values()].filter(({ key }) => key.startsWith(prefix))

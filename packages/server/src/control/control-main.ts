@@ -1,6 +1,6 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { dirname, join } from 'node:path'
-import { type Logger, type Term, WaiterError } from '@waiter/base'
+import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import {
   ClusterFleet,
@@ -58,7 +58,7 @@ import { openHistory } from './open-history.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
-import { checkLeaderScheduler, type LeaderStore, openLeaderScheduler } from './open-leader-scheduler.ts'
+import { checkLeaderScheduler, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
 import { keepLoginsRenewed } from './renew-logins.ts'
 import { SecretsReader } from './secrets-reader.ts'
@@ -385,11 +385,10 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     stopped = hostScheduler.stop()
   }
   const running = leader.run()
-  const write = ownStore.compareAndSet
-  const certificates = parts.keepCertificates?.({ leader, store: parts.store, write, signal: end.signal })
+  const certificates = parts.keepCertificates?.({ leader, store: parts.store, ownStore, signal: end.signal })
   const logins = keepLoginsRenewed({
     store: member.store,
-    write,
+    ownStore,
     sealer: openSecretSealer(message),
     signal: end.signal,
     log,

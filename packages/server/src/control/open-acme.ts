@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { AcmeClient, CertificateKeeper, createDns, createTransport } from '@waiter/acme/leader'
-import { type Logger, sleep, WaiterError } from '@waiter/base'
+import { type LeaderStore, type Logger, sleep, WaiterError } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import type { Leader } from '@waiter/leader'
 import type { LeaderQuestions } from '@waiter/protocol'
@@ -22,8 +22,7 @@ const FILES_RETRY_MS = 10_000
 export interface AcmeSession {
   readonly leader: Pick<Leader, 'askRouters'>
   readonly store: KeyValueStore
-  /** Writes to the store, and fails once another node leads. */
-  readonly write: KeyValueStore['compareAndSet']
+  readonly ownStore: LeaderStore
   readonly signal: AbortSignal
 }
 
@@ -65,7 +64,7 @@ function createKeeper(
   message: ControlStart,
   acme: AcmeSettings,
   ca: string | undefined,
-  { leader, store, write, signal }: AcmeSession,
+  { leader, store, ownStore, signal }: AcmeSession,
   log: Logger,
 ): CertificateKeeper {
   const { directory, email, profile, resolvers, 'external-account': external, 'dns-command': words } = acme
@@ -77,7 +76,7 @@ function createKeeper(
     namesPerOwner: acme['names-per-owner'],
     isAdministrator: toEntitlements(message.settings).mayAdminister,
     store,
-    write,
+    ownStore,
     authority: new AcmeClient({
       directory,
       profile,

@@ -1,4 +1,4 @@
-import { type Logger, type Term, WaiterError } from '@waiter/base'
+import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
 import type { Scheduler } from '@waiter/schedulers'
@@ -12,9 +12,6 @@ import type { Settings } from '../config/schema.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { createPasswordFor } from '../service-password.ts'
 import { watchTokenOwners } from './watch-token-owners.ts'
-
-/** The cluster's store. It refuses writes once this node has stopped leading. */
-export type LeaderStore = Pick<KeyValueStore, 'get' | 'list' | 'compareAndSet'>
 
 /** The options of the scheduler that a new leader opens. */
 export interface LeaderSchedulerOptions {

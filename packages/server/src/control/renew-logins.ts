@@ -1,4 +1,4 @@
-import { type Logger, sleep } from '@waiter/base'
+import { type LeaderStore, type Logger, RecordWriter, sleep } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { type SecretSealer, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -7,24 +7,26 @@ const RETRY_MS = 5_000
 
 export interface LoginRenewal {
   readonly store: Pick<KeyValueStore, 'watch'>
-  /** Writes to the store, and fails once another node leads. */
-  readonly write: KeyValueStore['compareAndSet']
+  readonly ownStore: LeaderStore
   readonly sealer: SecretSealer
   readonly signal: AbortSignal
   readonly log: Logger
 }
 
 /** Encrypts the passwords of registry logins with the newest cluster secret, until a leader's session ends. */
-export async function keepLoginsRenewed({ store, write, sealer, signal, log }: LoginRenewal): Promise<void> {
+export async function keepLoginsRenewed({ store, ownStore, sealer, signal, log }: LoginRenewal): Promise<void> {
+  const prefix = STORE_PREFIXES.registryLogins
+  const writer = new RecordWriter({ store: ownStore, prefix, clock: epochClock, signal, log })
   while (!signal.aborted) {
     try {
-      for await (const change of store.watch(STORE_PREFIXES.registryLogins, signal)) {
+      for await (const change of store.watch(prefix, signal)) {
         if (change.kind !== 'put') continue
         const { key, value, version } = change.entry
         const { renewLogins } = await import('@waiter/services/images')
-        const renewed = renewLogins(key.slice(STORE_PREFIXES.registryLogins.length), JSON.parse(value), sealer)
+        const user = key.slice(prefix.length)
+        const renewed = renewLogins(user, JSON.parse(value), sealer)
         // After a conflict, the watch reports the other write, and the record is checked again.
-        if (renewed !== undefined) await write(key, version, JSON.stringify(renewed))
+        if (renewed !== undefined) await writer.replace(user, version, JSON.stringify(renewed))
       }
     } catch (error) {
       if (!signal.aborted) log.warn({ err: error }, 'could not encrypt registry logins with the newest cluster secret')

@@ -1,6 +1,5 @@
-import type { Clock, ServiceId } from '@waiter/base'
+import type { Clock, ServiceId, StoreEntry } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
-import type { StoreEntry } from '@waiter/schedulers/driver'
 import { isPinOf, listObsoletePins, needsRenewal, type PinRecord, pinPrefixOf } from '../../images/pins.ts'
 import type { ImageStore } from './image-store.ts'
 

@@ -1,4 +1,4 @@
-import type { LeaderStore, StoreEntry } from '@waiter/schedulers/driver'
+import type { LeaderStore, StoreEntry } from '@waiter/base'
 
 /** The cluster's store, as any host uses it. Only `peek` works while the cluster has no leader. */
 export interface ImageStore extends LeaderStore {

@@ -1,11 +1,13 @@
-import type { Clock, ServiceId } from '@waiter/base'
-import type { LeaderStore } from '@waiter/schedulers/driver'
-import { listObsoletePins, needsRenewal, type PinRecord, pinPrefixOf, type Pins } from '../../images/pins.ts'
+import { type Clock, type LeaderStore, type Logger, RecordWriter, type ServiceId } from '@waiter/base'
+import { listObsoletePins, needsRenewal, type PinRecord, type Pins, pinPrefixOf } from '../../images/pins.ts'
 
 export interface PinRecordsOptions {
   readonly store: LeaderStore
   readonly platform: string
   readonly clock: Clock
+  /** Aborts when this node stops leading. */
+  readonly signal: AbortSignal
+  readonly log: Logger
   readonly recordsMax?: number
 }
 
@@ -16,17 +18,19 @@ export interface PinRecordsOptions {
 export class PinRecords {
   readonly #options: PinRecordsOptions
   readonly #prefix: string
+  readonly #writer: RecordWriter
   /** The records, starting with the one that has been unused for longest. */
-  readonly #records = new Map<ServiceId, PinRecord & { readonly version: number }>()
+  readonly #records = new Map<ServiceId, PinRecord>()
 
   constructor(options: PinRecordsOptions) {
     this.#options = options
     this.#prefix = pinPrefixOf(options.platform)
+    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix })
   }
 
   async load(): Promise<void> {
     const entries = await Array.fromAsync(this.#options.store.list(this.#prefix))
-    const records = entries.map(({ key, value, version }) => ({ ...(JSON.parse(value) as PinRecord), key, version }))
+    const records = entries.map(({ key, value }) => ({ ...(JSON.parse(value) as PinRecord), key }))
     for (const { key, ...record } of records.sort((a, b) => a['used-at'] - b['used-at']))
       this.#records.set(key.slice(this.#prefix.length), record)
   }
@@ -59,17 +63,8 @@ export class PinRecords {
   }
 
   async #write(id: ServiceId, record: PinRecord | undefined): Promise<void> {
-    const expected = this.#records.get(id)?.version ?? 0
-    const outcome = await this.#options.store.compareAndSet(
-      this.#prefix + id,
-      expected,
-      record && JSON.stringify(record),
-    )
+    await this.#writer.put(id, record && JSON.stringify(record))
     this.#records.delete(id)
-    // A conflict comes from an earlier write whose answer was lost. The stored record counts.
-    const current = outcome.kind === 'conflict' ? outcome.current : undefined
-    if (current !== undefined) this.#records.set(id, { ...JSON.parse(current.value), version: current.version })
-    if (outcome.kind === 'written' && record !== undefined)
-      this.#records.set(id, { ...record, version: outcome.version })
+    if (record !== undefined) this.#records.set(id, record)
   }
 }

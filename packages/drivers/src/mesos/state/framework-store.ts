@@ -1,6 +1,15 @@
-import { type Clock, type InstanceId, type Millis, type ServiceId, sleep, type Term, WaiterError } from '@waiter/base'
+import {
+  type Clock,
+  type InstanceId,
+  type LeaderStore,
+  type Millis,
+  type ServiceId,
+  sleep,
+  type Term,
+  WaiterError,
+} from '@waiter/base'
 import { type Fence, schedulerError } from '@waiter/schedulers'
-import { computeRetryDelayMs, KeyedLock, type LeaderStore } from '@waiter/schedulers/driver'
+import { computeRetryDelayMs, KeyedLock } from '@waiter/schedulers/driver'
 import { type ServiceDefinition, STORE_PREFIXES } from '@waiter/services'
 
 export interface StoredService {
