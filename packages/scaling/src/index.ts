@@ -25,6 +25,11 @@ export {
   type ScaleAction,
   type ScaleLimits,
 } from './apply-limits.ts'
+export { type Bound, boundOf, findBounds, findLastInstanceBounds } from './bounds/bound.ts'
+export { type BoundFacts, isAskedFor, type Superseded } from './bounds/bound-facts.ts'
+export { countBelow, findLongest, type Resolution, rangeForPolicy, resolveBounds } from './bounds/resolve-bounds.ts'
+export { LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from './bounds/rules.ts'
+export { keepLast } from './bounds/terms.ts'
 export {
   type ChooseVictimsInput,
   chooseSurplus,
@@ -76,6 +81,7 @@ export { tellingLineOf } from './last-output.ts'
 export { limitFailingStarts } from './limit-failing-starts.ts'
 export { limitSuperseded } from './limit-superseded.ts'
 export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
+export { decisionOf } from './policies/decision.ts'
 export { DEFAULT_KPA, kpaPolicy } from './policies/kpa.ts'
 export { POLICIES, type PolicyName } from './policies/policies.ts'
 export { EXPIRED_UNHEALTHY_MAX } from './policies/replacements.ts'

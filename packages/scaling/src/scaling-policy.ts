@@ -100,6 +100,8 @@ export type ScaleLabel = 'scale-up' | 'scale-down' | 'stable'
 
 /** A policy's scaling decision for one service, before step limits are applied. */
 export interface ScaleDecision {
+  /** The number of instances that the policy would choose without its minimum and maximum. */
+  readonly wanted: number
   /** The smoothed target (`g'`), not rounded. */
   readonly target: number
   /** Instances to request. */

@@ -5,7 +5,7 @@ import { computeReplacements } from './replacements.ts'
 type Explain<Facts> = (facts: Facts, decision: ScaleDecision) => string
 
 /** A scaling decision that stores its inputs, and formats its reason only when it is read. */
-export class Decision<Facts> implements ScaleDecision {
+export class Decision<Facts extends { readonly wanted: number }> implements ScaleDecision {
   readonly target: number
   readonly scaleTo: number
   readonly amount: number
@@ -23,11 +23,20 @@ export class Decision<Facts> implements ScaleDecision {
     this.#explain = explain
   }
 
+  get wanted(): number {
+    return this.#facts.wanted
+  }
+
   /** The log of decisions, the events and the stopped instances all keep this one string. */
   get reason(): string {
     this.#reason ??= this.#explain(this.#facts, this)
     return this.#reason
   }
+}
+
+/** Creates a decision that comes from a rule rather than from a policy. */
+export function decisionOf(from: number, to: number, reason: string): ScaleDecision {
+  return { wanted: to, target: to, scaleTo: to, amount: to - from, label: labelOf(to - from), reason }
 }
 
 function labelOf(amount: number): ScaleLabel {

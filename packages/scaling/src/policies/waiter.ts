@@ -66,7 +66,7 @@ export function decideScale(
   const { outstanding, healthy } = snapshot
   const { concurrencyLevel, minInstances, maxInstances } = spec
   const expired = snapshot.expiredHealthy + snapshot.expiredUnhealthy
-  const facts = { ideal, outstanding, healthy, expired, concurrencyLevel, minInstances, maxInstances }
+  const facts = { wanted: ideal, outstanding, healthy, expired, concurrencyLevel, minInstances, maxInstances }
   return new Decision(target, scaleTo, snapshot.requested, facts, explain)
 }
 
@@ -97,6 +97,7 @@ function computeAmount(spec: ScaleSpec, snapshot: ScaleSnapshot, ideal: number, 
 
 function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
   return {
+    wanted: target,
     target,
     scaleTo: snapshot.requested,
     amount: 0,
@@ -107,14 +108,15 @@ function decideNothing(snapshot: ScaleSnapshot, target: number): ScaleDecision {
 
 /** The inputs of a decision's reason. They are kept small, because the leader holds one decision per service. */
 interface Facts extends Pick<ScaleSpec, 'concurrencyLevel' | 'minInstances' | 'maxInstances'> {
-  readonly ideal: number
+  /** The ideal number of instances. */
+  readonly wanted: number
   readonly outstanding: number
   readonly healthy: number
   readonly expired: number
 }
 
 function explain(facts: Facts, { target, scaleTo, amount }: ScaleDecision): string {
-  const { ideal, outstanding, healthy, expired } = facts
+  const { wanted: ideal, outstanding, healthy, expired } = facts
   const requested = scaleTo - amount
   const need = `${outstanding === 1 ? 'needs' : 'need'} ${countOf(ideal, 'instance')}`
   return [
@@ -124,7 +126,7 @@ function explain(facts: Facts, { target, scaleTo, amount }: ScaleDecision): stri
   ].join('; ')
 }
 
-function describeTarget({ ideal, minInstances, maxInstances }: Facts, target: number): string {
+function describeTarget({ wanted: ideal, minInstances, maxInstances }: Facts, target: number): string {
   if (target === maxInstances && ideal > target) return `the maximum is ${target}`
   if (target === minInstances && ideal < target) return `the minimum is ${target}`
   return `the moving average is ${Number(target.toFixed(2))}`

@@ -1,0 +1,74 @@
+import type { Millis } from '@waiter/base'
+import type { EffectiveDescription } from '@waiter/services'
+import type { ScaleSpec } from '../scaling-policy.ts'
+
+/** What the rules know about one service. All times are on the leader's monotonic clock. */
+export interface BoundFacts {
+  readonly nowMs: Millis
+  /** Until this time the leader is new, and may not have heard from every router. */
+  readonly settledAtMs: Millis
+  readonly effective: EffectiveDescription
+  /** The scaling parameters as the service describes them. */
+  readonly spec: ScaleSpec
+  /** Undefined until the leader knows the service's tokens. */
+  readonly scalesToZero: boolean | undefined
+
+  /** The instances that the scheduler was asked to run, without those that are being removed. */
+  readonly requested: number
+  readonly healthy: number
+  readonly isOnStandby: boolean
+  /** True if an instance that is not being removed is healthy, or has been. */
+  readonly hasServed: boolean
+  /** True if some instances run, and all further ones fail to start. */
+  readonly hasFailingStarts: boolean
+  /** The state of the best instance that has not expired. Undefined if no instance has expired. */
+  readonly replacement: 'healthy' | 'starting' | 'none' | undefined
+  /** If an instance has exited by itself since the last request: how many instances remain from before that. */
+  readonly leftAfterExit: number | undefined
+
+  /** Requests in flight or waiting. */
+  readonly outstanding: number
+  /** When a request last arrived or ended, or else when the leader added the service. */
+  readonly usedAtMs: Millis
+  /** True if a request waits for the instance of its session. Such a request does not count as outstanding. */
+  readonly hasSessionRequests: boolean
+  /** A router has announced a request, which may arrive until this time. */
+  readonly expectsRequestUntilMs: Millis
+
+  /** True if a token keeps the service running, with `always-on` or a window of its schedule. */
+  readonly isAlwaysOn: boolean
+  /** The instances that the open windows of its tokens' schedules keep. */
+  readonly scheduledInstances: number
+
+  /** The instances that the service needs to take over from another version, or 0. */
+  readonly takeoverSize: number
+  /** The size that the service had when another version took over, and until when a rollback is likely. */
+  readonly hold: { readonly untilMs: Millis; readonly size: number }
+  /** The end of the fallback period after the last update of its tokens. It is `Infinity` during a traffic split. */
+  readonly rolloutEndsAtMs: Millis
+  /** Set if no token sends new requests to the service. */
+  readonly superseded: Superseded | undefined
+  readonly isWithdrawn: boolean
+  readonly hasOnlyDeletedTokens: boolean
+}
+
+export interface Superseded {
+  /** Until this time the version counts as recently used. */
+  readonly quietAtMs: Millis
+  /** Until this time requests may fall back to the version. */
+  readonly fallbackEndsAtMs: Millis
+  /** Whatever still runs on the version ends at this time. */
+  readonly endsAtMs: Millis
+  /** True if the version that replaced this one has stopped, and this one has had no new request since. */
+  readonly isOutlived: boolean
+}
+
+/** Returns true if a request is in flight, waiting or announced. */
+export function isAskedFor(facts: Pick<BoundFacts, 'outstanding' | 'expectsRequestUntilMs' | 'nowMs'>): boolean {
+  return facts.outstanding > 0 || facts.nowMs < facts.expectsRequestUntilMs
+}
+
+/** Returns true if the service has or gets an instance that is not on standby. Rules that start nothing require this. */
+export function isRunning({ requested, isOnStandby }: BoundFacts): boolean {
+  return requested > 0 && !isOnStandby
+}

@@ -1,0 +1,110 @@
+/** Resolves the wish of a scaling policy and the bounds of all rules into one number of instances (rules R1 to R7). */
+import type { Millis } from '@waiter/base'
+import { clamp, Decision, decisionOf } from '../policies/decision.ts'
+import type { ScaleDecision, ScaleSpec } from '../scaling-policy.ts'
+import { type Bound, rankOf } from './bound.ts'
+import { POLICY_RULES, RULES, type SuppliedRule } from './rules.ts'
+
+/** Bounds of this rank and weaker ones are told to the policy. */
+const POLICY_RANK = RULES.length - POLICY_RULES.length
+
+export interface ResolveBoundsInput {
+  /** What the policy has decided within `rangeForPolicy`. */
+  readonly wish: ScaleDecision
+  /** When the policy wants to decide again. */
+  readonly wishUntilMs: Millis
+  readonly bounds: readonly Bound[]
+  /** The present number of instances. */
+  readonly from: number
+}
+
+export interface Resolution {
+  /** The number of instances, with its explanation. */
+  readonly decision: ScaleDecision
+  /** The bound that has set the number, or that would keep it if the policy wanted less. */
+  readonly winner: Bound | undefined
+  /** When the result may change if no fact does. */
+  readonly nextMs: Millis
+  /** True if a rule keeps the service although its `idle-timeout-mins` have passed. */
+  readonly outlastsIdleTimeout: boolean
+}
+
+/** Returns the fewest and the most instances that the policy may choose as its target. */
+export function rangeForPolicy(bounds: readonly Bound[]): Pick<ScaleSpec, 'minInstances' | 'maxInstances'> {
+  const told = weakestFirst(bounds, POLICY_RANK, RULES.length)
+  return { minInstances: told.reduce(limit, 0), maxInstances: told.reduce(limit, Number.POSITIVE_INFINITY) }
+}
+
+/** Returns the number that the policy and the rules weaker than `rule` agree on. A rule is asked about this number. */
+export function countBelow(rule: SuppliedRule, wish: ScaleDecision, bounds: readonly Bound[]): number {
+  return weakestFirst(bounds, rankOf(rule) + 1, POLICY_RANK).reduce(limit, wish.scaleTo)
+}
+
+/**
+ * Each bound limits the number that the policy and the weaker bounds have given, so the strongest has the last word. Of
+ * several bounds that keep the same number, the one that lasts longest explains it.
+ */
+export function resolveBounds({ wish, wishUntilMs, bounds, from }: ResolveBoundsInput): Resolution {
+  const told = weakestFirst(bounds, POLICY_RANK, RULES.length)
+  const planned = fold(wish.wanted, told)
+  const total = fold(wish.scaleTo, weakestFirst(bounds, 0, POLICY_RANK))
+  // The policy may plan by its range, so every bound that it was told counts, even one that changes nothing now.
+  const nextMs = told.reduce((soonest, { untilMs }) => Math.min(soonest, untilMs), Math.min(wishUntilMs, total.untilMs))
+  const outlastsIdleTimeout = bounds.some(({ rank }) => RULES[rank]?.outlastsIdleTimeout)
+  if (total.winner !== undefined) {
+    const { lead, reason } = total.winner
+    const decision = decisionOf(from, total.count, lead === undefined ? reason : `${lead} ${reason}`)
+    return { decision, winner: total.winner, nextMs, outlastsIdleTimeout }
+  }
+  // A smoothed target may still be on its way to the bound.
+  const isReached = planned.count === wish.target
+  const winner = isReached ? (planned.winner ?? findLongest(told, planned.count)) : undefined
+  const isOverruled = winner !== undefined && planned.count !== wish.wanted
+  return { decision: isOverruled ? withReasonOf(winner, wish) : wish, winner, nextMs, outlastsIdleTimeout }
+}
+
+/** Applies the bounds in turn. Returns the last that changed the count, and when the first of those that did ends. */
+function fold(start: number, bounds: readonly Bound[]): { count: number; winner: Bound | undefined; untilMs: Millis } {
+  const result = { count: start, winner: undefined as Bound | undefined, untilMs: Number.POSITIVE_INFINITY }
+  let isRaised = false
+  for (const bound of bounds) {
+    const count = limit(result.count, bound)
+    const outlasts = isRaised && bound.atLeast === count && bound.untilMs >= (result.winner?.untilMs ?? 0)
+    if (count === result.count && !outlasts) continue
+    isRaised = count >= result.count
+    result.count = count
+    result.winner = bound
+    result.untilMs = Math.min(result.untilMs, bound.untilMs)
+  }
+  return result
+}
+
+/** Returns the bound that keeps `count` instances for the longest time. Of equal ones it returns the strongest. */
+export function findLongest(bounds: readonly Bound[], count?: number): Bound | undefined {
+  let longest: Bound | undefined
+  for (const bound of bounds) {
+    if (count !== undefined && (count === 0 || bound.atLeast !== count)) continue
+    const isTie = bound.untilMs === longest?.untilMs
+    if (longest === undefined || (isTie ? bound.rank < longest.rank : bound.untilMs > longest.untilMs)) longest = bound
+  }
+  return longest
+}
+
+function limit(count: number, { atLeast, atMost }: Bound): number {
+  return clamp(atLeast, atMost, count)
+}
+
+/** Returns the bounds whose ranks are at least `start` and below `end`. */
+function weakestFirst(bounds: readonly Bound[], start: number, end: number): Bound[] {
+  return bounds.filter(({ rank }) => rank >= start && rank < end).sort((a, b) => b.rank - a.rank)
+}
+
+function withReasonOf(bound: Bound, wish: ScaleDecision): ScaleDecision {
+  const { wanted, target, scaleTo, amount } = wish
+  return new Decision(target, scaleTo, scaleTo - amount, { wanted, wish, bound }, explainBound)
+}
+
+function explainBound({ wish, bound }: { readonly wish: ScaleDecision; readonly bound: Bound }): string {
+  // `join` makes one flat string. A template would keep all its pieces in the leader's memory.
+  return [wish.reason, bound.reason].join(' ')
+}

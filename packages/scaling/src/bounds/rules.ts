@@ -1,0 +1,249 @@
+/**
+ * Every rule for the number of instances, strongest first. A rule that needs only the facts about its service has a
+ * function `find`. The leader supplies the terms of the others, because they depend on other services or on a question.
+ */
+import { countOf } from '@waiter/base'
+import { sessionIdleSecsOf } from '@waiter/services'
+import { decideStay } from '../decide-stay.ts'
+import { limitFailingStarts } from '../limit-failing-starts.ts'
+import { limitSuperseded } from '../limit-superseded.ts'
+import { type BoundFacts, isAskedFor, isRunning } from './bound-facts.ts'
+import { keepLast, type Terms } from './terms.ts'
+
+const MS_PER_SECOND = 1_000
+const NEVER = Number.POSITIVE_INFINITY
+
+export interface Rule {
+  readonly name: string
+  /** The rule's row in the manual. */
+  readonly summary: string
+  /** True if `idle-timeout-mins` does not delete the service while the rule applies. */
+  readonly outlastsIdleTimeout?: boolean
+  /** @param isKept true if a stronger rule for the policy keeps an instance */
+  find?(facts: BoundFacts, isKept: boolean): Terms | undefined
+}
+
+/** These rules bound all instances, including the replacements for expired ones. */
+export const TOTAL_RULES: readonly Rule[] = [
+  {
+    name: 'standby',
+    summary:
+      'At least 1, if the last instance would stop and may stay on standby. It claims no room in a full cluster.',
+    outlastsIdleTimeout: true,
+  },
+  {
+    name: 'new-leader',
+    summary: 'At least the present number, in the first seconds of a leader.',
+    find({ nowMs, settledAtMs, requested }) {
+      if (nowMs >= settledAtMs) return undefined
+      const reason = 'The leader is new, and stops no instance before the routers have reported.'
+      return { atLeast: requested, untilMs: settledAtMs, reason }
+    },
+  },
+  {
+    name: 'share',
+    summary: "At most the service's share of `scaling.capacity`, of its user's quota, or of a full platform.",
+  },
+  {
+    name: 'lock',
+    summary: 'No further instance while another version must end first, and at most 1 with `single-instance`.',
+  },
+  {
+    name: 'instance-limit',
+    summary: 'At most `max-instances`. If that is not set, at most as many as the hosts have memory for.',
+  },
+  {
+    name: 'deleted-token',
+    summary: 'Exactly the present number, if all tokens of the service are deleted.',
+    find({ hasOnlyDeletedTokens, requested }) {
+      if (!hasOnlyDeletedTokens) return undefined
+      return { atLeast: requested, atMost: requested, reason: 'Its token was deleted, so it gets no further instance.' }
+    },
+  },
+]
+
+/**
+ * These rules apply only if the last instance would stop, after it has been healthy. They start nothing but a
+ * replacement, and they also postpone the deletion of the service.
+ */
+export const LAST_INSTANCE_RULES: readonly Rule[] = [
+  {
+    name: 'sessions',
+    summary: 'At least 1, until the sessions have been idle for `session-idle-secs`.',
+    find(facts) {
+      const { effective, nowMs, superseded } = facts
+      const secs = facts.isWithdrawn || facts.hasOnlyDeletedTokens ? undefined : sessionIdleSecsOf(effective)
+      if (secs === undefined) return undefined
+      const usedAtMs = facts.hasSessionRequests ? nowMs : facts.usedAtMs
+      const verdict = decideStay({ sessions: { secs, usedAtMs, deadlineMs: superseded?.endsAtMs ?? NEVER }, nowMs })
+      return verdict.kind === 'stop' ? undefined : keepLast(facts, verdict)
+    },
+  },
+  {
+    name: 'keep-warm',
+    summary: 'At least 1, for `keep-warm-secs` after the last request, unless the version is superseded.',
+    find(facts) {
+      const secs = facts.superseded === undefined ? facts.effective['keep-warm-secs'] : undefined
+      if (secs === undefined) return undefined
+      const reason = `The last instance stays for ${secs} s after the last request (keep-warm-secs).`
+      return keepLast(facts, { untilMs: facts.usedAtMs + secs * MS_PER_SECOND, reason })
+    },
+  },
+  {
+    name: 'busy-check',
+    summary: 'At least 1, until the instances say that they are not busy. They are asked if no other rule keeps one.',
+  },
+]
+
+/** The scaling policy chooses its target within these rules, and then adds the replacements for expired instances. */
+export const POLICY_RULES: readonly Rule[] = [
+  {
+    name: 'max-instances',
+    summary: 'At most `max-instances`.',
+    find: ({ spec }) => ({ atMost: spec.maxInstances, reason: 'The limit comes from max-instances.' }),
+  },
+  {
+    name: 'withdrawn',
+    summary: 'Exactly 1 for a withdrawn version, so that it can be examined.',
+    find({ isWithdrawn, superseded }) {
+      if (!isWithdrawn || superseded === undefined) return undefined
+      return { atLeast: 1, atMost: 1, reason: 'The version was withdrawn, and keeps one instance for debugging.' }
+    },
+  },
+  {
+    name: 'superseded',
+    summary:
+      'A superseded version keeps at least 1 while it is used. Then it gets at most what its requests need, and 1 in the fallback period. It starts only for a request.',
+    find: boundSuperseded,
+  },
+  {
+    name: 'unknown-version',
+    summary: 'In the first seconds of a leader, a service without instances starts only for a request or an update.',
+    find(facts) {
+      const { nowMs, settledAtMs, requested, superseded, takeoverSize } = facts
+      const isWanted = requested > 0 || takeoverSize > 0 || isAskedFor(facts)
+      if (nowMs >= settledAtMs || superseded !== undefined || isWanted) return undefined
+      const reason = 'The leader is new, and does not know yet whether this version is current.'
+      return { atMost: 0, untilMs: settledAtMs, reason }
+    },
+  },
+  {
+    name: 'failing-starts',
+    summary:
+      'At most one more than the healthy instances while further ones fail to start, but at least `min-instances`.',
+    find(facts) {
+      if (!facts.hasFailingStarts) return undefined
+      const atMost = limitFailingStarts(facts.spec, facts).maxInstances
+      return { atMost, reason: 'Further instances fail to start, so at most one is tried at a time.' }
+    },
+  },
+  {
+    name: 'takeover',
+    summary: 'At least as many as a new version needs for the load of the version that it replaces.',
+    find({ takeoverSize }) {
+      if (takeoverSize === 0) return undefined
+      return { atLeast: takeoverSize, reason: 'This version is to take over from another one.' }
+    },
+  },
+  {
+    name: 'rollback',
+    summary: 'At least its former size, for a while after another version has taken over.',
+    find({ hold, nowMs, superseded }) {
+      if (nowMs >= hold.untilMs || superseded?.isOutlived) return undefined
+      return { atLeast: hold.size, untilMs: hold.untilMs, reason: 'The version keeps its size in case of a rollback.' }
+    },
+  },
+  {
+    name: 'schedule',
+    summary: 'At least the instances of the open windows of `schedule`.',
+    find({ scheduledInstances: atLeast, superseded }) {
+      if (atLeast === 0 || superseded !== undefined) return undefined
+      return { atLeast, reason: `A window of its schedule is open and keeps ${countOf(atLeast, 'instance')}.` }
+    },
+  },
+  {
+    name: 'always-on',
+    summary: 'At least 1 with `always-on`.',
+    outlastsIdleTimeout: true,
+    find: ({ isAlwaysOn }) =>
+      isAlwaysOn ? { atLeast: 1, reason: 'The service is always on, so one instance stays.' } : undefined,
+  },
+  {
+    name: 'min-instances',
+    summary:
+      'At least `min-instances`, and at least 1, if the service does not scale to zero, or its tokens are not known yet.',
+    find(facts) {
+      const { scalesToZero, spec } = facts
+      if (scalesToZero ?? !(isRunning(facts) || isAskedFor(facts))) return undefined
+      if (spec.minInstances > 1) return { atLeast: spec.minInstances, reason: 'The minimum comes from min-instances.' }
+      return { atLeast: 1, reason: 'The service does not scale to zero.' }
+    },
+  },
+  {
+    name: 'request',
+    summary: 'At least 1 while a request runs or waits.',
+    find: ({ outstanding }) => (outstanding > 0 ? { atLeast: 1, reason: 'A request needs an instance.' } : undefined),
+  },
+  {
+    name: 'rollout',
+    summary: 'A running service keeps 1 during a `traffic-split`, and for `fallback-period-secs` after an update.',
+    find(facts) {
+      const untilMs = facts.rolloutEndsAtMs
+      if (facts.nowMs >= untilMs || !isRunning(facts)) return undefined
+      const reason =
+        untilMs === NEVER
+          ? 'One instance stays while its token has a traffic-split.'
+          : 'Its token was updated, so one instance stays until the fallback period (fallback-period-secs) has ended.'
+      return { atLeast: 1, untilMs, reason }
+    },
+  },
+  {
+    name: 'expected-request',
+    summary: 'At least 1 after a start was asked for, until the request arrives or is overdue.',
+    find({ nowMs, expectsRequestUntilMs: untilMs }) {
+      if (nowMs >= untilMs) return undefined
+      return { atLeast: 1, untilMs, reason: 'One instance stays for a request that is expected soon.' }
+    },
+  },
+  {
+    name: 'own-exit',
+    summary:
+      'An idle instance that exits with code 0 is not replaced before the next request, unless a rule above keeps one.',
+    find(facts, isKept) {
+      const atMost = isKept ? undefined : facts.leftAfterExit
+      if (atMost === undefined) return undefined
+      return { atMost, reason: 'An idle instance has exited by itself, and the next request replaces it.' }
+    },
+  },
+  {
+    // Otherwise a slow or failing service would never become healthy, because its clients give up.
+    name: 'unfinished-start',
+    summary: 'A running service keeps 1 while none of its instances is healthy.',
+    find: facts =>
+      isRunning(facts) && facts.healthy === 0
+        ? { atLeast: 1, reason: 'A start goes on until an instance is healthy.' }
+        : undefined,
+  },
+]
+
+export const RULES: readonly Rule[] = [...TOTAL_RULES, ...LAST_INSTANCE_RULES, ...POLICY_RULES]
+
+/** The rules without `find`. */
+export type SuppliedRule = 'standby' | 'share' | 'lock' | 'instance-limit' | 'busy-check'
+
+function boundSuperseded(facts: BoundFacts): Terms | undefined {
+  const { superseded, hold, outstanding, nowMs } = facts
+  if (superseded === undefined) return undefined
+  if (!isRunning(facts) && !isAskedFor(facts)) return { atMost: 0, reason: 'Another version has replaced this one.' }
+  const { instancesMax: atMost, untilMs } = limitSuperseded({
+    outstanding,
+    concurrencyLevel: facts.effective['concurrency-level'],
+    keepsSizeUntilMs: Math.max(superseded.quietAtMs, hold.untilMs, facts.expectsRequestUntilMs),
+    keepsOneUntilMs: superseded.fallbackEndsAtMs,
+    isOutlived: superseded.isOutlived,
+    nowMs,
+  })
+  if (atMost === 0) return { atMost, untilMs, reason: 'Another version has replaced this one.' }
+  const reason = 'Another version has replaced this one, which stays for the requests that may still reach it.'
+  return { atLeast: 1, atMost, untilMs, reason }
+}
