@@ -1,7 +1,7 @@
 import { SlotLedger } from '@waiter/slots'
 import t from 'tap'
-import { Subscribers } from '../src/services/subscribers.ts'
 import { LenderLists } from '../src/services/lender-lists.ts'
+import { Subscribers } from '../src/services/subscribers.ts'
 
 function world(routers: number, slots: number): { ledger: SlotLedger; subscribers: Subscribers; lists: LenderLists } {
   const ledger = new SlotLedger()

@@ -2,9 +2,9 @@ import { silentLogger } from '@waiter/base'
 import { type InstancesChange, onlyControl } from '@waiter/protocol'
 import { createRecorder, eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { clients, FakeHost, startLeader } from '../../protocol/test/support/rpc-world.ts'
 import { RouterAgent } from '../../router/src/agent/router-agent.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
-import { clients, FakeHost, startLeader } from '../../protocol/test/support/rpc-world.ts'
 
 /** What people ask the leader to do to one instance, and what they ask routers through it. */
 const hello = service('hello')

@@ -1,5 +1,6 @@
+import { decisionOf } from '@waiter/scaling'
 import t from 'tap'
-import { DecisionLog, decisionOf, LoggedDecision } from '../src/services/decision-log.ts'
+import { DecisionLog, LoggedDecision } from '../src/services/decision-log.ts'
 import { ServiceLoads } from '../src/services/service-loads.ts'
 
 type Report = readonly [atMs: number, outstanding: number, total: number, outstandingMs: number]

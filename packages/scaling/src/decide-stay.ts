@@ -13,12 +13,6 @@ export type BusyAnswer =
   | { readonly kind: 'response'; readonly status: number }
   | { readonly kind: 'refused' | 'timeout' | 'hangup' | 'tls-error' | 'not-tried' }
 
-/** A time for which an instance stays after it was last used. */
-export interface IdleTime {
-  readonly secs: number
-  readonly usedAtMs: Millis
-}
-
 export interface BusyFacts {
   readonly check: BusyCheck
   /** When the instance was first asked since it last could get a request. The check's limit counts from then. */
@@ -30,16 +24,15 @@ export interface BusyFacts {
 }
 
 export interface DecideStayInput {
-  readonly warm?: IdleTime | undefined
-  /** The sessions end at `deadlineMs`, even if they are in use. */
-  readonly sessions?: (IdleTime & { readonly deadlineMs: Millis }) | undefined
+  /** The sessions end when they have been idle for `secs`, or at `deadlineMs` even if they are in use. */
+  readonly sessions?: { readonly secs: number; readonly usedAtMs: Millis; readonly deadlineMs: Millis } | undefined
   readonly busy?: BusyFacts | undefined
   readonly nowMs: Millis
 }
 
 export interface Stay {
   /** `asking` means that the instance has not answered its first busy check yet. */
-  readonly kind: 'warm' | 'sessions' | 'asking' | 'busy'
+  readonly kind: 'time' | 'asking' | 'busy'
   readonly reason: string
   /** The caller decides again at this time, or when an input changes. */
   readonly untilMs: Millis
@@ -56,22 +49,13 @@ export interface Stop {
 const STOP: Stop = { kind: 'stop' }
 
 /** The busy check comes last, so an instance is asked only when nothing else keeps it. */
-export function decideStay({ warm, sessions, busy, nowMs }: DecideStayInput): Stay | Stop {
-  const warmUntilMs = endOf(warm)
-  const sessionsUntilMs = Math.min(endOf(sessions), sessions?.deadlineMs ?? 0)
-  if (sessions !== undefined && nowMs < sessionsUntilMs && sessionsUntilMs >= warmUntilMs) {
+export function decideStay({ sessions, busy, nowMs }: DecideStayInput): Stay | Stop {
+  if (sessions !== undefined) {
+    const untilMs = Math.min(sessions.usedAtMs + sessions.secs * MS_PER_SECOND, sessions.deadlineMs)
     const reason = `The instance stays until its sessions have been idle for ${sessions.secs} s (session-idle-secs).`
-    return { kind: 'sessions', reason, untilMs: sessionsUntilMs, asks: false }
-  }
-  if (warm !== undefined && nowMs < warmUntilMs) {
-    const reason = `The last instance stays for ${warm.secs} s after the last request (keep-warm-secs).`
-    return { kind: 'warm', reason, untilMs: warmUntilMs, asks: false }
+    if (nowMs < untilMs) return { kind: 'time', reason, untilMs, asks: false }
   }
   return busy === undefined ? STOP : decideBusyStay(busy, nowMs)
-}
-
-function endOf(time: IdleTime | undefined): Millis {
-  return time === undefined ? Number.NEGATIVE_INFINITY : time.usedAtMs + time.secs * MS_PER_SECOND
 }
 
 function decideBusyStay({ check, sinceMs, deadlineMs, last }: BusyFacts, nowMs: Millis): Stay | Stop {

@@ -2,7 +2,6 @@ import t from 'tap'
 import { type BusyAnswer, type BusyFacts, type DecideStayInput, decideStay } from '../src/decide-stay.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
-const warm = { secs: 60, usedAtMs: 0 }
 const sessions = { secs: 30, usedAtMs: 0, deadlineMs: NEVER }
 const unasked: BusyFacts = {
   check: { path: '/busy?key=x', maxSecs: 100 },
@@ -15,12 +14,11 @@ const busy = answered({ kind: 'response', status: 409 })
 
 const rows: readonly (readonly [name: string, DecideStayInput, expected: readonly unknown[]])[] = [
   ['Y1 nothing keeps it', { nowMs: 0 }, ['stop', undefined]],
-  ['Y2 keep-warm is longer', { warm, sessions, nowMs: 1 }, ['warm', 60_000, false]],
-  ['Y2 sessions are longer', { warm, sessions: { ...sessions, secs: 90 }, nowMs: 1 }, ['sessions', 90_000, false]],
-  ['Y2 both have passed', { warm, sessions, nowMs: 60_000 }, ['stop', undefined]],
-  ['Y3 before the deadline', { sessions: { ...sessions, deadlineMs: 9 }, nowMs: 8 }, ['sessions', 9, false]],
+  ['Y2 the sessions are not idle yet', { sessions, nowMs: 1 }, ['time', 30_000, false]],
+  ['Y2 the sessions are idle', { sessions, nowMs: 30_000 }, ['stop', undefined]],
+  ['Y3 before the deadline', { sessions: { ...sessions, deadlineMs: 9 }, nowMs: 8 }, ['time', 9, false]],
   ['Y3 at the deadline', { sessions: { ...sessions, deadlineMs: 9 }, nowMs: 9 }, ['stop', undefined]],
-  ['Y4 not asked while warm', { warm, busy: unasked, nowMs: 1 }, ['warm', 60_000, false]],
+  ['Y4 not asked while it has sessions', { sessions, busy: unasked, nowMs: 1 }, ['time', 30_000, false]],
   ['Y4 the first question', { busy: unasked, nowMs: 0 }, ['asking', 100_000, true]],
   ['Y4 the pause', { busy, nowMs: 4_999 }, ['busy', 5_000, false]],
   ['Y4 the next question', { busy, nowMs: 5_000 }, ['busy', 100_000, true]],

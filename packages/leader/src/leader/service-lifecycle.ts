@@ -252,9 +252,9 @@ export class ServiceLifecycle implements ServiceCommands {
   }
 
   chooseScaling(service: ManagedService): void {
-    const { definition, scaler } = service
+    const { definition, scaler, needs } = service
     const tokens = this.#versions.tokensOf(service)
-    scaler.isInMaintenance = tokens !== undefined && tokens.length > 0 && tokens.every(one => one.maintenance)
+    needs.isInMaintenance = tokens !== undefined && tokens.length > 0 && tokens.every(one => one.maintenance)
     // Keep the current scaling policy while the service's tokens are unknown or deleted.
     if (!this.#overrides.isSynced || (tokens === undefined && definition.effective['scaling-policy'] === undefined))
       return

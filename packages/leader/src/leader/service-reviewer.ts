@@ -127,8 +127,8 @@ export class ServiceReviewer {
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {
       const nextCreateMs = this.#createAgain(service, nowMs)
-      const { floor, nextMs: nextSuccessionMs } = this.#successions.review(service, nowMs)
-      const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs, floor)
+      const nextSuccessionMs = this.#successions.review(service, nowMs)
+      const nextDecisionMs = this.#autoscaler.decide(service, expired, nowMs)
       const nextGarbageMs = this.#considerGarbage(service, nowMs)
       this.#stays.endIdleSessions(service, nowMs)
       const nextHoldersMs = this.#share(service, nowMs)
@@ -284,8 +284,7 @@ export class ServiceReviewer {
     const { effective } = service.definition
     const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
-    const { scaler, standby } = service
-    const outlastsTimeout = scaler.hasPlan || scaler.hasAlwaysOnToken || standby !== undefined
+    const outlastsTimeout = service.scaler.hasPlan || service.scaler.outlastsIdleTimeout
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },
@@ -314,9 +313,9 @@ export class ServiceReviewer {
     for (const verdict of verdicts) {
       if (verdict.kind === 'keep') nextMs = Math.min(nextMs, verdict.untilMs)
       else if (service.deletion === undefined) {
-        const settledAtMs = this.#state.startedAtMs + this.#state.settings.settleMs
+        const { settledAtMs } = this.#state
         if (nowMs < settledAtMs) return settledAtMs
-        if (this.#stays.postponesDeletion(service, nowMs)) continue
+        if (this.#autoscaler.postponesDeletion(service, nowMs)) continue
         service.deletion = {
           reason: verdict.reason,
           drainUntilMs: nowMs + COLLECT_DRAIN_MS,

@@ -219,7 +219,7 @@ export class InstanceLocks {
       isSingleInstance: isSingleInstance(service.definition.core),
       isCurrent: this.#tokens.isCurrent(service),
       wantsInstance: this.#wantsInstance(service),
-      hasRequests: service.loads.outstanding > 0 || service.scaler.expectsRequestUntilMs > this.#state.clock.nowMs(),
+      hasRequests: service.isAskedFor(this.#state.clock.nowMs()),
       isActive: isRunning || (hasRun && service.isScaling),
       hasRun,
     }

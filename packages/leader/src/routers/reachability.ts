@@ -1,8 +1,8 @@
 import type { RouterId } from '@waiter/base'
 import type { LeaderQuestions } from '@waiter/protocol'
+import type { RouterSession } from '../state/router-session.ts'
 import { OPINION_MS_MAX } from './lost-routers.ts'
 import type { RouterQuestions } from './router-questions.ts'
-import type { RouterSession } from '../state/router-session.ts'
 
 /** Returns true if any attached router can reach this router by gossip. Returns false on an error or timeout. */
 export async function isReachableByOthers(

@@ -1,20 +1,27 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import type { ScaleDecision, Traffic } from '@waiter/scaling'
-import { describeObstacle, isBypassService } from '@waiter/services'
+import {
+  type Bound,
+  boundOf,
+  countBelow,
+  decisionOf,
+  findBounds,
+  resolveBounds,
+  type ScaleDecision,
+} from '@waiter/scaling'
+import { describeObstacle } from '@waiter/services'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
-import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
+import { LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
-import type { Lingering } from '../services/staying-instances.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
-import { FairShares } from './fair-shares.ts'
-import { InstanceLimit, withinLimit } from './instance-limit.ts'
-import { PlatformShares } from './platform-shares.ts'
+import { asked, compareWithFormer } from './former-rules.ts'
+import { describeLimit, InstanceLimit } from './instance-limit.ts'
+import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { carryOut } from './scale-actions.ts'
-import { nextBoundsChangeMs, scaleSpecFor } from './scale-bounds.ts'
-import { ScalingHistory } from './scaling-history.ts'
+import { ServiceFacts } from './service-facts.ts'
+import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
 
@@ -23,39 +30,47 @@ import { StandbyKeeper } from './standby-keeper.ts'
  * still showing Waiter's "service is starting" (interstitial) page.
  */
 const EXPECT_REQUEST_MS = 30_000
+const NEVER = Number.POSITIVE_INFINITY
 
-/** Runs each service's scaling policy, limits the result to the service's fair share, and applies it. */
+/** A decision in the making: the policy's wish, the bounds that are known so far, and the present number. */
+interface Draft {
+  readonly wish: ScaleDecision
+  readonly wishUntilMs: Millis
+  readonly bounds: Bound[]
+  readonly from: number
+}
+
+/** Collects the bounds for each service, lets `resolveBounds` decide the number of instances, and applies the result. */
 export class Autoscaler {
   readonly standby: StandbyKeeper
-  readonly #history: ScalingHistory
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
   readonly #stays: StayKeeper
-  readonly #shares: FairShares | undefined
-  readonly #platformShares: PlatformShares
+  readonly #policies: PolicyRunner
+  readonly #shares: Shares
   readonly #limit: InstanceLimit
 
   constructor(state: LeaderState, locks: InstanceLocks, stays: StayKeeper) {
-    const { capacity } = state.settings
     this.#state = state
     this.#locks = locks
     this.#stays = stays
-    this.#history = new ScalingHistory(state)
+    this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
-    this.#shares = capacity && new FairShares(state, capacity, this.standby)
-    this.#platformShares = new PlatformShares(state, this.standby)
+    this.#shares = new Shares(state, this.standby)
     this.#limit = new InstanceLimit(state)
   }
 
   /** Sets and returns the number of instances with which a service is created. Undefined if none can ever fit. */
   decideFirst(service: ManagedService, countMin: number): number | undefined {
     if (this.#limit.refuseOversize(service)) return undefined
-    service.instanceLimit = this.#limit.limitOf(service)
+    service.scaler.instanceLimit = this.#limit.limitOf(service)
     const least = Math.max(1, countMin, service.definition.effective['min-instances'])
-    const wanted = Math.min(least, service.instanceLimit)
+    const wanted = Math.min(least, service.scaler.instanceLimit)
     const { startCause = NO_INSTANCE } = service.scaler
     const why = countMin > 0 ? 'This version is to take over from another one' : startCause
-    const decision = this.#withinShare(service, decisionOf(0, wanted, `${why}: start ${wanted}.`), false)
+    const draft = { wish: decisionOf(0, wanted, `${why}: start ${wanted}.`), wishUntilMs: NEVER, bounds: [], from: 0 }
+    this.#askForRoom(service, draft, false)
+    const { decision } = resolveBounds(draft)
     service.requested = decision.scaleTo
     this.#begin(service, decision)
     return decision.scaleTo
@@ -65,8 +80,7 @@ export class Autoscaler {
   adopt(service: ManagedService): void {
     this.#limit.refuseOversize(service)
     this.standby.adopt(service)
-    const wanted = service.standby === undefined ? service.requested : 0
-    this.#report(service, this.#shares?.grant(service, wanted).shortage ?? null)
+    this.#report(service, this.#shares.adopt(service, service.standby === undefined ? service.requested : 0))
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
@@ -74,80 +88,71 @@ export class Autoscaler {
    * Keeps one instance for a while after a router has asked to start the service, even if the router's load report,
    * which would show the waiting request, arrives late or never.
    */
-  expectRequest({ scaler, definition }: ManagedService): void {
+  expectRequest({ needs, definition }: ManagedService): void {
     const startMs = definition.effective['grace-period-secs'] * 1_000
-    scaler.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
+    needs.expectsRequestUntilMs = this.#state.clock.nowMs() + startMs + EXPECT_REQUEST_MS
   }
 
   forget(service: ManagedService): void {
     this.standby.forget(service)
-    this.#shares?.forget(service)
-    this.#platformShares.forget(service)
+    this.#shares.forget(service)
   }
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
   earliestDecisionMs(service: ManagedService, last: LoggedDecision, nowMs: Millis): Millis {
     // A decision for zero that could not be carried out must not be repeated without a pause.
     const isAtZero = last.to === 0 && service.requested <= service.pendingRemovals
-    const isColdStart = isAtZero && service.obstacles.shortage === null && isAskedFor(service, nowMs)
+    const isColdStart = isAtZero && service.obstacles.shortage === null && service.isAskedFor(nowMs)
     return isColdStart ? nowMs : nextDecisionAtMs(service, last.atMs, this.#state.settings)
   }
 
-  /**
-   * Makes and applies a scaling decision if one is due.
-   *
-   * @param floor the number of instances that the service needs to take over from another version
-   * @returns when the next decision is due
-   */
-  decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis, floor: number): Millis {
+  /** Makes and applies a scaling decision if one is due. @returns when the next decision is due */
+  decide(service: ManagedService, expired: ReadonlySet<InstanceId>, nowMs: Millis): Millis {
     const { scaler, lastDecision: last } = service
+    const { decisionFloorMs, decisionIntervalMs } = this.#state.settings
     this.#limit.shortenDrains(service, nowMs)
-    if (service.hasOnlyDeletedTokens) return Number.POSITIVE_INFINITY
-    if (service.isScaling || !service.isCreated || last === undefined) return Number.POSITIVE_INFINITY
+    if (service.isScaling || !service.isCreated || last === undefined) return NEVER
     const notBeforeMs = this.earliestDecisionMs(service, last, nowMs)
     if (nowMs < notBeforeMs) return notBeforeMs
-    const { settings, clock } = this.#state
-    if (scaler.policyName !== 'waiter') this.#prepareMemory(service, floor, nowMs)
-    scaler.isTakingOver = floor > 0
-    const traffic = this.#measure(service, nowMs)
+
+    const traffic = this.#policies.measure(service, nowMs)
+    const facts = new ServiceFacts(this.#state, service, nowMs)
     const snapshot = snapshotOf(service, expired)
-    // Read when the scaling limits next change before reading the limits, so that no change in between is missed.
-    const boundsChangeMs = nextBoundsChangeMs(service, nowMs, clock.wallMs())
-    const spec = scaleSpecFor(service, floor, clock)
-    // After a leader change, a policy without history would mistake a scaled-to-zero service for a new one and start
-    // it.
-    if (scaler.isBlank && snapshot.requested === 0 && spec.minInstances === 0 && service.obstacles.shortage === null) {
-      // An instance that this leader has found on standby holds its room until it has ended.
-      this.#shares?.grant(service, 0)
-      return Number.POSITIVE_INFINITY
+    const bounds = findBounds(facts)
+    const compare = compareWithFormer(this.#state, service, bounds, nowMs)
+    const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
+    if (facts.isOnStandby && wish.scaleTo > 0) {
+      // The policy has decided without the instance on standby, so it decides again when that instance is back.
+      this.standby.resume(service, nowMs)
+      return nowMs + decisionFloorMs
     }
-    const wish = this.#stays.keepLast(service, scaler.decide(spec, snapshot, traffic, nowMs), nowMs)
-    if (service.standby !== undefined) {
-      if (wish.scaleTo > 0) this.standby.resume(service, nowMs)
-      const nextMs = wish.scaleTo > 0 ? nowMs : Math.min(scaler.nextDecisionMs, boundsChangeMs)
-      return Math.max(nowMs + settings.decisionFloorMs, nextMs)
-    }
-    const isColdStart = last.to === 0 && snapshot.requested === 0 && wish.scaleTo === 1 && isAskedFor(service, nowMs)
-    const limit = this.#limit.limitOf(service)
-    service.instanceLimit = limit
-    const allowed = withinLimit(service, isColdStart ? COLD_START : wish, limit)
-    const granted = this.#withinShare(service, allowed.decision, expired.size > 0, allowed.shortage)
-    const decision = this.standby.filter(service, granted, nowMs)
-    service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
+
+    // The remaining rules act when they are asked. Each is asked about the number that the weaker rules give.
+    const draft = { wish, wishUntilMs, bounds, from: facts.requested }
+    const losesLast = snapshot.requested > 0 && countBelow('instance-limit', draft) === 0
+    if (losesLast) bounds.push(...this.#stays.keepLast(service, facts))
+    scaler.instanceLimit = this.#limit.limitOf(service)
+    this.#askForRoom(service, draft, expired.size > 0)
+    asked.standby = draft.from === 1 && countBelow('standby', draft) === 0
+    const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
+    if (standby !== undefined) bounds.push(standby)
+
+    const { decision, hold, nextMs, outlastsIdleTimeout } = resolveBounds(draft)
+    compare(wish, resolveBounds(draft))
+    scaler.outlastsIdleTimeout = outlastsIdleTimeout
+    service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
+    const limit = scaler.instanceLimit
+    const lacking = countBelow('instance-limit', draft) - limit
+    const isReplacingAtLimit = expired.size > 0 && lacking > 0 && decision.scaleTo === limit
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
-    const retryMs = nowMs + settings.decisionIntervalMs
-    if (expired.size > 0 && wish.scaleTo > limit && decision.scaleTo === limit && decision.amount === 0) {
-      this.#limit.stopExpired(service, expired, wish.scaleTo - limit, nowMs)
-      return retryMs
-    }
-    if (scaler.policyName === 'waiter')
-      return decision.amount === 0 ? Math.max(retryMs, scaler.nextDecisionMs) : retryMs
-    const nextMs = Math.min(
-      scaler.nextDecisionMs,
-      boundsChangeMs,
-      decision.amount === 0 ? Number.POSITIVE_INFINITY : retryMs,
-    )
-    return Math.max(nowMs + settings.decisionFloorMs, nextMs)
+    else if (isReplacingAtLimit) this.#limit.stopExpired(service, expired, lacking, nowMs)
+    const retryMs = decision.amount !== 0 || isReplacingAtLimit ? nowMs + decisionIntervalMs : NEVER
+    return Math.max(nowMs + decisionFloorMs, Math.min(nextMs, retryMs))
+  }
+
+  /** Returns true if a service that is unused or superseded may not be deleted yet. */
+  postponesDeletion(service: ManagedService, nowMs: Millis): boolean {
+    return this.#stays.postponesDeletion(service, new ServiceFacts(this.#state, service, nowMs))
   }
 
   #begin({ scaler, decisions }: ManagedService, decision: ScaleDecision): void {
@@ -156,56 +161,26 @@ export class Autoscaler {
     decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
   }
 
-  #prepareMemory(service: ManagedService, floor: number, nowMs: Millis): void {
-    const { scaler } = service
-    if (scaler.isBlank) scaler.restart(this.#history.find(service), nowMs)
-    // The service has just taken over from an older version, but its policy has seen no load yet. Reset the policy, or
-    // it would stop the instances just as the traffic moves to them.
-    else if (scaler.isTakingOver && floor === 0)
-      scaler.restart({ learned: scaler.learned() ?? [], idleSeconds: 0 }, nowMs)
-  }
+  /** Adds the bounds of the instance limit, of the tokens' locks and of the service's share, if they lower the number. */
+  #askForRoom(service: ManagedService, draft: Draft, isReplacing: boolean): void {
+    const { wish, bounds, from } = draft
+    const atMost = service.scaler.instanceLimit
+    const limit = countBelow('instance-limit', draft) > atMost ? describeLimit(service, wish, atMost) : undefined
+    if (limit !== undefined) bounds.push(boundOf('instance-limit', { atMost, reason: limit.reason }))
 
-  #measure(service: ManagedService, nowMs: Millis): Traffic | undefined {
-    const { loads, scaler, definition } = service
-    const traffic = loads.takeTraffic(nowMs)
-    if (loads.outstanding > 0 || traffic.answers > 0) {
-      scaler.expectsRequestUntilMs = 0
-      this.#state.recorder?.noteTraffic(service, traffic, nowMs)
-      if (scaler.policyName === 'adaptive') this.#history.noteChange(service, nowMs)
+    const wanted = countBelow('lock', draft)
+    const admitted = this.#locks.admit(service, from, wanted)
+    asked.lock = [wanted, admitted]
+    if (admitted < wanted) {
+      const { lockWait } = service.obstacles
+      const reason = lockWait === null ? 'The token allows a single instance.' : describeObstacle(lockWait)
+      bounds.push(boundOf('lock', { atMost: admitted, reason }))
     }
-    // Routers cannot measure the traffic of a service whose clients bypass them.
-    return isBypassService(definition.effective) ? undefined : traffic
-  }
 
-  /** @param shortage the reason why `wish` has been lowered already, if it has */
-  #withinLock(service: ManagedService, wish: ScaleDecision): ScaleDecision {
-    const from = wish.scaleTo - wish.amount
-    const to = this.#locks.admit(service, from, wish.scaleTo)
-    if (to === wish.scaleTo) return wish
-    const { lockWait } = service.obstacles
-    return decisionOf(from, to, lockWait ? describeObstacle(lockWait) : 'The token allows a single instance.')
-  }
-
-  #withinShare(
-    service: ManagedService,
-    wanted: ScaleDecision,
-    isReplacing: boolean,
-    shortage: Shortage | null = null,
-  ): ScaleDecision {
-    const wish = this.#withinLock(service, wanted)
-    // Instances that stay for sessions or jobs need room, too. They are the first to lose it.
-    const lingering = findUnneeded(service, wish)
-    const claim = wish.scaleTo + lingering.length
-    const configured = this.#shares?.grant(service, claim, isReplacing)
-    const share = this.#platformShares.limit(service, configured?.count ?? claim) ?? configured
-    const granted = share?.count ?? claim
-    for (const { removal } of lingering.slice(0, Math.max(0, claim - granted)))
-      service.changeRemoval(removal, { isHurried: true })
-    const grant = granted < wish.scaleTo ? share : undefined
-    this.#report(service, grant?.shortage ?? shortage)
-    return grant?.shortage
-      ? decisionOf(wish.scaleTo - wish.amount, grant.count, describeObstacle(grant.shortage))
-      : wish
+    const cut = this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
+    asked.share = [countBelow('share', draft), cut?.count ?? countBelow('share', draft)]
+    if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
+    this.#report(service, cut?.shortage ?? limit?.shortage ?? null)
   }
 
   #report(service: ManagedService, shortage: Shortage | null): void {
@@ -219,18 +194,4 @@ export class Autoscaler {
       )
     this.#state.touch(service)
   }
-}
-
-const NO_INSTANCE = 'A request has arrived, and no instance runs'
-const COLD_START = decisionOf(0, 1, `${NO_INSTANCE}: start 1.`)
-
-/** Returns the lingering instances that this decision does not bring back into service, oldest removal first. */
-function findUnneeded({ lingering }: ManagedService, { amount }: ScaleDecision): readonly Lingering[] {
-  if (lingering.length === 0 || amount <= 0) return lingering
-  const spared = new Set(lingering.filter(({ removal }) => !removal.isFinal).slice(0, amount))
-  return lingering.filter(one => !spared.has(one))
-}
-
-function isAskedFor({ loads, scaler }: ManagedService, nowMs: Millis): boolean {
-  return loads.outstanding > 0 || nowMs < scaler.expectsRequestUntilMs
 }

@@ -7,9 +7,8 @@ const NEIGHBOURS_MAX = 32
 const MS_PER_SECOND = 1_000
 
 export function hasDemand(service: ManagedService, nowMs: Millis): boolean {
-  const { scaler, loads } = service
-  if (scaler.isTakingOver || nowMs < scaler.expectsRequestUntilMs) return true
-  return service.usage().outstanding > 0 || service.busyCount > 0 || loads.asyncInstances(nowMs).size > 0
+  const { needs, loads } = service
+  return needs.isTakingOver || service.isAskedFor(nowMs) || needs.busyCount > 0 || loads.asyncInstances(nowMs).size > 0
 }
 
 /**

@@ -1,7 +1,6 @@
 import { countOf, type InstanceId, type Millis } from '@waiter/base'
 import { chooseSurplus, LINGERING_REQUEST_MS, type ScaleDecision } from '@waiter/scaling'
 import { describeObstacle, findOversize, isParameterSet } from '@waiter/services'
-import { decisionOf } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Removal } from '../services/service-ending.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
@@ -63,8 +62,8 @@ export class InstanceLimit {
    * removed only after earlier replacements have become healthy, and one keeps serving if there are several.
    */
   stopExpired(service: ManagedService, expired: ReadonlySet<InstanceId>, count: number, nowMs: Millis): void {
-    const { settings, startedAtMs, log } = this.#state
-    if (service.pendingRemovals > 0 || nowMs < startedAtMs + settings.settleMs) return
+    const { settledAtMs, log } = this.#state
+    if (service.pendingRemovals > 0 || nowMs < settledAtMs) return
     const candidates = victimCandidatesOf(service, expired, nowMs).filter(({ isExpired }) => isExpired)
     const victims = candidates.filter(({ health }) => health !== 'healthy').map(({ instanceId }) => instanceId)
     if (victims.length === 0 && service.healthyCount >= service.requested)
@@ -106,23 +105,18 @@ export class InstanceLimit {
   }
 }
 
-/** Lowers a decision to the limit. `shortage` is set if the hosts' memory keeps the service smaller than its load needs. */
-export function withinLimit(
+/** Explains why the limit lowers a count. `shortage` is set if the hosts' memory keeps the service smaller than its load needs. */
+export function describeLimit(
   { definition: { effective } }: ManagedService,
   wish: ScaleDecision,
   limit: number,
-): { readonly decision: ScaleDecision; readonly shortage: Shortage | null } {
-  if (wish.scaleTo <= limit) return { decision: wish, shortage: null }
-  const shortage: Shortage | null =
-    wish.target > limit && limit < effective['max-instances']
-      ? {
-          cause: 'hosts-full',
-          message: `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}.`,
-          advice: 'To allow more, lower mem or set max-instances.',
-        }
-      : null
-  const reason = shortage
-    ? describeObstacle(shortage)
-    : `The maximum is ${limit}, so expired instances stop before their replacements start.`
-  return { decision: decisionOf(wish.scaleTo - wish.amount, limit, reason), shortage }
+): { readonly reason: string; readonly shortage?: Shortage } {
+  if (wish.target <= limit || limit >= effective['max-instances'])
+    return { reason: `The maximum is ${limit}, so expired instances stop before their replacements start.` }
+  const shortage: Shortage = {
+    cause: 'hosts-full',
+    message: `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}.`,
+    advice: 'To allow more, lower mem or set max-instances.',
+  }
+  return { reason: describeObstacle(shortage), shortage }
 }

@@ -31,9 +31,7 @@ export function carryOut(
   decision: ScaleDecision,
   { snapshot, expired, limit }: Situation,
 ): void {
-  const { settings, clock, startedAtMs } = state
-  const nowMs = clock.nowMs()
-  if (decision.amount < 0 && nowMs < startedAtMs + settings.settleMs) return
+  const { settings, clock } = state
   // Cancel pending instances first. Otherwise they would take the capacity that the stopped instances free.
   if (decision.amount < 0 && service.obstacles.shortage !== null && noRoomOf(service) !== undefined) {
     const placed = countPlaced(service) - service.pendingRemovals
@@ -41,7 +39,7 @@ export function carryOut(
     return
   }
   const { effective } = service.definition
-  const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, nowMs) : []
+  const candidates = decision.amount < 0 ? victimCandidatesOf(service, expired, clock.nowMs()) : []
   const action = applyLimits({
     decision,
     requested: snapshot.requested,

@@ -66,15 +66,15 @@ export class ShareAccount implements TurnClaim {
   /** Samples the service's requests and instances. */
   observe(nowMs: Millis): void {
     const { service } = this
-    const { scaler, loads } = service
+    const { scaler, needs, loads } = service
     const { outstanding, waiting, total } = service.usage()
-    const isAnnounced = nowMs < scaler.expectsRequestUntilMs && !this.#isSplitPartner
+    const isAnnounced = nowMs < needs.expectsRequestUntilMs && !this.#isSplitPartner
     const sample = {
       // An instance from which clients may still fetch the result of an asynchronous request has something to do,
       // and so has one that says that it is busy.
-      outstanding: outstanding > 0 ? outstanding : loads.asyncInstances(nowMs).size + service.busyCount,
+      outstanding: outstanding > 0 ? outstanding : loads.asyncInstances(nowMs).size + needs.busyCount,
       total,
-      isAskedFor: waiting > 0 || isAnnounced || scaler.isTakingOver,
+      isAskedFor: waiting > 0 || isAnnounced || needs.isTakingOver,
       held: Math.max(0, service.requested - service.pendingRemovals),
       healthy: service.healthyCount,
       startMs: scaler.lastStartSeconds === undefined ? undefined : scaler.lastStartSeconds * MS_PER_SECOND,
@@ -111,11 +111,11 @@ export class ShareAccount implements TurnClaim {
     const { service, activity } = this
     const { outstanding, waiting } = service.usage()
     const slots = service.definition.effective['concurrency-level']
-    const needed = service.scaler.isTakingOver ? this.wanted : Number(activity.hasWork)
+    const needed = service.needs.isTakingOver ? this.wanted : Number(activity.hasWork)
     const isRetired = (this.#isReplaced || service.isWithdrawn) && outstanding === 0
     if (service.deletion !== undefined) this.wanted = 0
     if (waiting > 0) this.replaces = undefined
-    const needsFreeRoom = service.scaler.isTakingOver && waiting === 0 && this.replaces === undefined
+    const needsFreeRoom = service.needs.isTakingOver && waiting === 0 && this.replaces === undefined
     this.priority = priorityOf(service)
     this.running = Math.max(service.requested, countRunning(service))
     this.working = isRetired ? 0 : Math.max(needed, Math.ceil(outstanding / slots))

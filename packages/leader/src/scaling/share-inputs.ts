@@ -34,8 +34,7 @@ export function priorityOf({ definition }: ManagedService): number {
 }
 
 export function isIdle(service: ManagedService, nowMs: Millis): boolean {
-  if (service.scaler.isTakingOver || nowMs < service.scaler.expectsRequestUntilMs) return false
-  return service.usage().outstanding === 0 && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
+  return !service.needs.isTakingOver && !service.isAskedFor(nowMs) && service.lastModifiedMs < nowMs - IDLE_AFTER_MS
 }
 
 /** Counts the instances that use capacity: those that have not ended and whose host has not been declared dead. */

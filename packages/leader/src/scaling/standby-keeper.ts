@@ -1,13 +1,16 @@
 import { type InstanceId, type Millis, momentOf } from '@waiter/base'
 import {
+  type Bound,
+  boundOf,
   chooseStandbyStops,
+  decisionOf,
   rankStandby,
   type ScaleDecision,
   STANDBY_START_SECONDS_MIN,
   type StandbyCandidate,
 } from '@waiter/scaling'
 import type { StandbyNote, StandbyRecord } from '@waiter/schedulers'
-import { decisionOf, LoggedDecision } from '../services/decision-log.ts'
+import { LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Standby } from '../services/standby.ts'
 import { isEnded, isOutOfReach, type TrackedInstance } from '../services/tracked-instance.ts'
@@ -18,7 +21,7 @@ import { findStandbyObstacle } from './standby-obstacle.ts'
 
 const MS_PER_SECOND = 1_000
 const NEVER = Number.POSITIVE_INFINITY
-const STAYS = decisionOf(1, 1, 'No instance is needed, and the last one stays on standby.')
+const STAYS = boundOf('standby', { atLeast: 1, reason: 'No instance is needed, and the last one stays on standby.' })
 
 /** An instance that its platform has confirmed to be on standby. */
 interface Member extends StandbyCandidate {
@@ -70,19 +73,24 @@ export class StandbyKeeper {
     service.standby = { instanceId: record.instanceId, sinceMs, note }
   }
 
-  /** Returns the decision to carry out. If it would stop the last instance, that instance may go on standby instead. */
-  filter(service: ManagedService, decision: ScaleDecision, nowMs: Millis): ScaleDecision {
+  /**
+   * Returns the bound of an instance on standby. A last instance that would stop goes on standby if it may.
+   *
+   * @param to the number of instances that all other rules give
+   */
+  offer(service: ManagedService, from: number, to: number, wish: ScaleDecision, nowMs: Millis): Bound | undefined {
     const { settings, scheduler, clock } = this.#state
-    if (!settings.standbyMemMb || scheduler.setStandby === undefined) return decision
-    if (decision.scaleTo > 0) this.sleeps.wake(service.id, nowMs)
-    const record = decision.scaleTo === 0 && decision.amount === -1 ? this.#findLast(service, nowMs) : undefined
-    if (record === undefined) return decision
+    if (service.standby !== undefined) return STAYS
+    if (!settings.standbyMemMb || scheduler.setStandby === undefined) return undefined
+    if (to > 0) this.sleeps.wake(service.id, nowMs)
+    const record = from === 1 && to === 0 ? this.#findLast(service, nowMs) : undefined
+    if (record === undefined) return undefined
     const history = this.sleeps.fallAsleep(service.id, nowMs)
     const note = { ...history, sinceMs: clock.wallMs(), lastRequestMs: service.loads.lastRequestMs }
     const standby = { instanceId: record.instanceId, sinceMs: nowMs, note }
     service.standby = standby
     this.#leaving.delete(service)
-    const { reason } = decision
+    const { reason } = wish
     void this.#tell(service, record.instanceId, note).then(isAccepted => {
       if (!isAccepted && service.standby === standby) this.#remove(service, reason, false)
     })
@@ -92,7 +100,7 @@ export class StandbyKeeper {
   /** Returns the service's only instance if it may go on standby. */
   #findLast(service: ManagedService, nowMs: Millis): TrackedInstance | undefined {
     const [record, other] = service.staying()
-    if (record === undefined || other !== undefined || nowMs < this.#settledAtMs) return undefined
+    if (record === undefined || other !== undefined) return undefined
     const hasWork = service.loads.outstanding > 0 || service.loads.asyncInstances(nowMs).size > 0
     if (hasWork || service.obstacles.shortage !== null || service.obstacles.lockWait !== null) return undefined
     const isWorthIt = startSecondsOf(record) > STANDBY_START_SECONDS_MIN
@@ -111,7 +119,7 @@ export class StandbyKeeper {
     else if (service.removals.has(instanceId) || service.deletion !== undefined) this.#leave(service, instanceId)
     else if (standby === undefined || this.#isNeeded(service, standby)) this.resume(service, nowMs)
     // A new leader stops no instance before the routers have reported.
-    else if (nowMs < this.#settledAtMs) return this.#settledAtMs
+    else if (nowMs < this.#state.settledAtMs) return this.#state.settledAtMs
     else {
       const obstacle = this.#findObstacle(service, record, nowMs)
       if (obstacle !== undefined) this.stop(service, obstacle)
@@ -142,10 +150,6 @@ export class StandbyKeeper {
     if (this.#dropMember(service)) this.sleeps.noteMemory(service.id, undefined, this.#state.clock.nowMs())
   }
 
-  get #settledAtMs(): Millis {
-    return this.#state.startedAtMs + this.#state.settings.settleMs
-  }
-
   #findObstacle(service: ManagedService, record: TrackedInstance, nowMs: Millis): string | undefined {
     return findStandbyObstacle(service, record, service.expired(nowMs, this.#state.settings.suspectAfterFailures).ids)
   }
@@ -153,7 +157,7 @@ export class StandbyKeeper {
   #isNeeded(service: ManagedService, { sinceMs, note }: Standby): boolean {
     const { loads, lastUsedMs } = service
     // The first reports that a new leader gets count all earlier requests as use, so only their times tell what is new.
-    const wasUsed = loads.lastRequestMs > note.lastRequestMs || lastUsedMs > Math.max(sinceMs, this.#settledAtMs)
+    const wasUsed = loads.lastRequestMs > note.lastRequestMs || lastUsedMs > Math.max(sinceMs, this.#state.settledAtMs)
     return wasUsed || loads.outstanding > 0 || service.requested - service.pendingRemovals > 1
   }
 

@@ -9,10 +9,10 @@ export function findStandbyObstacle(
   record: TrackedInstance,
   expired: ReadonlySet<InstanceId>,
 ): string | undefined {
-  const { definition, scaler } = service
+  const { definition, scaler, needs } = service
   if (service.staleness !== undefined || service.isWithdrawn) return 'another version has replaced it'
   if (service.hasOnlyDeletedTokens) return 'its token was deleted'
-  if (scaler.isInMaintenance) return 'its token is in maintenance'
+  if (needs.isInMaintenance) return 'its token is in maintenance'
   if (definition.effective.standby === false) return 'the service has standby: false'
   if (scaler.isChosen && scaler.choice.hasIdleTimeout) return 'the service sets idle-timeout-mins'
   if (record.hostContact !== undefined) return 'its host does not answer'

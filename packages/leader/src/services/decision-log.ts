@@ -11,9 +11,12 @@ export class LoggedDecision {
   readonly to: number
   readonly target: number
   readonly label: ScaleLabel
+  /** The reason of the rule that keeps the instances, whatever the policy wants. */
+  readonly hold: string | undefined
   #source: ScaleDecision | string
 
-  constructor(decision: ScaleDecision, policy: PolicyName, atMs: Millis) {
+  constructor(decision: ScaleDecision, policy: PolicyName, atMs: Millis, hold?: string) {
+    this.hold = hold
     this.atMs = atMs
     this.policy = policy
     this.from = decision.scaleTo - decision.amount
@@ -58,10 +61,4 @@ export class DecisionLog {
   list(): readonly LoggedDecision[] {
     return this.#changes
   }
-}
-
-/** Creates a scaling decision that comes from the leader itself rather than from a policy. */
-export function decisionOf(from: number, to: number, reason: string): ScaleDecision {
-  const label = to > from ? 'scale-up' : 'scale-down'
-  return { target: to, scaleTo: to, amount: to - from, label: to === from ? 'stable' : label, reason }
 }

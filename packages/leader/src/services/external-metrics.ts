@@ -1,7 +1,7 @@
 import { type Clocks, withEntry } from '@waiter/base'
 import type { ExternalMetricsRow } from '@waiter/protocol'
-import { isEnded } from './tracked-instance.ts'
 import type { ManagedService } from './managed-service.ts'
+import { isEnded } from './tracked-instance.ts'
 
 /**
  * How long an instance's load report that is dated in the future causes reports with earlier dates to be ignored. This

@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { type DeploymentErrorConfig, decideExpired } from '@waiter/scaling'
+import { type DeploymentErrorConfig, decideExpired, isAskedFor } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -32,6 +32,7 @@ import { LenderLists } from './lender-lists.ts'
 import { LostInstances } from './lost-instances.ts'
 import type { Deletion, Removal } from './service-ending.ts'
 import { ServiceLoads } from './service-loads.ts'
+import { ServiceNeeds } from './service-needs.ts'
 import { ServiceObstacles } from './service-obstacles.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
@@ -47,8 +48,6 @@ import { TrafficTotals } from './traffic-totals.ts'
 /** How many ended instances are kept per service for display to users. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
-
-const NO_HOLD = { untilMs: 0, size: 0 }
 
 /** The instances that must be replaced, and when the next one expires. */
 export interface Expired {
@@ -107,14 +106,13 @@ export class ManagedService {
   readonly traffic: TrafficTotals = new TrafficTotals()
   /** The rollouts in which this service replaces an older version, by the older version's id. */
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
-  /** The service keeps `size` instances until `untilMs`, in case its successor is rolled back. */
-  hold: { readonly untilMs: Millis; readonly size: number } = NO_HOLD
   /**
    * When the leader last checked whether to keep the newer version that replaces this service running (see
    * `wantsSuccessor`), or 0 if it never has.
    */
   succeededAtMs: Millis = 0
   #requested = 0
+  readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined
@@ -134,10 +132,6 @@ export class ManagedService {
   placed = 0
   /** The number of instances that may still have processes although they have failed or were told to stop. */
   stopping = 0
-  /** The highest number of instances that the service may have, as of the last scaling decision. */
-  instanceLimit: number = Number.POSITIVE_INFINITY
-  /** The number of serving instances whose last busy check kept them from stopping. */
-  busyCount = 0
   /** True while a scheduler call that changes the requested count is in flight. The next decision waits for it. */
   isScaling = false
   /** The pending deletion. It is set from the decision to delete until the scheduler has deleted the service. */
@@ -448,6 +442,12 @@ export class ManagedService {
       }
     }
     return { outstanding, waiting, total, lastRequestMs }
+  }
+
+  /** Returns true if a request is in flight, waiting or announced. */
+  isAskedFor(nowMs: Millis): boolean {
+    const { expectsRequestUntilMs } = this.needs
+    return isAskedFor({ outstanding: this.usage().outstanding, expectsRequestUntilMs, nowMs })
   }
 
   /** Returns the instances that must be replaced, and when the next one expires. */

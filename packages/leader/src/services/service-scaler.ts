@@ -18,20 +18,14 @@ export type Restored = PolicyInput<unknown>['restored']
 
 /** Holds the scaling policy of one service and the policy's state between decisions. */
 export class ServiceScaler {
-  /** One instance is kept until this time, because a router has announced a request that has not arrived yet. */
-  expectsRequestUntilMs: Millis = 0
   /** When the policy's next decision is due if nothing changes. */
   nextDecisionMs: Millis = Number.POSITIVE_INFINITY
-  /** True while the service is scaling up to take over from another version. */
-  isTakingOver = false
-  /** A limit on instances that overrides every minimum. It is set for a version that a newer one has replaced. */
-  ceiling: number | undefined
-  /** True if a token keeps the service from stopping for being idle, with `always-on` or a window of its schedule. */
-  hasAlwaysOnToken = false
-  /** True if all tokens of the service are in maintenance. */
-  isInMaintenance = false
-  /** The instances that the open windows of its tokens' schedules keep. */
-  scheduledInstances = 0
+  /** True if the service was scaling up to take over from another version at the last decision. */
+  wasTakingOver = false
+  /** The highest number of instances that the service may have, as of the last decision. */
+  instanceLimit: number = Number.POSITIVE_INFINITY
+  /** True if a rule of the last decision keeps the service although its `idle-timeout-mins` have passed. */
+  outlastsIdleTimeout = false
   /** Why the service was created, if no request has asked for it. */
   startCause: string | undefined
   lastStartSeconds: number | undefined

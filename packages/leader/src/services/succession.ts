@@ -99,7 +99,7 @@ export class Succession {
       successor: scaleSpecOf(successor.definition.effective, { isStale: false }),
       share: request.share,
     })
-    this.#wanted = Math.min(size, successor.instanceLimit)
+    this.#wanted = Math.min(size, successor.scaler.instanceLimit)
     return this.#wanted
   }
 

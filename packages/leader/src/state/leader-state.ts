@@ -52,6 +52,8 @@ export class LeaderState {
   readonly clock: Clock
   readonly log: Logger
   readonly startedAtMs: Millis
+  /** Until this time the leader stops no instance, because routers may not have reported yet. */
+  readonly settledAtMs: Millis
   /** Only `ServiceLifecycle` adds and removes services. */
   readonly services: Map<ServiceId, ManagedService> = new Map()
   /** The attached routers. Only `RouterLifecycle` adds and removes them. */
@@ -79,6 +81,7 @@ export class LeaderState {
     this.clock = options.clock
     this.log = options.log
     this.startedAtMs = options.clock.nowMs()
+    this.settledAtMs = this.startedAtMs + options.settings.settleMs
     this.reviews = new ReviewQueue(options.clock, review)
     this.watchers = new InstanceWatchers(this.services, task => options.clock.soon(task))
   }

@@ -6,7 +6,6 @@ import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
 import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { describeHold } from './describe-hold.ts'
 import { gatherFacts } from './gather-facts.ts'
 import { StatusFeed } from './status-feed.ts'
 
@@ -122,15 +121,16 @@ export class StatusReporter {
   }
 
   #describe(service: ManagedService): ServiceStatus {
-    const { clock, startedAtMs, settings } = this.#state
-    const { definition, journal, traffic } = service
+    const { clock, settledAtMs } = this.#state
+    const { definition, journal, traffic, lastDecision } = service
     // A new leader cannot tell when early traffic happened, because its first reports count all requests since the
     // routers started. So traffic is known only from the end of the settling period.
-    const knownSinceMs = journal.isComplete ? Number.NEGATIVE_INFINITY : startedAtMs + settings.settleMs
+    const knownSinceMs = journal.isComplete ? Number.NEGATIVE_INFINITY : settledAtMs
     const sinceMs = Math.max(knownSinceMs, clock.nowMs() - RECENT_MS)
     const recent = traffic.summarize(sinceMs)
     const change = service.decisions.list().at(-1)
     const hasShrunk = change !== undefined && change.to < change.from && clock.nowMs() < change.atMs + SCALING_DOWN_MS
+    const isAtRest = lastDecision?.label === 'stable' && service.loads.outstanding === 0
     return describeStatus({
       standby: describeStandby(service),
       definition,
@@ -139,7 +139,7 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
-      hold: describeHold(service, clock),
+      hold: isAtRest ? lastDecision.hold : undefined,
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,
       recent,

@@ -1,5 +1,5 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import { type DecideStayInput, decideStay, type Stay, type Stop } from '@waiter/scaling'
+import { type Bound, type DecideStayInput, decideStay, type Stay, type Stop } from '@waiter/scaling'
 import { sessionIdleSecsOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import { type Deletion, GOODBYE_MS, type Removal } from '../services/service-ending.ts'
@@ -48,36 +48,27 @@ export class ServiceStays {
     return this.#service.staying().filter(({ instanceId }) => this.#verdicts.get(instanceId)?.isBusy).length
   }
 
-  /** Returns why the service may not lose its last instance. The instances go on serving while they are asked. */
-  holdLast(nowMs: Millis): Stay | undefined {
-    const service = this.#service
-    const deadlineMs = this.#endOfVersionMs()
-    if (nowMs >= deadlineMs) return undefined
-    const { effective } = service.definition
-    const usedAtMs = service.lastModifiedMs
-    const warmSecs = service.staleness === undefined ? effective['keep-warm-secs'] : undefined
-    const warm = warmSecs === undefined ? undefined : { secs: warmSecs, usedAtMs }
-    // A request that waits for its own instance is no load, but its session is not idle.
-    const isAwaited = service.staying().some(({ instanceId }) => service.loads.hasSessionRequests(instanceId))
-    const sessions = this.#sessionsOf(isAwaited ? nowMs : usedAtMs, deadlineMs)
+  /** Records in the timeline that a bound keeps the instances that have served. */
+  noteKept({ untilMs, reason }: Bound): void {
+    for (const { instanceId, healthyAtMs } of this.#service.staying())
+      if (healthyAtMs !== null) this.#note(instanceId, { kind: 'time', reason, untilMs, asks: false })
+  }
+
+  /** Returns why a busy check keeps the last instance. The instances go on serving while they are asked. */
+  askLast(nowMs: Millis): Stay | undefined {
+    if (nowMs >= (this.#service.needs.superseded?.endsAtMs ?? NEVER)) return undefined
     let hold: Stay | undefined
-    for (const record of service.staying()) {
-      if (record.healthyAtMs === null) continue
-      const verdict = this.#judge(record, undefined, { warm, sessions, nowMs }, NEVER)
+    for (const record of this.#service.staying()) {
+      const verdict = this.judge(record, undefined, NEVER, nowMs)
       if (verdict.kind !== 'stop' && hold?.kind !== 'busy') hold = verdict
     }
     return hold
   }
 
-  /** Returns true if the service may not be deleted yet, because its last instance or another one has to stay. */
-  holdsService(nowMs: Millis): boolean {
-    return this.holdLast(nowMs) !== undefined || (this.#service.lingering.length > 0 && nowMs < this.#endOfVersionMs())
-  }
-
   /** Withdraws the instances whose sessions are idle or must end from the routers. */
   endIdleSessions(nowMs: Millis): void {
     const service = this.#service
-    const { settings, startedAtMs } = this.#state
+    const { settings, startedAtMs, settledAtMs } = this.#state
     if (service.removals.size === 0) return
     const inUse = service.loads.inUseByInstance()
     const failing = service.loads.suspects(settings.suspectAfterFailures)
@@ -88,7 +79,7 @@ export class ServiceStays {
       const isInUse = Boolean(inUse.get(instanceId)) || service.loads.hasSessionRequests(instanceId)
       const reportedMs = isInUse ? nowMs : (service.loads.lastSessionMs(instanceId) ?? -NEVER)
       // The leader cannot know when a session was last used under its predecessor, so it assumes the latest moment.
-      const unknownUntilMs = record.startedAtMs < startedAtMs ? startedAtMs + settings.settleMs : -NEVER
+      const unknownUntilMs = record.startedAtMs < startedAtMs ? settledAtMs : -NEVER
       const usedAtMs = Math.max(unknownUntilMs, reportedMs)
       const deadlineMs = (removal.drainUntilMs ?? removal.sinceMs + settings.drainTimeoutMs) - GOODBYE_MS
       const isBroken = record.healthyAtMs === null || failing.has(instanceId)
@@ -109,21 +100,21 @@ export class ServiceStays {
     return (this.#markedAtMs.get(removal) ?? nowMs) + REPORT_MS
   }
 
-  /** Decides about an instance that no router uses any more, so that no request can start a job after its answer. */
-  judgeReleased(record: TrackedInstance, leaving: Removal | Deletion, deadlineMs: Millis, nowMs: Millis): Stay | Stop {
-    return this.#judge(record, leaving, { nowMs }, deadlineMs)
-  }
-
-  #judge(
+  /**
+   * Decides whether an instance is busy, and asks it if an answer is due.
+   *
+   * @param leaving is set once no router uses the instance, so that no request can start a job after its answer
+   */
+  judge(
     record: TrackedInstance,
     leaving: Removal | Deletion | undefined,
-    times: Omit<DecideStayInput, 'busy'>,
     deadlineMs: Millis,
+    nowMs: Millis,
   ): Stay | Stop {
-    const busy = this.#checks.factsOf(record, leaving, deadlineMs, times.nowMs)
-    const verdict = decideStay({ ...times, busy })
+    const busy = this.#checks.factsOf(record, leaving, deadlineMs, nowMs)
+    const verdict = decideStay({ busy, nowMs })
     if (verdict.kind !== 'stop' && verdict.asks && busy !== undefined)
-      this.#checks.ask(record, busy.check, leaving, times.nowMs)
+      this.#checks.ask(record, busy.check, leaving, nowMs)
     return this.#note(record.instanceId, verdict)
   }
 
@@ -144,12 +135,5 @@ export class ServiceStays {
     const { definition, isWithdrawn, hasOnlyDeletedTokens } = this.#service
     const secs = isWithdrawn || hasOnlyDeletedTokens ? undefined : sessionIdleSecsOf(definition.effective)
     return secs === undefined ? undefined : { secs, usedAtMs, deadlineMs }
-  }
-
-  /** The sessions of a superseded version end when its running requests would: after the drain time-out. */
-  #endOfVersionMs(): Millis {
-    const { staleness, lastModifiedMs } = this.#service
-    if (staleness === undefined) return NEVER
-    return (staleness.sinceMs ?? lastModifiedMs) + staleness.keepMs + this.#state.settings.drainTimeoutMs
   }
 }

@@ -1,7 +1,6 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import type { ScaleDecision } from '@waiter/scaling'
+import { type Bound, type BoundFacts, boundOf, findLastInstanceBounds, findLongest, keepLast } from '@waiter/scaling'
 import { sessionIdleSecsOf } from '@waiter/services'
-import { decisionOf } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Deletion, Removal } from '../services/service-ending.ts'
 import { isEnded } from '../services/tracked-instance.ts'
@@ -19,7 +18,7 @@ const NEVER = Number.POSITIVE_INFINITY
  */
 export class StayKeeper {
   readonly #state: LeaderState
-  /** Only services that set one of the keys have an entry. */
+  /** Only services whose instances may have to stay have an entry. */
   readonly #services = new WeakMap<ManagedService, ServiceStays>()
 
   constructor(state: LeaderState) {
@@ -29,39 +28,34 @@ export class StayKeeper {
   beginReview(service: ManagedService): void {
     const { effective } = service.definition
     const known = this.#services.get(service)
-    const mayStay = effective['busy-check'] ?? effective['keep-warm-secs'] ?? sessionIdleSecsOf(effective)
     if (known !== undefined) known.beginReview()
-    else if (mayStay !== undefined) this.#services.set(service, new ServiceStays(this.#state, service))
+    else if ((effective['busy-check'] ?? sessionIdleSecsOf(effective)) !== undefined) this.#staysOf(service)
   }
 
   /** @returns when the next review is due */
   endReview(service: ManagedService): Millis {
     const stays = this.#services.get(service)
     if (stays === undefined) return NEVER
-    service.busyCount = stays.countBusy()
+    service.needs.busyCount = stays.countBusy()
     return stays.dueMs
   }
 
-  /** Turns a policy's wish for zero instances into a decision for one, as long as the last instance has to stay. */
-  keepLast(service: ManagedService, wish: ScaleDecision, nowMs: Millis): ScaleDecision {
-    if (wish.scaleTo > 0 || wish.amount === 0) return wish
-    const hold = this.#services.get(service)?.holdLast(nowMs)
-    if (hold === undefined) return wish
-    const from = -wish.amount
-    const expired = service.expired(nowMs, this.#state.settings.suspectAfterFailures).ids
-    const fresh = service.staying().filter(({ instanceId }) => !expired.has(instanceId))
-    const keepsOne = decisionOf(from, 1, from === 1 ? hold.reason : `No request runs. ${hold.reason}`)
-    if (expired.size === 0 || fresh.some(({ state }) => state === 'healthy')) return keepsOne
-    // An expired instance must go. Its job and its sessions still postpone its stop, but only a time needs a replacement.
-    if (service.staleness !== undefined || hold.kind === 'asking' || hold.kind === 'busy') return wish
-    return from > 1 && fresh.length === 0
-      ? keepsOne
-      : decisionOf(from, 2, `An expired instance is replaced. ${hold.reason}`)
+  /** Returns the bounds that keep the last instance. The instances are asked whether they are busy if there is no other. */
+  keepLast(service: ManagedService, facts: BoundFacts): readonly Bound[] {
+    const bounds = findLastInstanceBounds(facts)
+    const longest = findLongest(bounds)
+    if (longest !== undefined) {
+      this.#staysOf(service).noteKept(longest)
+      return bounds
+    }
+    const busy = this.#services.get(service)?.askLast(facts.nowMs)
+    return busy === undefined ? [] : [boundOf('busy-check', keepLast(facts, busy, { replaces: false }))]
   }
 
   /** Returns true if a service that is unused or superseded may not be deleted yet. */
-  postponesDeletion(service: ManagedService, nowMs: Millis): boolean {
-    return this.#services.get(service)?.holdsService(nowMs) === true
+  postponesDeletion(service: ManagedService, facts: BoundFacts): boolean {
+    if (facts.nowMs >= (facts.superseded?.endsAtMs ?? NEVER)) return false
+    return this.keepLast(service, facts).length > 0 || service.lingering.length > 0
   }
 
   endIdleSessions(service: ManagedService, nowMs: Millis): void {
@@ -76,7 +70,7 @@ export class StayKeeper {
     // Routers also release an instance that fails a health check, but its sessions wait for it to recover.
     if (removal.stay === 'sessions' && !removal.isHurried) return undefined
     const drainEndMs = removal.isHurried ? removal.sinceMs + this.#state.settings.drainTimeoutMs : NEVER
-    const verdict = stays.judgeReleased(record, removal, removal.drainUntilMs ?? drainEndMs, nowMs)
+    const verdict = stays.judge(record, removal, removal.drainUntilMs ?? drainEndMs, nowMs)
     if (verdict.kind !== 'asking')
       service.changeRemoval(removal, { stay: verdict.kind === 'busy' ? 'busy' : undefined })
     return verdict.kind === 'stop' ? withRemark(removal.reason, verdict.remark) : undefined
@@ -93,11 +87,17 @@ export class StayKeeper {
     for (const record of service.instances.values()) {
       const removal = service.removals.get(record.instanceId)
       if (isEnded(record) || removal?.isStopping || removal?.isUnconditional) continue
-      const verdict = stays.judgeReleased(record, deletion, deadlineMs, nowMs)
+      const verdict = stays.judge(record, deletion, deadlineMs, nowMs)
       if (verdict.kind === 'stop') remark ??= verdict.remark
       else isPostponed = true
     }
     return isPostponed ? undefined : withRemark(deletion.reason, remark)
+  }
+
+  #staysOf(service: ManagedService): ServiceStays {
+    const stays = this.#services.get(service) ?? new ServiceStays(this.#state, service)
+    this.#services.set(service, stays)
+    return stays
   }
 }
 

@@ -177,13 +177,13 @@ export class AlwaysOnServices {
   }
 
   #keep(service: ManagedService, name: string, isKept: boolean): void {
-    if (!isKept && !service.scaler.hasAlwaysOnToken) return
+    if (!isKept && !service.needs.hasAlwaysOnToken) return
     const names = this.#keptBy.get(service) ?? new Set()
     if (isKept) names.add(name)
     else names.delete(name)
     this.#keptBy.set(service, names)
-    service.scaler.hasAlwaysOnToken = names.size > 0
-    service.scaler.scheduledInstances = Math.max(0, ...[...names].map(one => this.#scheduled.get(one) ?? 0))
+    service.needs.hasAlwaysOnToken = names.size > 0
+    service.needs.scheduledInstances = Math.max(0, ...[...names].map(one => this.#scheduled.get(one) ?? 0))
     this.#state.touch(service)
   }
 }

@@ -192,12 +192,13 @@ export class ServiceVersions {
     if (service.hasOnlyDeletedTokens) deleteUnlessServing(service, nowMs)
     const { isChanged, nextMs } = this.#tracker.refresh(service, this.#knowledge, this.#state.clock)
     if (isChanged) this.#state.publish(service)
-    if (wantsSuccessor(service, nowMs, this.#state.startedAtMs + this.#state.settings.settleMs)) {
+    if (wantsSuccessor(service, nowMs, this.#state.settledAtMs)) {
       const latest = this.#knowledge.latestOf(service)
       if (latest !== undefined && latest.serviceId !== service.id)
         this.#commands.need(latest.definition, latest.reference)
     }
-    return Math.min(nextMs, this.#superseded.review(service, nowMs))
+    this.#superseded.review(service)
+    return nextMs
   }
 
   forget(service: ManagedService): void {

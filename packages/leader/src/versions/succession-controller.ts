@@ -54,11 +54,11 @@ export class SuccessionController {
    * @returns false if the service is not on probation
    */
   resume(request: SuccessionRequest, successor: ManagedService): boolean {
-    const { clock, settings, startedAtMs } = this.#state
+    const { clock, settings, settledAtMs } = this.#state
     const takeover = this.#knowledge.findRollout(request.token)?.takeover
     if (!takeover?.serviceIds.includes(successor.id)) return false
     const succession = this.#create(request, successor)
-    succession.resume(momentOf(takeover.atMs, clock), startedAtMs + settings.settleMs)
+    succession.resume(momentOf(takeover.atMs, clock), settledAtMs)
     if (succession.isOver(settings.succession, clock.nowMs())) return false
     this.#add(succession)
     return true
@@ -82,10 +82,10 @@ export class SuccessionController {
     }
   }
 
-  /** @returns how many instances the service's successions need, and when the next review is due */
-  review(service: ManagedService, nowMs: Millis): { readonly floor: number; readonly nextMs: Millis } {
+  /** Sets how many instances the service's successions need. @returns when the next review is due */
+  review(service: ManagedService, nowMs: Millis): Millis {
     const settings = this.#state.settings.succession
-    let floor = 0
+    let size = 0
     let nextMs = Number.POSITIVE_INFINITY
     for (const [key, succession] of service.successions) {
       if (succession.isWithdrawn) continue
@@ -101,16 +101,17 @@ export class SuccessionController {
       const outcome = succession.review(settings, nowMs)
       if (outcome.isChanged) this.#tookOver(succession)
       if (this.#judge(succession, nowMs)) continue
-      if (succession.isPending) floor = Math.max(floor, succession.computeWanted())
+      if (succession.isPending) size = Math.max(size, succession.computeWanted())
       nextMs = Math.min(nextMs, outcome.nextMs)
       const { predecessor } = succession
       const holdUntilMs = succession.holdsPredecessorUntilMs(settings)
-      if (predecessor !== undefined && holdUntilMs > predecessor.hold.untilMs) {
-        predecessor.hold = { untilMs: holdUntilMs, size: predecessor.requested }
+      if (predecessor !== undefined && holdUntilMs > predecessor.needs.hold.untilMs) {
+        predecessor.needs.hold = { untilMs: holdUntilMs, size: predecessor.requested }
         this.#state.touch(predecessor)
       }
     }
-    return { floor, nextMs }
+    service.needs.takeoverSize = size
+    return nextMs
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Millis } from '@waiter/base'
-import { limitSuperseded } from '@waiter/scaling'
-import { computeTokenMetadata, isBypassService, type TokenRecord } from '@waiter/services'
+import type { Superseded } from '@waiter/scaling'
+import { computeTokenMetadata, isBypassService, type Staleness, type TokenRecord } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -11,7 +11,7 @@ export interface TokenLookup {
   servicesOf(token: string): Iterable<ManagedService>
 }
 
-/** Scales down the versions that newer ones have replaced, by setting the `ceiling` of their scalers. */
+/** Tells the rules for the number of instances how long a version is still needed after a newer one has replaced it. */
 export class SupersededVersions {
   readonly #state: LeaderState
   readonly #tokens: TokenLookup
@@ -25,45 +25,28 @@ export class SupersededVersions {
     this.#tokens = tokens
   }
 
-  /** @returns when the next review is due */
-  review(service: ManagedService, nowMs: Millis): Millis {
-    const { staleness, scaler, definition } = service
-    scaler.ceiling = undefined
-    if (staleness === undefined) return this.#reviewCurrent(service, nowMs)
-    if (service.isWithdrawn) return Number.POSITIVE_INFINITY
-    const { outstanding, total } = service.usage()
-    const sinceMs = staleness.sinceMs ?? service.lastModifiedMs
-    const quietMs = Math.max(sinceMs, service.lastModifiedMs) + this.#state.settings.succession.holdMs
-    const { instancesMax, untilMs } = limitSuperseded({
-      outstanding,
-      concurrencyLevel: definition.effective['concurrency-level'],
-      keepsSizeUntilMs: Math.max(quietMs, service.hold.untilMs, scaler.expectsRequestUntilMs),
-      // Clients that bypass the routers may have cached the address of an instance, and cannot start another one.
-      keepsOneUntilMs: isBypassService(definition.effective)
-        ? Number.POSITIVE_INFINITY
-        : sinceMs + this.#fallbackMsOf(service),
-      isOutlived: this.#outlived.get(service) === total,
-      nowMs,
-    })
-    // The limit must not start an instance of a version that has none.
-    const hasNone = service.requested <= service.pendingRemovals || service.standby !== undefined
-    const isAtZero = hasNone && !isAskedFor(service, nowMs)
-    scaler.ceiling = isAtZero ? 0 : instancesMax
-    return untilMs
+  review(service: ManagedService): void {
+    const { staleness, needs } = service
+    needs.superseded = staleness && this.#describe(service, staleness)
+    if (staleness !== undefined) return
+    const isStopping = service.deletion !== undefined || service.requested <= service.pendingRemovals
+    if (isStopping) {
+      if (this.#serving.delete(service)) this.#stopPredecessors(service)
+    } else if (!this.#serving.has(service) && service.healthyCount > 0 && !isTakingOver(service)) this.#begin(service)
   }
 
-  #reviewCurrent(service: ManagedService, nowMs: Millis): Millis {
-    const isStopping = service.deletion !== undefined || service.requested <= service.pendingRemovals
-    if (!isStopping) {
-      if (!this.#serving.has(service) && service.healthyCount > 0 && !isTakingOver(service)) this.#begin(service)
-      return Number.POSITIVE_INFINITY
+  #describe(service: ManagedService, staleness: Staleness): Superseded {
+    const { succession, drainTimeoutMs } = this.#state.settings
+    const sinceMs = staleness.sinceMs ?? service.lastModifiedMs
+    return {
+      quietAtMs: Math.max(sinceMs, service.lastModifiedMs) + succession.holdMs,
+      // Clients that bypass the routers may have cached the address of an instance, and cannot start another one.
+      fallbackEndsAtMs: isBypassService(service.definition.effective)
+        ? Number.POSITIVE_INFINITY
+        : sinceMs + this.#fallbackMsOf(service),
+      endsAtMs: sinceMs + staleness.keepMs + drainTimeoutMs,
+      isOutlived: this.#outlived.get(service) === service.usage().total,
     }
-    if (this.#serving.delete(service)) this.#stopPredecessors(service)
-    // A new leader does not know at first which services are superseded, so it leaves those without instances at zero.
-    const settledAtMs = this.#state.startedAtMs + this.#state.settings.settleMs
-    if (nowMs >= settledAtMs || isAskedFor(service, nowMs) || isTakingOver(service)) return Number.POSITIVE_INFINITY
-    service.scaler.ceiling = 0
-    return settledAtMs
   }
 
   #begin(service: ManagedService): void {
@@ -87,10 +70,6 @@ export class SupersededVersions {
     const periods = tokens.map(one => computeTokenMetadata(one, this.#state.options.services)['fallback-period-secs'])
     return Math.max(0, ...periods) * MS_PER_SECOND
   }
-}
-
-function isAskedFor(service: ManagedService, nowMs: Millis): boolean {
-  return service.usage().outstanding > 0 || nowMs < service.scaler.expectsRequestUntilMs
 }
 
 function isTakingOver({ successions }: ManagedService): boolean {

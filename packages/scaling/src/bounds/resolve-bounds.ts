@@ -23,6 +23,8 @@ export interface Resolution {
   readonly decision: ScaleDecision
   /** The bound that has set the number, or that would keep it if the policy wanted less. */
   readonly winner: Bound | undefined
+  /** The winner's reason, if the winner keeps instances and the status has to say so. */
+  readonly hold: string | undefined
   /** When the result may change if no fact does. */
   readonly nextMs: Millis
   /** True if a rule keeps the service although its `idle-timeout-mins` have passed. */
@@ -36,7 +38,7 @@ export function rangeForPolicy(bounds: readonly Bound[]): Pick<ScaleSpec, 'minIn
 }
 
 /** Returns the number that the policy and the rules weaker than `rule` agree on. A rule is asked about this number. */
-export function countBelow(rule: SuppliedRule, wish: ScaleDecision, bounds: readonly Bound[]): number {
+export function countBelow(rule: SuppliedRule, { wish, bounds }: Pick<ResolveBoundsInput, 'wish' | 'bounds'>): number {
   return weakestFirst(bounds, rankOf(rule) + 1, POLICY_RANK).reduce(limit, wish.scaleTo)
 }
 
@@ -54,13 +56,18 @@ export function resolveBounds({ wish, wishUntilMs, bounds, from }: ResolveBounds
   if (total.winner !== undefined) {
     const { lead, reason } = total.winner
     const decision = decisionOf(from, total.count, lead === undefined ? reason : `${lead} ${reason}`)
-    return { decision, winner: total.winner, nextMs, outlastsIdleTimeout }
+    return { decision, winner: total.winner, hold: holdOf(total.winner, total.count), nextMs, outlastsIdleTimeout }
   }
   // A smoothed target may still be on its way to the bound.
   const isReached = planned.count === wish.target
   const winner = isReached ? (planned.winner ?? findLongest(told, planned.count)) : undefined
   const isOverruled = winner !== undefined && planned.count !== wish.wanted
-  return { decision: isOverruled ? withReasonOf(winner, wish) : wish, winner, nextMs, outlastsIdleTimeout }
+  const decision = isOverruled ? withReasonOf(winner, wish) : wish
+  return { decision, winner, hold: holdOf(winner, planned.count), nextMs, outlastsIdleTimeout }
+}
+
+function holdOf(winner: Bound | undefined, count: number): string | undefined {
+  return count > 0 && winner?.atLeast === count && !RULES[winner.rank]?.isEvident ? winner.reason : undefined
 }
 
 /** Applies the bounds in turn. Returns the last that changed the count, and when the first of those that did ends. */

@@ -19,6 +19,8 @@ export interface Rule {
   readonly summary: string
   /** True if `idle-timeout-mins` does not delete the service while the rule applies. */
   readonly outlastsIdleTimeout?: boolean
+  /** True if the status of a service shows without the rule's reason why its instances stay. */
+  readonly isEvident?: boolean
   /** @param isKept true if a stronger rule for the policy keeps an instance */
   find?(facts: BoundFacts, isKept: boolean): Terms | undefined
 }
@@ -172,6 +174,7 @@ export const POLICY_RULES: readonly Rule[] = [
     name: 'min-instances',
     summary:
       'At least `min-instances`, and at least 1, if the service does not scale to zero, or its tokens are not known yet.',
+    isEvident: true,
     find(facts) {
       const { scalesToZero, spec } = facts
       if (scalesToZero ?? !(isRunning(facts) || isAskedFor(facts))) return undefined
@@ -182,6 +185,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'request',
     summary: 'At least 1 while a request runs or waits.',
+    isEvident: true,
     find: ({ outstanding }) => (outstanding > 0 ? { atLeast: 1, reason: 'A request needs an instance.' } : undefined),
   },
   {
@@ -219,6 +223,7 @@ export const POLICY_RULES: readonly Rule[] = [
     // Otherwise a slow or failing service would never become healthy, because its clients give up.
     name: 'unfinished-start',
     summary: 'A running service keeps 1 while none of its instances is healthy.',
+    isEvident: true,
     find: facts =>
       isRunning(facts) && facts.healthy === 0
         ? { atLeast: 1, reason: 'A start goes on until an instance is healthy.' }

@@ -1,0 +1,83 @@
+import type { Millis } from '@waiter/base'
+import { type BoundFacts, type ScaleSpec, type Superseded, scaleSpecOf } from '@waiter/scaling'
+import type { EffectiveDescription } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** Shows one service to the rules for the number of instances. A fact that takes a loop is computed only if it is read. */
+export class ServiceFacts implements BoundFacts {
+  readonly nowMs: Millis
+  readonly settledAtMs: Millis
+  readonly effective: EffectiveDescription
+  readonly spec: ScaleSpec
+  readonly scalesToZero: boolean | undefined
+  readonly requested: number
+  readonly healthy: number
+  readonly isOnStandby: boolean
+  readonly hasFailingStarts: boolean
+  readonly outstanding: number
+  readonly usedAtMs: Millis
+  readonly expectsRequestUntilMs: Millis
+  readonly isAlwaysOn: boolean
+  readonly scheduledInstances: number
+  readonly takeoverSize: number
+  readonly hold: BoundFacts['hold']
+  readonly rolloutEndsAtMs: Millis
+  readonly superseded: Superseded | undefined
+  readonly isWithdrawn: boolean
+  readonly hasOnlyDeletedTokens: boolean
+  readonly #state: LeaderState
+  readonly #service: ManagedService
+
+  constructor(state: LeaderState, service: ManagedService, nowMs: Millis) {
+    const { scaler, needs, definition } = service
+    this.#state = state
+    this.#service = service
+    this.nowMs = nowMs
+    this.settledAtMs = state.settledAtMs
+    this.effective = definition.effective
+    this.spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
+    this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
+    this.requested = service.requested - service.pendingRemovals
+    this.healthy = service.healthyCount
+    this.isOnStandby = service.standby !== undefined
+    this.hasFailingStarts = service.hasFailingStarts
+    this.outstanding = service.usage().outstanding
+    this.usedAtMs = service.lastModifiedMs
+    this.expectsRequestUntilMs = needs.expectsRequestUntilMs
+    this.isAlwaysOn = needs.hasAlwaysOnToken
+    this.scheduledInstances = needs.scheduledInstances
+    this.takeoverSize = needs.takeoverSize
+    this.hold = needs.hold
+    this.rolloutEndsAtMs = nowMs + scaler.choice.keepsOneUntilMs - state.clock.wallMs()
+    this.superseded = needs.superseded
+    this.isWithdrawn = service.isWithdrawn
+    this.hasOnlyDeletedTokens = service.hasOnlyDeletedTokens
+  }
+
+  get hasServed(): boolean {
+    return this.#service.staying().some(({ healthyAtMs }) => healthyAtMs !== null)
+  }
+
+  get hasSessionRequests(): boolean {
+    return this.#service.staying().some(({ instanceId }) => this.#service.loads.hasSessionRequests(instanceId))
+  }
+
+  get replacement(): BoundFacts['replacement'] {
+    const expired = this.#service.expired(this.nowMs, this.#state.settings.suspectAfterFailures).ids
+    if (expired.size === 0) return undefined
+    const fresh = this.#service.staying().filter(({ instanceId }) => !expired.has(instanceId))
+    if (fresh.length === 0) return 'none'
+    return fresh.some(({ state }) => state === 'healthy') ? 'healthy' : 'starting'
+  }
+
+  get leftAfterExit(): number | undefined {
+    let exitedAtMs = Number.POSITIVE_INFINITY
+    for (const { state, endCause, endedAtMs } of this.#service.instances.values()) {
+      const isOwnExit = state === 'killed' && endCause?.kind === 'exit' && endedAtMs !== null
+      if (isOwnExit && endedAtMs > this.usedAtMs) exitedAtMs = Math.min(exitedAtMs, endedAtMs)
+    }
+    if (exitedAtMs === Number.POSITIVE_INFINITY) return undefined
+    return this.#service.staying().filter(({ startedAtMs }) => startedAtMs < exitedAtMs).length
+  }
+}

@@ -1,0 +1,55 @@
+import type { ManagedService } from '../services/managed-service.ts'
+import type { Shortage } from '../services/service-obstacles.ts'
+import type { Lingering } from '../services/staying-instances.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { FairShares } from './fair-shares.ts'
+import { PlatformShares } from './platform-shares.ts'
+import type { StandbyKeeper } from './standby-keeper.ts'
+
+/** Fewer instances than a service wants, and the reason. */
+export interface Cut {
+  readonly count: number
+  readonly shortage: Shortage
+}
+
+/** Claims room for a service, both in the configured capacity and on a full platform. */
+export class Shares {
+  readonly #configured: FairShares | undefined
+  readonly #platform: PlatformShares
+
+  constructor(state: LeaderState, standby: StandbyKeeper) {
+    const { capacity } = state.settings
+    this.#configured = capacity && new FairShares(state, capacity, standby)
+    this.#platform = new PlatformShares(state, standby)
+  }
+
+  /** Counts the instances that a service has when the leader finds it. @returns why it has to shrink, if it has */
+  adopt(service: ManagedService, wanted: number): Shortage | null {
+    return this.#configured?.grant(service, wanted).shortage ?? null
+  }
+
+  /** Claims room for a change from one number of instances to another. @returns undefined if the service gets it all */
+  claim(service: ManagedService, from: number, to: number, isReplacing: boolean): Cut | undefined {
+    // Instances that stay for sessions or jobs need room, too. They are the first to lose it.
+    const lingering = findUnneeded(service, to - from)
+    const wanted = to + lingering.length
+    const configured = this.#configured?.grant(service, wanted, isReplacing)
+    const grant = this.#platform.limit(service, configured?.count ?? wanted) ?? configured
+    if (!grant?.shortage) return undefined
+    const { count, shortage } = grant
+    for (const { removal } of lingering.slice(0, wanted - count)) service.changeRemoval(removal, { isHurried: true })
+    return count < to ? { count, shortage } : undefined
+  }
+
+  forget(service: ManagedService): void {
+    this.#configured?.forget(service)
+    this.#platform.forget(service)
+  }
+}
+
+/** Returns the lingering instances that a rise by `amount` does not bring back into service, oldest removal first. */
+function findUnneeded({ lingering }: ManagedService, amount: number): readonly Lingering[] {
+  if (lingering.length === 0 || amount <= 0) return lingering
+  const spared = new Set(lingering.filter(({ removal }) => !removal.isFinal).slice(0, amount))
+  return lingering.filter(one => !spared.has(one))
+}
