@@ -1,5 +1,6 @@
-import { describeFailingStarts, describeProgress, describeRecentFailure, limitFailingStarts } from '@waiter/scaling'
+import { describeFailingStarts, describeProgress, describeRecentFailure } from '@waiter/scaling'
 import t from 'tap'
+import { limitFailingStarts } from '../src/limit-failing-starts.ts'
 import { define, facts } from './instance-facts.ts'
 import { SPEC } from './simulate.ts'
 

@@ -16,7 +16,6 @@ import type { Shortage } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
-import { asked, compareWithFormer } from './former-rules.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { carryOut } from './scale-actions.ts'
@@ -119,7 +118,6 @@ export class Autoscaler {
     const facts = new ServiceFacts(this.#state, service, nowMs)
     const snapshot = snapshotOf(service, expired)
     const bounds = findBounds(facts)
-    const compare = compareWithFormer(this.#state, service, bounds, nowMs)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
     if (facts.isOnStandby && wish.scaleTo > 0) {
       // The policy has decided without the instance on standby, so it decides again when that instance is back.
@@ -133,12 +131,10 @@ export class Autoscaler {
     if (losesLast) bounds.push(...this.#stays.keepLast(service, facts))
     scaler.instanceLimit = this.#limit.limitOf(service)
     this.#askForRoom(service, draft, expired.size > 0)
-    asked.standby = draft.from === 1 && countBelow('standby', draft) === 0
     const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
     if (standby !== undefined) bounds.push(standby)
 
     const { decision, hold, nextMs, outlastsIdleTimeout } = resolveBounds(draft)
-    compare(wish, resolveBounds(draft))
     scaler.outlastsIdleTimeout = outlastsIdleTimeout
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
     const limit = scaler.instanceLimit
@@ -170,7 +166,6 @@ export class Autoscaler {
 
     const wanted = countBelow('lock', draft)
     const admitted = this.#locks.admit(service, from, wanted)
-    asked.lock = [wanted, admitted]
     if (admitted < wanted) {
       const { lockWait } = service.obstacles
       const reason = lockWait === null ? 'The token allows a single instance.' : describeObstacle(lockWait)
@@ -178,7 +173,6 @@ export class Autoscaler {
     }
 
     const cut = this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
-    asked.share = [countBelow('share', draft), cut?.count ?? countBelow('share', draft)]
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
     this.#report(service, cut?.shortage ?? limit?.shortage ?? null)
   }
