@@ -14,6 +14,8 @@ import {
 } from '../../../packages/drivers/test/support/release-host.ts'
 import { engine, IMAGES } from '../fixture.ts'
 
+const WITH_WORKING_CONTAINERS = '/v4.0.0/libpod/containers/json?all=1&external=1'
+
 await engine.pull(IMAGES.shell)
 const { Id: baseId } = await engine.api('GET', `/images/${IMAGES.shell}/json`)
 const releases = new FakeReleases(t)
@@ -72,7 +74,9 @@ t.test('a build ends at its time limit', async t => {
     events.push(event)
   }
   t.match(summarize(events), { kind: 'failed', message: /took more than 600 s/ })
-  await eventually(async () => (await engine.containers()).length === 0 || undefined, 'its container to go')
+  // Buildah removes its working containers a moment after the step has ended. Until then, no sweep can remove their layers.
+  const list = async () => (engine.kind === 'podman' ? engine.api('GET', WITH_WORKING_CONTAINERS) : engine.containers())
+  await eventually(async () => (await list()).length === 0 || undefined, 'its containers to go')
 })
 
 t.test("old layers, a crashed build's container and the images of deleted releases are removed", async t => {
@@ -80,6 +84,8 @@ t.test("old layers, a crashed build's container and the images of deleted releas
   await engine.api('POST', '/containers/create', { Image: layer.Id, Cmd: ['true'] })
   clock.advance(BUILD_CACHE_KEPT_MS + 60_000)
   await eventually(async () => (await engine.containers()).length === 0 || undefined, 'the container to go')
+  // Podman may answer 500 about one image while it removes another.
+  await eventually(async () => (await listBuilt()).every(({ Id }) => Id !== layer.Id) || undefined, 'the layer to go')
   t.equal((await engine.call('GET', `/images/${id}/json`)).status, 200, 'the image of a release stays')
   releases.records.delete(release)
   releases.announce()
