@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
-import { LOGS } from './layout.ts'
+import { LOGS, STATE } from './layout.ts'
 
 /** Starts a program that may outlive this process. The kernel ends it with the namespaces. */
 export function startDaemon(name: string, [program = '', ...args]: readonly string[]): ChildProcess {
   const log = openSync(`${LOGS}/${name}.log`, 'a')
-  const child = spawn(program, args, { stdio: ['ignore', log, log], detached: true })
+  // Podman's conmon writes a file `oom` into its working directory, which must not be the checkout.
+  const child = spawn(program, args, { cwd: STATE, stdio: ['ignore', log, log], detached: true })
   closeSync(log)
   child.unref()
   return child
