@@ -71,8 +71,8 @@ import { SECRETS_BYTES_MAX, SECRETS_PER_TOKEN_MAX } from '../../packages/service
 import { HISTORY_TOKENS_MAX } from '../../packages/services/src/status/history-axis.ts'
 import { REASON_CHARS_MAX } from '../../packages/services/src/status/rows.ts'
 import { HOST_PREFIX_CHARS_MAX, HOSTS_MAX } from '../../packages/services/src/tokens/host-entry.ts'
+import { CORS_RULES_MAX } from '../../packages/services/src/tokens/metadata-checks.ts'
 import { QUERY_VALUES_MAX } from '../../packages/services/src/tokens/token-listing.ts'
-import { CORS_RULES_MAX } from '../../packages/services/src/tokens/token-metadata.ts'
 import { TOKEN_NAME_CHARS_MAX } from '../../packages/services/src/tokens/token-name.ts'
 import {
   ENTRIES_MAX,

@@ -1,20 +1,29 @@
-/** The declarations of service parameters as a page. */
-import { PARAMETERS, type ParameterRule } from '@waiter/services'
+/** The table of token keys as a page. */
+import { OBJECT_SPEC_KEYS, PLATFORM_KINDS, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from '@waiter/services'
 import { renderTable } from './markdown-table.ts'
 import { listParameterLimits } from './parameter-limits.ts'
 
-const INTRODUCTION = `# Service parameters
+const INTRODUCTION = `# Token keys
 
-Set these parameters in a token, or as \`x-waiter-NAME\` headers of a request. [services.md](../guides/services.md) explains how they work
+A token has service parameters and metadata. A change of a parameter makes a [new version](../guides/versions.md), and a change of
+metadata does not. A request can also set parameters as \`x-waiter-NAME\` headers. [services.md](../guides/services.md) explains how they work
 together.
 
-Generated from the code by \`npm run gen:docs\`. The defaults can be changed with \`service-description-defaults\`
+The column "since" names the release that introduced a key. [upgrading.md](../operations/upgrading.md#while-hosts-run-different-releases) says what
+that means while hosts run different releases.
+
+Generated from the code by \`npm run gen:docs\`. The defaults of parameters can be changed with \`service-description-defaults\`
 ([configuration.md](configuration.md)).
 `
 
-const VALUES = `## Values of parameters
+const SYSTEM = `Waiter sets these keys. \`GET /token?include=metadata\` shows them.
+`
 
-A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
+const PLATFORMS = `These keys depend on the [kind of platform](../operations/platforms.md). All others work on every kind. "Refused" means that the
+write of the token gets 400, "fails" that the service does not start, and "ignored" that it runs as if it did not have the key.
+`
+
+const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
 \`service-description-constraints\` can set lower limits.
 `
 
@@ -26,33 +35,59 @@ const NO_EFFECT = `These are accepted for descriptions that were written for the
 them under \`warnings\`:
 `
 
-const named = (rules: readonly ParameterRule[]): string => `${rules.map(({ name }) => `- \`${name}\``).join('\n')}\n`
-const sorted = PARAMETERS.toSorted((one, other) => (one.name < other.name ? -1 : 1))
-const working = sorted.filter(({ hasNoEffect }) => !hasNoEffect)
+const code = ({ name }: { readonly name: string }): string => `\`${name}\``
+const bullets = (keys: readonly TokenKey[]): string => keys.map(key => `- ${code(key)}\n`).join('')
+const working = TOKEN_KEYS.filter(key => !key.hasNoEffect)
+const parameters = working.filter(key => key.makesVersion)
+const isNeeded = (key: TokenKey): boolean => key.isRequired === true && !key.isFilledIn
 
 export function renderParameters(): string {
-  return `${[
+  const shown = SYSTEM_KEYS.filter(key => !key.isHidden).map(key => [code(key), key.about])
+  const required = parameters.filter(isNeeded).map(key => [code(key), key.about])
+  return [
     INTRODUCTION,
-    `## Required\n\n${renderRows(working.filter(({ isRequired }) => isRequired))}`,
-    `## Optional\n\n${renderRows(working.filter(({ isRequired }) => !isRequired))}`,
-    `${VALUES}\n${renderTable(['parameters', 'rule'], listParameterLimits())}`,
-    `## Changes without a new version\n\n${OVERRIDES}\n${named(working.filter(({ isOverridable }) => isOverridable))}`,
-    `## Without effect\n\n${NO_EFFECT}\n${named(sorted.filter(({ hasNoEffect }) => hasNoEffect))}`,
-  ]
-    .join('\n')
-    .trimEnd()}\n`
+    `## Required parameters\n\n${renderTable(['key', 'meaning'], required)}`,
+    `## Optional parameters\n\n${renderKeys(parameters.filter(key => !isNeeded(key)))}`,
+    `## Metadata\n\n${renderKeys(working.filter(key => !key.makesVersion))}`,
+    `${SYSTEM}\n${renderTable(['key', 'meaning'], shown)}`,
+    `## Platforms\n\n${PLATFORMS}\n${renderPlatforms()}`,
+    `## Who may set a key\n\n${renderRestrictions()}`,
+    `## Values of parameters\n\n${VALUES}\n${renderTable(['keys', 'rule'], listParameterLimits())}`,
+    `## Changes without a new version\n\n${OVERRIDES}\n${bullets(working.filter(key => key.isOverridable))}`,
+    `## Without effect\n\n${NO_EFFECT}\n${bullets(TOKEN_KEYS.filter(key => key.hasNoEffect))}`,
+  ].join('\n')
 }
 
-function renderRows(rules: readonly ParameterRule[]): string {
-  const hasDefaults = rules.some(({ isRequired }) => !isRequired)
+function renderKeys(keys: readonly TokenKey[]): string {
+  const show = (value: unknown): string => `\`${typeof value === 'string' ? value : JSON.stringify(value)}\``
   return renderTable(
-    hasDefaults ? ['parameter', 'default', 'meaning'] : ['parameter', 'meaning'],
-    rules.map(({ name, default: value, about }) => [
-      `\`${name}\``,
-      ...(hasDefaults
-        ? [value === undefined ? '' : `\`${typeof value === 'string' ? value : JSON.stringify(value)}\``]
-        : []),
-      about,
-    ]),
+    ['key', 'default', 'since', 'meaning'],
+    keys.map(key => [code(key), key.default === undefined ? '' : show(key.default), key.since, key.about]),
+  )
+}
+
+function renderPlatforms(): string {
+  const rows = working.flatMap(({ name, platforms }) => {
+    if (platforms === undefined) return []
+    const { kinds, isIgnoredElsewhere, ownHostsReason, setup } = platforms
+    const elsewhere = isIgnoredElsewhere ? 'ignored' : ownHostsReason === undefined ? 'fails' : 'refused'
+    const cells = PLATFORM_KINDS.map(kind => (kinds.includes(kind) ? 'yes' : elsewhere))
+    return [[code({ name }), ...cells, setup ?? ownHostsReason ?? '']]
+  })
+  return renderTable(['key', ...PLATFORM_KINDS.map(name => code({ name })), 'note'], rows)
+}
+
+function renderRestrictions(): string {
+  const list = (holds: (key: TokenKey) => boolean | undefined): string => working.filter(holds).map(code).join(', ')
+  return renderTable(
+    ['rule', 'keys'],
+    [
+      ["A token's `editor` cannot change these.", list(key => key.isOwnerOnly)],
+      ["Only a token can set these, not a profile, a header or the cluster's defaults.", list(key => key.isTokenOnly)],
+      [
+        'A [Kubernetes object](../guides/kubernetes-objects.md) cannot have these.',
+        list(key => !OBJECT_SPEC_KEYS.includes(key.name)),
+      ],
+    ],
   )
 }

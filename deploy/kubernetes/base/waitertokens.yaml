@@ -142,12 +142,12 @@ spec:
                   description: "Which share of the instances may be replaced at once when they are too old. Default: 0.1."
                   type: number
                 fallback-period-secs:
-                  description: For so long after a change, the previous version answers while the new one starts.
+                  description: "For so long after a change, the previous version may answer while the new one starts. 0: never. Default: 300."
                   type: integer
                   minimum: 0
                   maximum: 86400
                 forward-authorization:
-                  description: If false, the service does not get the client's authorization header.
+                  description: "false: the service gets Waiter's credentials instead of the client's."
                   type: boolean
                 gpus:
                   description: GPUs (nvidia.com/gpu) that each pod gets. On Mesos, the resource gpus of each task.
@@ -198,7 +198,7 @@ spec:
                   items:
                     type: string
                 https-redirect:
-                  description: Requests without TLS are redirected to HTTPS.
+                  description: "Requests without TLS are redirected to HTTPS. Default: false."
                   type: boolean
                 idle-timeout-mins:
                   description: "The service is stopped after so long without a request. 0: never. Default: 30."
@@ -291,7 +291,7 @@ spec:
                     - least-loaded
                     - round-robin
                 maintenance:
-                  description: Requests get 503 with this message.
+                  description: '{"message": "…"}: all requests get 503 with this message.'
                   type: object
                   required:
                     - message
@@ -328,7 +328,7 @@ spec:
                   type: string
                   maxLength: 256
                 no-wake:
-                  description: Rules for requests that neither start the service nor keep it running, such as those of monitors.
+                  description: Rules for requests that neither start the service nor keep it running.
                   type: array
                   items:
                     type: object
@@ -353,7 +353,7 @@ spec:
                   additionalProperties:
                     type: string
                 own-paths:
-                  description: The application also serves the paths that Waiter otherwise answers on its host, such as /token.
+                  description: "true: the application also serves paths that Waiter otherwise answers, such as /token."
                   type: boolean
                 permitted-user:
                   description: "Who may use the service. *: everybody who is logged in. Default: *."
@@ -372,7 +372,7 @@ spec:
                   description: "With adaptive: how many instance-seconds you pay to save one second of waiting. Default: 15."
                   type: number
                 queue-timeout-ms:
-                  description: How long a request may wait for an instance.
+                  description: "How long a request may wait for an instance. Default: 300000."
                   type: integer
                   minimum: 0
                   maximum: 3600000
@@ -460,12 +460,12 @@ spec:
                   minimum: 1
                   maximum: 604800
                 socket-timeout-ms:
-                  description: How long an instance may stay silent before it responds.
+                  description: "How long an instance may stay silent before it responds. Default: 900000."
                   type: integer
                   minimum: 0
                   maximum: 3600000
                 stale-timeout-mins:
-                  description: How long the service of a replaced version is kept.
+                  description: "How long a superseded version is kept after the fallback period. Default: 15."
                   type: integer
                   minimum: 0
                   maximum: 240
@@ -473,12 +473,12 @@ spec:
                   description: "false: the last instance stops even if its host has room for standby."
                   type: boolean
                 stream-close-secs:
-                  description: How long streams stay open on an instance that must end before the next one starts.
+                  description: "How long streams stay open on an instance that must end before the next one starts. Default: 5."
                   type: integer
                   minimum: 0
                   maximum: 3600
                 streaming-timeout-ms:
-                  description: How long the transfer of a body may stall.
+                  description: "How long the transfer of a body may stall. Default: 60000."
                   type: integer
                   minimum: 0
                   maximum: 3600000
@@ -513,7 +513,7 @@ spec:
                   description: "With adaptive: what a start costs besides its time, in instance-seconds. Default: 10."
                   type: number
                 withdraw-bad-versions:
-                  description: If false, a bad version is not withdrawn and keeps its requests.
+                  description: "false: a bad version is not withdrawn, and keeps its requests. Default: true."
                   type: boolean
             status:
               description: What Waiter has made of the spec.

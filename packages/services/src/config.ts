@@ -1,6 +1,9 @@
 import type { ResourceLimits } from './description/oversize.ts'
-import { type DefaultedParameters, PARAMETER_DEFAULTS, type ParameterName } from './description/parameters.ts'
-import type { PodFieldsConfig } from './pods/pod-parameters.ts'
+import { type DefaultedParameters, PARAMETER_DEFAULTS } from './description/parameters.ts'
+import type { NamesWith, ValuesOf } from './keys/key-entry.ts'
+import { defaultsOf, type ParameterName, USER_METADATA } from './keys/key-table.ts'
+import type { METADATA_ENTRIES } from './keys/metadata-entries.ts'
+import type { PodFieldsConfig } from './pods/pod-checks.ts'
 
 /**
  * The cluster's settings for descriptions and tokens. It is plain data, which the pure functions here take as a
@@ -96,16 +99,8 @@ export interface TokenConfig {
 }
 
 /** The token metadata that applies if neither the token nor its profile sets a value. */
-export interface TokenDefaults {
-  readonly 'fallback-period-secs': number
-  readonly 'https-redirect': boolean
-  readonly 'queue-timeout-ms': number
-  readonly 'service-mapping': 'default' | 'exclusive' | 'legacy'
-  readonly 'socket-timeout-ms': number
-  readonly 'stale-timeout-mins': number
-  readonly 'streaming-timeout-ms': number
-  readonly 'withdraw-bad-versions': boolean
-}
+export interface TokenDefaults extends Pick<ValuesOf<Metadata>, NamesWith<Metadata, 'default'>> {}
+type Metadata = typeof METADATA_ENTRIES
 
 /**
  * 2050-01-01T00:00:00Z, the default time from which `service-mapping: default` is treated as `exclusive`. It is so far
@@ -129,16 +124,7 @@ export function createServicesConfig(changes: Partial<ServicesConfig> = {}): Ser
       storedBytesPerOwnerMax: 64 * 1024 * 1024,
       exclusivePromotionStartTimeMs: NEVER_PROMOTE_MS,
       clusterByHost: {},
-      defaults: {
-        'fallback-period-secs': 300,
-        'https-redirect': false,
-        'queue-timeout-ms': 300_000,
-        'service-mapping': 'legacy',
-        'socket-timeout-ms': 900_000,
-        'stale-timeout-mins': 15,
-        'streaming-timeout-ms': 60_000,
-        'withdraw-bad-versions': true,
-      },
+      defaults: defaultsOf(USER_METADATA) as unknown as TokenDefaults,
     },
     unsupportedHeaders: ['maintenance'],
     ...changes,

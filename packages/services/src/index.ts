@@ -7,7 +7,8 @@
  * outside is `unknown` or a header until it has been validated here, and nowhere else. Nothing here stores, logs, waits
  * or authenticates, and nothing decides which instance answers.
  *
- * - `description/`: parameters, validation, defaults and the service id. Start with `parameters.ts`.
+ * - `keys/`: the table of token keys, and the version gate. Start with `key-entry.ts`.
+ * - `description/`: validation, defaults and the service id.
  * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
  * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
  * - `access/`: permissions, logins, consents and CORS.
@@ -123,10 +124,7 @@ export { explainNoBuild, explainNoDownload, explainOwnHostsOnly, HOW_TO_RUN_IMAG
 export {
   type BackendProto,
   findParameter,
-  LOAD_BALANCING,
   type LoadBalancing,
-  PARAMETERS,
-  type ParameterName,
   type ParameterRule,
 } from './description/parameters.ts'
 export {
@@ -139,7 +137,6 @@ export { chooseScaling, isParameterSet, type ScalingChoice, WAITER_SCALING } fro
 export { computeServiceId } from './description/service-id.ts'
 export {
   isSingleInstance,
-  STREAM_CLOSE_SECS,
   stopsBeforeStart,
 } from './description/single-instance.ts'
 export { type HealthCheckFinding, LISTENED_PORTS_MAX, type StartFindings } from './description/start-findings.ts'
@@ -174,6 +171,14 @@ export {
 export { findTroubles } from './diagnosis/find-troubles.ts'
 export { withEndCause } from './diagnosis/released-messages.ts'
 export { doInstancesFail } from './diagnosis/trouble.ts'
+export { PLATFORM_KINDS } from './keys/key-entry.ts'
+export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
+export { PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from './keys/key-table.ts'
+export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
+export { LOAD_BALANCING } from './keys/parameter-entries.ts'
+export { listUnsupported, worksOn } from './keys/platform-needs.ts'
+export { FEATURES_SINCE, type Feature, lacks, type MemberRelease, WAITER_RELEASES } from './keys/releases.ts'
+export { explainUnknown, findUnknown, listLaterKeys, listNovelties, type Novelty } from './keys/version-gate.ts'
 export {
   describeObject,
   namespaceOfUser,
@@ -191,13 +196,8 @@ export {
 export { objectOfToken, referToObject, refuseOtherWriter } from './objects/object-token.ts'
 export { OBJECT_SIZE_DEFAULTS, OBJECT_SPEC_KEYS } from './objects/spec-keys.ts'
 export { findExtraFieldProblem } from './pods/extra-fields.ts'
-export {
-  type DataSource,
-  findNewPodFields,
-  inspectPodParameters,
-  listPodParameters,
-  type PodFieldsConfig,
-} from './pods/pod-parameters.ts'
+export type { DataSource, PodFieldsConfig } from './pods/pod-checks.ts'
+export { inspectPodParameters } from './pods/pod-parameters.ts'
 export { APP_CONTAINER, cpuLimitOf, type TemplateContainer } from './pods/pod-template.ts'
 export { parseQuantity } from './pods/quantity.ts'
 export type { GrantKind } from './pods/shapes.ts'
@@ -321,7 +321,6 @@ export {
 } from './tokens/host-token.ts'
 export { type LockRecord, releaseLock } from './tokens/lock-record.ts'
 export type { OwnedName } from './tokens/name-conflict.ts'
-export { EARLIER_RELEASES, findNewKeys } from './tokens/new-keys.ts'
 export { findUnmetCondition, isNamed, type Preconditions } from './tokens/preconditions.ts'
 export type {
   CorsRule,
@@ -346,7 +345,7 @@ export {
   type TokenListingEntry,
   type TokenListingQuery,
 } from './tokens/token-listing.ts'
-export { computeTokenMetadata, type EffectiveTokenMetadata, USER_METADATA } from './tokens/token-metadata.ts'
+export { computeTokenMetadata, type EffectiveTokenMetadata } from './tokens/token-metadata.ts'
 export {
   checkTokenName,
   chooseTokenName,
@@ -369,8 +368,9 @@ export {
   ownValue,
   parseLimitedJson,
 } from './values/json.ts'
-export { ENV_VALUE_BYTES_MAX, findNewEnvForms, isEnvName, listed } from './values/map-checks.ts'
+export { ENV_VALUE_BYTES_MAX, isEnvName, listed } from './values/map-checks.ts'
 export { compilePattern, type Pattern } from './values/pattern.ts'
+export type { ValueSchema } from './values/value-checks.ts'
 export {
   type ChooseVersionInput,
   chooseVersion,

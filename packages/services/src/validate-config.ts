@@ -2,8 +2,8 @@ import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from './config.ts'
 import { PRIVATE_PARAMETERS } from './description/private-service.ts'
 import { validateDescription } from './description/validate-description.ts'
+import { findKey, PARAMETERS } from './keys/key-table.ts'
 import { findMetadataProblems } from './tokens/token-metadata.ts'
-import { editableKeys } from './tokens/token-record.ts'
 import type { JsonObject } from './values/json.ts'
 import { listed } from './values/map-checks.ts'
 import { compilePattern } from './values/pattern.ts'
@@ -34,11 +34,10 @@ export function validateServicesConfig(config: ServicesConfig): Result<undefined
 /** The history is limited because it is stored inside the token's value, and the store limits the size of values. */
 export const HISTORY_LENGTH_MAX = 10
 
-/** The keys that a profile cannot give. Private parameters must be part of the service id, which defaults are not. */
-const TOKEN_ONLY_KEYS = ['always-on', 'deploy-keys', 'hosts', 'profile', 'release', 'schedule', ...PRIVATE_PARAMETERS]
-
 function findDefaultsProblems(config: ServicesConfig): string[] {
-  const tokenOnly = [...PRIVATE_PARAMETERS, 'release'].find(name => Object.hasOwn(config.defaults, name))
+  const tokenOnly = [...PRIVATE_PARAMETERS, ...PARAMETERS.filter(key => key.isTokenOnly).map(key => key.name)].find(
+    name => Object.hasOwn(config.defaults, name),
+  )
   if (tokenOnly !== undefined) return [`defaults: only a token can set ${tokenOnly}.`]
   const validated = validateDescription(config.defaults as unknown as JsonObject, {
     config,
@@ -52,11 +51,16 @@ function findDefaultsProblems(config: ServicesConfig): string[] {
 
 function findProfileProblems(name: string, defaults: JsonObject, config: ServicesConfig): string[] {
   const where = `profiles.${name}`
-  const unknown = Object.keys(defaults).filter(key => TOKEN_ONLY_KEYS.includes(key) || !editableKeys().includes(key))
+  const unknown = Object.keys(defaults).filter(key => !isForProfiles(key))
   if (unknown.length > 0) return [`${where}: has keys that a profile cannot give: ${listed(unknown)}.`]
   const validated = validateDescription(defaults, { config, missingRequiredAllowed: true })
   return [
     ...(validated.ok ? [] : validated.error.problems.map(({ message }) => `${where}: ${message}`)),
     ...findMetadataProblems(defaults).map(line => `${where}: ${line}`),
   ]
+}
+
+function isForProfiles(name: string): boolean {
+  const key = findKey(name)
+  return key !== undefined && !key.isTokenOnly && name !== 'profile'
 }

@@ -2,8 +2,8 @@ import {
   authorizeRequest,
   createSimpleEntitlements,
   decideTokenDelete,
-  findNewKeys,
   type JsonObject,
+  listLaterKeys,
   planBuild,
   type TokenRecord,
   validateOverrides,
@@ -35,7 +35,7 @@ function objectOf(spec: object, changes: object = {}): ObjectPlanInput['object']
 }
 
 function plan(input: Partial<ObjectPlanInput>): ReturnType<typeof planObject> {
-  const usual = { token, object: objectOf(IMAGE), stored: undefined, earlierMember: undefined }
+  const usual = { token, object: objectOf(IMAGE), stored: undefined, members: [] }
   return planObject({ ...usual, platform: 'pods', config, findDenial: () => undefined, ...input })
 }
 
@@ -65,11 +65,15 @@ t.test('an image is enough, and the token is bound to the namespace', async t =>
   t.equal(bodyOf({ ...IMAGE, authentication: 'disabled' })['authentication'], 'disabled')
   const defaults = { ...config.defaults, mem: 64 }
   t.equal(bodyOf(IMAGE, { config: { ...config, defaults } })['mem'], 64)
-  t.strictSame(findNewKeys({ ...own }), ['kubernetes-object'], 'an earlier release cannot join')
+  t.strictSame(
+    listLaterKeys({ ...own }).map(({ name }) => name),
+    ['kubernetes-object'],
+    'an earlier release cannot join',
+  )
 })
 
 t.test('the next step for an object and its token', async t => {
-  const earlierMember = { nodeId: 'node-2', release: '0.1.0' }
+  const beside = (release: string) => ({ members: [{ nodeId: 'node-2', release }] })
   const spec = (more: object) => ({ object: objectOf({ ...IMAGE, ...more }) })
   const foreignKeys = ['owner', 'editor', 'run-as-user', 'namespace', 'scheduler', 'profile', 'release', 'secrets-id']
   const rows: [string, Partial<ObjectPlanInput>, RegExp][] = [
@@ -86,7 +90,8 @@ t.test('the next step for an object and its token', async t => {
     ["the name of a user's token", { stored: record() }, /^NameTaken: .*belongs to alice/],
     ['a token that was handed to the namespace', { stored: record({ owner: USER, scheduler: 'pods' }) }, /^NameTaken/],
     ["the name of another cluster's object", { stored: { ...own, cluster: 'west' } }, /^NameTaken: .*cluster west/],
-    ['an earlier release', { earlierMember }, /^WaitingForUpgrade: node-2 runs Waiter 0\.1\.0/],
+    ['an earlier release', beside('0.1.0'), /^WaitingForUpgrade: node-2 runs Waiter 0\.1\.0/],
+    ['a release that knows objects', { ...beside('0.3.0'), ...spec({ 'keep-warm-secs': 9 }) }, /^write$/],
     ['no grant', { findDenial: () => 'No.' }, /^NotAllowed: No\.$/],
     ['no image', { object: objectOf({ cmd: 'x' }) }, /^InvalidSpec: The spec needs an image/],
     ['a bad value keeps the token', { ...spec({ cpus: 99 }), stored: own }, /^InvalidSpec: .*cpus is 99/],

@@ -1,4 +1,4 @@
-import { createServicesConfig, LOAD_BALANCING, PARAMETERS, validateDescription } from '@waiter/services'
+import { createServicesConfig, LOAD_BALANCING, lacks, PARAMETERS, validateDescription } from '@waiter/services'
 import t from 'tap'
 import { complete } from './fixtures.ts'
 
@@ -6,6 +6,8 @@ const problemsOf = (input: Record<string, unknown>): string[] => {
   const result = validateDescription(input, { config: createServicesConfig(), missingRequiredAllowed: false })
   return result.ok ? [] : result.error.friendlyMessage.split('\n')
 }
+/** This file pins the values and messages of these. key-table.test.ts covers every key. */
+const PINNED = PARAMETERS.filter(({ since }) => !lacks('0.3.0', since))
 const show = (value: unknown): string => `${JSON.stringify(value)}`.slice(0, 60)
 
 const valid: Readonly<Record<string, readonly unknown[]>> = {
@@ -308,14 +310,14 @@ const OTHERS: readonly (readonly [name: string, value: unknown, message: string]
 ]
 
 t.test('P1 every parameter accepts what its row allows', async t => {
-  t.strictSame(Object.keys(valid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
+  t.strictSame(Object.keys(valid).sort(), PINNED.map(rule => rule.name).sort(), 'the table is complete')
   for (const [name, values] of Object.entries(valid)) {
     for (const value of values) t.strictSame(problemsOf({ ...complete, [name]: value }), [], `${name}: ${show(value)}`)
   }
 })
 
 t.test('P1 every parameter refuses everything else, in a sentence that names it', async t => {
-  t.strictSame(Object.keys(invalid).sort(), PARAMETERS.map(rule => rule.name).sort(), 'the table is complete')
+  t.strictSame(Object.keys(invalid).sort(), PINNED.map(rule => rule.name).sort(), 'the table is complete')
   const wrongTypes = [true, {}, [[]], { deep: { deeper: 1 } }]
   for (const [name, values] of Object.entries(invalid)) {
     for (const value of [...values, ...wrongTypes]) {
@@ -341,7 +343,7 @@ t.test('P1 invalid parameters get the expected messages', async t => {
   const judged = [...rows, ...OTHERS]
   t.strictSame(
     [...new Set(judged.map(([name]) => name))].sort(),
-    PARAMETERS.map(({ name }) => name).sort(),
+    PINNED.map(({ name }) => name).sort(),
     'all are there',
   )
   for (const [name, value, message] of judged) {
@@ -352,7 +354,7 @@ t.test('P1 invalid parameters get the expected messages', async t => {
 
 t.test('O1 these parameters may be overridden, and no others', async t => {
   t.strictSame(
-    PARAMETERS.filter(({ isOverridable }) => isOverridable).map(({ name }) => name),
+    PINNED.filter(({ isOverridable }) => isOverridable).map(({ name }) => name),
     [
       ...['authentication', 'concurrency-level', 'distribution-scheme', 'expired-instance-restart-rate'],
       ...['grace-period-secs', 'health-check-interval-secs', 'health-check-max-consecutive-failures'],
@@ -368,7 +370,8 @@ t.test('O1 these parameters may be overridden, and no others', async t => {
 })
 
 t.test('M1 the defaults of all parameters', async t => {
-  t.strictSame(createServicesConfig().defaults, {
+  const defaults = Object.entries(createServicesConfig().defaults)
+  t.strictSame(Object.fromEntries(defaults.filter(([key]) => PINNED.some(({ name }) => name === key))), {
     'allowed-params': [],
     authentication: 'standard',
     'backend-proto': 'http',

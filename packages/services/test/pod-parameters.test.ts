@@ -3,7 +3,6 @@ import {
   createServicesConfig,
   createSimpleEntitlements,
   findExtraFieldProblem,
-  findNewPodFields,
   findTokenKeyProblems,
   inspectPodParameters,
   type ServiceDescription,
@@ -11,6 +10,7 @@ import {
 import t from 'tap'
 import { hideEnv } from '../src/access/visible-env.ts'
 import { validateDescription } from '../src/description/validate-description.ts'
+import { listLaterPodFields } from '../src/pods/pod-checks.ts'
 import { redactEnv } from '../src/request/resolve-descriptor.ts'
 import { complete, record, resolved } from './fixtures.ts'
 
@@ -182,14 +182,14 @@ t.test('lists the fields that release 0.2.0 rejects', async t => {
     withApp({ securityContext: { capabilities: { drop: ['ALL'] } } }),
     withApp({ name: 'side', image: 'i', readinessProbe: { tcpSocket: { port: 1 } } }),
   ]
-  for (const one of fresh) t.equal(findNewPodFields(one['pod-template']).length, 1, JSON.stringify(one))
+  for (const one of fresh) t.equal(listLaterPodFields(one['pod-template']).length, 1, JSON.stringify(one))
   const known = withApp({
     name: 'side',
     image: 'i',
     resources: { limits: { cpu: '1' } },
     securityContext: { runAsUser: 1 },
   })
-  t.strictSame([findNewPodFields(known['pod-template']), findNewPodFields(undefined)], [[], []])
+  t.strictSame([listLaterPodFields(known['pod-template']), listLaterPodFields(undefined)], [[], []])
 })
 
 t.test('a user who changes what another user’s token runs gets none of its secrets', async t => {

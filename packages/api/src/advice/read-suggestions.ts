@@ -1,5 +1,5 @@
 import { askRouters } from '@waiter/router'
-import { computeEffectiveDescription, mayInspect } from '@waiter/services'
+import { computeEffectiveDescription, mayInspect, worksOn } from '@waiter/services'
 import { type AdviceInput, advise } from '@waiter/services/advice'
 import { resolveVersion, type Suggestion } from '@waiter/services/status'
 import { type ApiParts, leaderOf } from '../api-context.ts'
@@ -63,6 +63,6 @@ function readStandby({ scaling, 'scheduler-config': config }: StandbySettings, n
   const platforms = new Map(Object.entries(config?.platforms ?? {}))
   const [first] = platforms.values()
   const { kind } = platforms.get(named) ?? platforms.get(config?.['default-platform'] ?? '') ?? first ?? config ?? {}
-  if (kind === 'mesos' || kind === 'marathon') return undefined
+  if (kind !== undefined && !worksOn('standby', kind)) return undefined
   return { memMb: scaling?.['standby-mem'] ?? 0, sinceMs: performance.timeOrigin }
 }

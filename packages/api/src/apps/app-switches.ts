@@ -1,5 +1,5 @@
-import { z } from 'zod'
 import { askRouters } from '@waiter/router'
+import { z } from 'zod'
 import {
   type ApiCall,
   type ApiParts,
@@ -10,6 +10,7 @@ import {
   withIsoTime,
 } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
+import { withKeys } from '../schemas/token-keys.ts'
 import { findService } from './apps.ts'
 
 /**
@@ -85,7 +86,7 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
         200: {
           description: 'Empty when there are none.',
           json: z.strictObject({
-            overrides: z.looseObject({}),
+            overrides: withKeys('Overrides', z.looseObject({})),
             'last-updated-by': z.string().optional(),
             time: z.string().optional(),
             'service-id': z.string(),
@@ -110,7 +111,10 @@ function addOverrideRoutes(endpoints: Endpoints, parts: ApiParts): void {
         'Merged over the overrides in force. Only parameters that docs/reference/parameters.md lists as changeable.',
       tag: TAG,
       access: 'control',
-      body: z.looseObject({}, { error: 'Overrides must be a JSON object from parameter to value.' }),
+      body: withKeys(
+        'Overrides',
+        z.looseObject({}, { error: 'Overrides must be a JSON object from parameter to value.' }),
+      ),
       answers: { 200: { description: 'In force.', json: doneSchema } },
     },
     async ({ call, param, body }) => {

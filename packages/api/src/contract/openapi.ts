@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { errorSchema } from '../schemas/error.ts'
+import { describeKeySchemas } from '../schemas/token-keys.ts'
 import type { EndpointSpec } from './endpoint.ts'
 
 type Json = Record<string, unknown>
@@ -35,7 +36,7 @@ export function buildOpenApi(specs: readonly EndpointSpec[], version: string): J
     servers: [{ url: '/' }],
     tags: [...new Set(specs.map(spec => spec.tag))].map(name => ({ name })),
     paths,
-    components: { schemas: { WaiterError: toSchema(errorSchema) } },
+    components: { schemas: { WaiterError: toSchema(errorSchema), ...describeKeySchemas() } },
   }
 }
 

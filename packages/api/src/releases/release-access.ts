@@ -12,7 +12,7 @@ import {
   writesOf,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, userOf } from '../api-context.ts'
-import { requireUpgradedMembers } from '../tokens/new-keys.ts'
+import { requireFeature } from '../tokens/version-gate.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 
 /** How many releases one call asks for. Each costs the control process a read of the store. */
@@ -37,7 +37,7 @@ export function releasesOf({ options }: Pick<ReleaseParts, 'options'>): ClusterR
 /** @throws WaiterError 409 if this cluster cannot store releases, because of Redis or a member that is too old */
 export async function requireReleases(parts: ApiParts, token = ''): Promise<ClusterReleases> {
   const releases = releasesOf(parts)
-  await requireUpgradedMembers(parts, token, 'release')
+  await requireFeature(parts, token, 'release')
   return releases
 }
 

@@ -1,14 +1,18 @@
 import { z } from 'zod'
+import { withKeys } from './token-keys.ts'
 
-/** A service description under its wire names; docs/reference/parameters.md lists them. */
-export const descriptionSchema: z.ZodType = z.looseObject({
-  cmd: z.string().optional(),
-  cpus: z.number().optional(),
-  mem: z.number().optional(),
-  name: z.string().optional(),
-  'run-as-user': z.string().optional(),
-  version: z.string().optional(),
-})
+/** A service description under its wire names. Released documents name these six in place, so they stay here. */
+export const descriptionSchema: z.ZodType = withKeys(
+  'ServiceDescription',
+  z.looseObject({
+    cmd: z.string().optional(),
+    cpus: z.number().optional(),
+    mem: z.number().optional(),
+    name: z.string().optional(),
+    'run-as-user': z.string().optional(),
+    version: z.string().optional(),
+  }),
+)
 
 const sourceTokensSchema = z.array(z.array(z.strictObject({ token: z.string(), version: z.string() })))
 
@@ -109,7 +113,7 @@ export const instanceSchema: z.ZodType = z.looseObject({
   status: z.string().nullable(),
 })
 
-const overridesSchema = z.looseObject({})
+const overridesSchema = withKeys('Overrides', z.looseObject({}))
 
 /** A service's metrics, from one router or aggregated over all routers. */
 const metricFields = {

@@ -16,7 +16,7 @@ import {
 } from '@waiter/services'
 import type { Version, Write } from '@waiter/store/port'
 import type { ApiParts } from '../api-context.ts'
-import { requireUpgradedMembers } from '../tokens/new-keys.ts'
+import { requireFeature } from '../tokens/version-gate.ts'
 import { tokenBusy, tokenFailure } from '../writers/token-service.ts'
 
 /** Writes of one token's secrets rarely conflict. After this many conflicts, the client must retry. */
@@ -121,7 +121,7 @@ export class TokenSecrets {
         409,
         'Secrets are not available while tokens are kept in Redis, because the other clusters that read the token would not have them. Use env instead.',
       )
-    await requireUpgradedMembers(this.#parts, this.#token, 'secrets')
+    await requireFeature(this.#parts, this.#token, 'secrets')
   }
 
   async #read({ isChange }: { readonly isChange: boolean }): Promise<Stored> {

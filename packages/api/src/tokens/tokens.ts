@@ -19,13 +19,14 @@ import { flag, include, text } from '../contract/query.ts'
 import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
+import { withKeys } from '../schemas/token-keys.ts'
 import { tokenFailure } from '../writers/token-service.ts'
-import { requireKnownKeys } from './new-keys.ts'
 import { readJsonObject } from './read-json.ts'
 import { clusterUrlHeader } from './token-url.ts'
+import { requireKnownKeys } from './version-gate.ts'
 
 const tokenName = text('The token; else the header `x-waiter-token`, else the host.')
-const tokenSchema = z.looseObject({ owner: z.string() })
+const tokenSchema = withKeys('Token', z.looseObject({ owner: z.string() }))
 
 /** Registers the `/token` endpoints. */
 export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
@@ -106,7 +107,7 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       tag: 'tokens',
       access: 'change-token',
       query: { token: tokenName, 'update-mode': text('`admin` copies a token as it is.') },
-      body: z.looseObject({}),
+      body: withKeys('Token', z.looseObject({})),
       answers: {
         200: {
           description: 'What became of it; see the header `x-waiter-operation-result`.',

@@ -11,7 +11,7 @@ import {
   notLeader,
   onlyControl,
 } from '@waiter/protocol'
-import { EARLIER_RELEASES, findNewKeys, STORE_PREFIXES } from '@waiter/services'
+import { lacks, listLaterKeys, STORE_PREFIXES, WAITER_RELEASES } from '@waiter/services'
 import { votersAfter } from '../decide/next-members-step.ts'
 import { toWanted } from './keep-members.ts'
 import { keyOfMember, MEMBER_PREFIX, type MemberRecord, NEXT_ID_KEY, type StoredRecord } from './member-records.ts'
@@ -122,13 +122,13 @@ export class MembershipRequests {
       )
   }
 
-  /** Refuses a release that would run a token without its code, secrets or data, or would miss its host names. */
+  /** Refuses a release that would ignore a key of a token, and so might run it without its code, secrets or data. */
   #checkKnowsTokens(release: string): void {
-    if (!EARLIER_RELEASES.includes(release)) return
+    if (!WAITER_RELEASES.some(since => lacks(release, since))) return
     const { member, self } = this.#options
     // Read the local copy, because a restarting host must get an answer even while the cluster has no leader.
     for (const { key, value } of member.store.peekAll(STORE_PREFIXES.tokens)) {
-      const [name] = findNewKeys(JSON.parse(value))
+      const name = listLaterKeys(JSON.parse(value)).find(({ since }) => lacks(release, since))?.name
       if (name === undefined) continue
       const feature = name === 'secrets-id' ? 'secrets' : `key ${name}`
       const token = key.slice(STORE_PREFIXES.tokens.length)

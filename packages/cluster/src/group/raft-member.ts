@@ -199,11 +199,13 @@ export class RaftMember implements MemberNode {
     return [...byHost].flatMap(([host, all]) => (all.every(({ record }) => record.state === 'leaving') ? [host] : []))
   }
 
-  /** Returns a member that runs one of these releases. */
-  findMemberOf(releases: readonly string[]): { readonly nodeId: string; readonly release: string } | undefined {
+  /** Lists the members with their releases. Unlike `members`, it asks no other node. */
+  listReleases(): readonly { readonly nodeId: string; readonly release: string }[] {
     const { voters, votersOutgoing, learners } = this.store.node.conf
-    const id = [...voters, ...votersOutgoing, ...learners].find(one => releases.includes(this.#releaseOf(one)))
-    return id === undefined ? undefined : { nodeId: this.book.get(id)?.nodeId ?? '', release: this.#releaseOf(id) }
+    return [...voters, ...votersOutgoing, ...learners].map(id => ({
+      nodeId: this.book.get(id)?.nodeId ?? '',
+      release: this.#releaseOf(id),
+    }))
   }
 
   #releaseOf(id: NodeId): string {

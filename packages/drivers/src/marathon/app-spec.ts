@@ -1,7 +1,7 @@
 import type { InstanceId, ServiceId } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs } from '@waiter/schedulers/driver'
-import { computeInstanceEnvironment, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { computeInstanceEnvironment, listUnsupported, type ServiceDefinition } from '@waiter/services'
 import { planFetch } from '../mesos/tasks/fetch-release.ts'
 import { assertLaunchSize } from '../mesos/tasks/launch-size.ts'
 import { assertDownloadable, type ReleaseSource } from '../release-download.ts'
@@ -118,10 +118,11 @@ function assertSupported(definition: ServiceDefinition, settings: AppSettings): 
       'WTR_UNSUPPORTED_SERVICE',
       'Waiter does not run Marathon apps as root. Choose another run-as-user, or ask an administrator to set marathon.user.',
     )
+  const foreign = listUnsupported(effective, 'marathon')
   const names = [
-    ...(effective.image === undefined ? [] : ['image']),
+    ...foreign.filter(name => name === 'image'),
     ...((effective['cmd-type'] ?? 'shell') === 'shell' ? [] : ['cmd-type']),
-    ...listPodParameters(effective),
+    ...foreign.filter(name => name !== 'image'),
   ]
   if (names.length > 0)
     throw schedulerError(

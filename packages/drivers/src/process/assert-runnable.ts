@@ -1,5 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
-import { HOW_TO_RUN_IMAGES, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { HOW_TO_RUN_IMAGES, listUnsupported, type ServiceDefinition } from '@waiter/services'
 import type { ResolvedProcessOptions } from './process-options.ts'
 
 /** Service ids are used in file names, which must stay below 255 bytes including the instance suffix and `.json`. */
@@ -27,9 +27,9 @@ export function assertRunnable(
       'This host runs only services with an image, because scheduler-config.containers.allow-commands is false.',
     )
   }
-  const podParameters = listPodParameters(effective)
-  if (podParameters.length > 0)
-    throw unsupported(`The process scheduler runs no pods: remove ${podParameters.join(', ')} or use Kubernetes.`)
+  const foreign = listUnsupported(effective, 'process')
+  if (foreign.length > 0)
+    throw unsupported(`The process scheduler runs no pods: remove ${foreign.join(', ')} or use Kubernetes.`)
   const cmdType = effective['cmd-type'] ?? 'shell'
   if (cmdType !== 'shell' && image === undefined) {
     throw unsupported(

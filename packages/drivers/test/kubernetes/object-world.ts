@@ -28,7 +28,7 @@ export class ObjectWorld implements Disposable {
   failure: number | undefined
   definition: 'intact' | 'terminating' | 'missing' = 'intact'
   isWatchStalled = false
-  earlierMember: { nodeId: string; release: string } | undefined
+  members: { nodeId: string; release: string }[] = []
   /** The healthy instances of every service. */
   instances = 0
   statusWrites = 0
@@ -128,7 +128,7 @@ export class ObjectWorld implements Disposable {
       find: token => tokens.get(token),
       listManaged,
       takeChanged: () => (this.instances > 0 ? listManaged() : []),
-      findEarlierMember: () => this.earlierMember,
+      listMembers: () => this.members,
       standingOf: token => {
         const record = tokens.get(token)!
         const versions = listVersions(record, undefined, { token, config, requester: undefined })

@@ -79,11 +79,11 @@ t.test("an object's URL is its first host name, or else its DNS name", async t =
 
 t.test('an object waits for the last upgrade', async t => {
   using world = await openWorld()
-  world.earlierMember = { nodeId: 'node-2', release: '0.1.0' }
+  world.members = [{ nodeId: 'node-2', release: '0.1.0' }]
   world.put('new', SPEC)
   await world.clock.advance(1_000)
   t.strictSame([world.reasonOf('new'), world.tokens.has('new.team')], ['WaitingForUpgrade', false])
-  world.earlierMember = undefined
+  world.members = [{ nodeId: 'node-2', release: '0.3.0' }]
   await world.clock.advance(LONG_MS)
   t.equal(world.reasonOf('new'), 'Idle')
 })

@@ -1,5 +1,5 @@
 import { type Clock, type LeaderStore, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf } from '@waiter/services'
+import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf, worksOn } from '@waiter/services'
 import { schedulerClock } from '../clock.ts'
 import { fencedError, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
@@ -85,7 +85,7 @@ export class CompositeScheduler implements Scheduler {
     const problem = explainOwnHostsOnly(definition.core, `on the platform ${link.platform.name}`)
     if (link.platform.isRemote && problem !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', problem)
     const { kind, name } = link.platform
-    if (secretsRefOf(definition.core) !== undefined && (kind === 'mesos' || kind === 'marathon'))
+    if (secretsRefOf(definition.core) !== undefined && !worksOn('secrets-id', kind))
       throw schedulerError('WTR_UNSUPPORTED_SERVICE', explainNoSecrets(name))
     this.#view.expect(link, { definition, requested: count })
     try {

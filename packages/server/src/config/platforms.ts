@@ -19,11 +19,6 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
   return named.length > 0 ? named : [[config.kind, config]]
 }
 
-/** Whether a platform of this kind runs services with an `image`. */
-export function runsImages(kind: PlatformSettings['kind'], settings: Settings): boolean {
-  return kind === 'process' ? settings['scheduler-config'].containers !== undefined : kind !== 'marathon'
-}
-
 /** Returns the Kubernetes Service in front of the routers, if a platform names it. */
 export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
   const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []

@@ -4,10 +4,17 @@ import type { AuthenticationSettings, AuthenticatorSpec } from '@waiter/auth'
 import { WaiterError } from '@waiter/base'
 import type { CorsSettings } from '@waiter/router'
 import type { CapacityConfig } from '@waiter/scaling'
-import { compilePattern, createServicesConfig, type ServicesConfig, validateServicesConfig } from '@waiter/services'
+import {
+  compilePattern,
+  createServicesConfig,
+  type ServicesConfig,
+  validateServicesConfig,
+  worksOn,
+} from '@waiter/services'
 import { hostsOfService } from '@waiter/services/cluster-names'
 import { ownUserName } from '../own-user.ts'
-import { listPlatforms, releaseUrlOf, routerServiceOf, runsImages } from './platforms.ts'
+import { listPlatforms, releaseUrlOf, routerServiceOf } from './platforms.ts'
+import type { PlatformSettings } from './scheduler-schema.ts'
 import type { Settings } from './schema.ts'
 import { toIdentityProvider } from './to-identity-provider.ts'
 
@@ -164,7 +171,7 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     podPlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'kubernetes' ? [name] : [])),
     platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
     platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
-      kind === 'mesos' || kind === 'marathon' ? [name] : [],
+      worksOn('secrets-id', kind) ? [] : [name],
     ),
     oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
@@ -243,4 +250,9 @@ export function toCapacity({ capacity, quotas }: Settings['scaling']): CapacityC
     capacity: toLimit(capacity),
     quotas: new Map(users.map(([user, quota]) => [user, { ...toLimit(quota), weight: quota.weight ?? 1 }])),
   }
+}
+
+/** Whether a platform of this kind runs services with an `image`. */
+export function runsImages(kind: PlatformSettings['kind'], settings: Settings): boolean {
+  return kind === 'process' ? settings['scheduler-config'].containers !== undefined : worksOn('image', kind)
 }

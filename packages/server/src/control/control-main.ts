@@ -41,7 +41,7 @@ import {
   startRpcServer,
 } from '@waiter/protocol'
 import { callInstance, type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
-import { DATA_FOLDER, EARLIER_RELEASES, STORE_PREFIXES } from '@waiter/services'
+import { DATA_FOLDER, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
 import { toServicesConfig } from '../config/services-config.ts'
@@ -343,7 +343,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
         leader: await leading.promise,
         store: parts.store,
         config: toServicesConfig(settings),
-        findEarlierMember: () => member.findMemberOf(EARLIER_RELEASES),
+        listMembers: () => member.listReleases(),
         signal: end.signal,
         log,
       }),

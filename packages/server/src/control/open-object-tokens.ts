@@ -25,7 +25,7 @@ export interface ObjectTokensOptions {
   readonly leader: Leader
   readonly store: KeyValueStore
   readonly config: ServicesConfig
-  readonly findEarlierMember: ObjectTokens['findEarlierMember']
+  readonly listMembers: ObjectTokens['listMembers']
   /** Aborts when this node loses leadership. */
   readonly signal: AbortSignal
   readonly log: Logger
@@ -33,7 +33,7 @@ export interface ObjectTokensOptions {
 
 /** Gives the reconciler of objects the writer of tokens that the API uses, and the leader's view of their services. */
 export async function openObjectTokens(options: ObjectTokensOptions): Promise<ObjectTokens> {
-  const { leader, store, config, findEarlierMember, signal, log } = options
+  const { leader, store, config, listMembers, signal, log } = options
   const changed = new Set<string>()
   const replica = new TokenReplica(store, log, config)
   const listManaged = (): string[] =>
@@ -64,7 +64,7 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
   return {
     find: token => replica.find(token)?.record,
     listManaged,
-    findEarlierMember,
+    listMembers,
     takeChanged: () => {
       const changes = JSON.parse(status.read(cursor)) as StatusChanges
       cursor = { epoch: changes.epoch, revision: changes.revision }

@@ -1,4 +1,4 @@
-import type { ValueCheck } from '../values/value-checks.ts'
+import { TEXT_SCHEMA, withSchema } from '../values/value-checks.ts'
 
 /** How the requests of one session are recognized: by a cookie that Waiter sets, or by the value of a header. */
 export type Affinity = 'cookie' | `header:${string}`
@@ -13,13 +13,13 @@ const UNFIT_HEADER = /^(?:x-waiter-.*|x-cid|(?:set-)?cookie|connection|content-l
 /** One slot in this many is kept for the sessions that an instance already has. */
 const SLOTS_PER_RESERVED = 4
 
-export const checkAffinity: ValueCheck = (value, name) => {
+export const checkAffinity = withSchema<Affinity>(TEXT_SCHEMA, (value, name) => {
   if (value === 'cookie') return undefined
   if (typeof value !== 'string' || !HEADER_AFFINITY.test(value))
     return `${name} must be cookie, or header: and the name of a header, such as header:mcp-session-id.`
   const header = sessionHeaderOf(value as Affinity)!
   return UNFIT_HEADER.test(header) ? `${name} cannot use the header ${header}. Name another, or use cookie.` : undefined
-}
+})
 
 /** Returns the name of the header that identifies a session, in lower case. Returns undefined for `cookie`. */
 export function sessionHeaderOf(affinity: Affinity): string | undefined {

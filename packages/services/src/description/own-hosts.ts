@@ -1,13 +1,8 @@
 import { BUILT_IMAGE, explainNoDockerfile } from '../builds/built-image.ts'
 import type { ServicesConfig } from '../config.ts'
+import { listDemanding } from '../keys/platform-needs.ts'
 import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
-
-/** The parameters that work only on Waiter's own hosts, each with the reason. */
-const OWN_HOSTS_ONLY = [
-  ['single-instance', 'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.'],
-  ['data-directory', "It is a directory on one of Waiter's own hosts, which pods and tasks cannot reach."],
-] as const
 
 /**
  * Explains why a service cannot run on Kubernetes, Mesos or Marathon. Returns undefined if it can.
@@ -15,8 +10,9 @@ const OWN_HOSTS_ONLY = [
  * @param where names the platform, such as "on the platform pods"
  */
 export function explainOwnHostsOnly(description: ServiceDescription, where: string): string | undefined {
-  const found = OWN_HOSTS_ONLY.find(([name]) => Boolean(description[name]))
-  return found && `${found[0]} is not available ${where}. ${found[1]}`
+  // Take the last, so that the message names `single-instance` rather than `data-directory`.
+  const found = listDemanding(description).findLast(({ platforms }) => platforms?.ownHostsReason !== undefined)
+  return found && `${found.name} is not available ${where}. ${found.platforms?.ownHostsReason}`
 }
 
 /** Explains that a platform has no URL from which its instances could download a release. */

@@ -1,6 +1,7 @@
 // A private service belongs to one token and one owner. It holds something that nobody else may reach or duplicate,
 // such as a data directory. It is never shared with another token, and no request can derive another service from it.
 import type { ServicesConfig } from '../config.ts'
+import { PARAMETERS, type ParameterName } from '../keys/key-table.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import type { ServiceDescription } from './description.ts'
 
@@ -19,8 +20,13 @@ export const PRIVATE_OWNER_VARIABLE = 'WAITER_PRIVATE_OWNER'
 /** The `env` variable that holds the `secrets-id` of a private service's token. It is reserved and added in the same way. */
 export const SECRETS_ID_VARIABLE = 'WAITER_SECRETS_ID'
 
-/** The parameters that make a token private if they are true. Headers, profiles and defaults cannot set them. */
-export const PRIVATE_PARAMETERS = ['single-instance', 'data-directory'] as const
+/**
+ * The parameters that make a token private if they are true. Headers, profiles and defaults cannot set them. Messages
+ * name the first that a token has, which is `single-instance` rather than `data-directory`.
+ */
+export const PRIVATE_PARAMETERS: readonly ParameterName[] = PARAMETERS.filter(key => key.makesPrivate)
+  .map(key => key.name)
+  .reverse()
 
 /** The token that a private service belongs to, and the owner that the token had in this version. */
 export interface PrivateIdentity {

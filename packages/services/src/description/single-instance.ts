@@ -4,9 +4,6 @@ import { computeTokenMetadata } from '../tokens/token-metadata.ts'
 import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
 
-/** The default of `stream-close-secs`. */
-export const STREAM_CLOSE_SECS = 5
-
 /** Returns true if at most one instance of the description's token may exist at any time. */
 export function isSingleInstance(description: ServiceDescription): boolean {
   return description['single-instance'] === true

@@ -1,12 +1,13 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { PARAMETERS, type ParameterName } from '../keys/key-table.ts'
 import { findCpuLimitConflict } from '../pods/pod-parameters.ts'
 import { type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { listed } from '../values/map-checks.ts'
 import type { ServiceDescription } from './description.ts'
 import { mergeDefaults } from './effective-description.ts'
 import { checkInstanceCount } from './parameter-checks.ts'
-import { PARAMETERS, type ParameterName, type ParameterRule, type ScalingPolicyName } from './parameters.ts'
+import type { ParameterRule, ScalingPolicyName } from './parameters.ts'
 import { chooseDefaultPolicy } from './scaling-choice.ts'
 
 /** One validation problem. `parameter` is undefined if it involves several parameters. */
@@ -76,7 +77,7 @@ export function findMissingRequired(description: ServiceDescription, config: Ser
 /** Lists the missing required parameters. `cmd` is optional with an image, which may have its own command. */
 function listMissing(merged: ServiceDescription): readonly ParameterRule[] {
   const isNeeded = ({ name, isRequired }: ParameterRule): boolean =>
-    isRequired && (name !== 'cmd' || merged.image === undefined)
+    isRequired === true && (name !== 'cmd' || merged.image === undefined)
   return PARAMETERS.filter(rule => isNeeded(rule) && merged[rule.name] === undefined)
 }
 

@@ -3,6 +3,8 @@ import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
 import type { EffectiveDescription, ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { FEATURES_SINCE, findMemberLacking, type MemberRelease } from '../keys/releases.ts'
+import { explainUnknown, findUnknown, listNovelties } from '../keys/version-gate.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { editableOf, resolveVersion } from '../status/token-versions.ts'
 import { hostEntriesOf, isWildcard } from '../tokens/host-entry.ts'
@@ -45,8 +47,7 @@ export interface ObjectPlanInput extends ObjectContext {
   readonly object: TokenObject | undefined
   /** The stored token, even if it is marked as deleted. */
   readonly stored: TokenRecord | undefined
-  /** A member of the cluster whose release does not know objects. */
-  readonly earlierMember: { readonly nodeId: string; readonly release: string } | undefined
+  readonly members: readonly MemberRelease[]
   /** Returns the reason why the platform would not run the service. */
   readonly findDenial: (effective: EffectiveDescription) => string | undefined
 }
@@ -70,7 +71,7 @@ export type ObjectPlan =
  * of its predecessor is deleted first, whether or not a leader saw that one go.
  */
 export function planObject(input: ObjectPlanInput): ObjectPlan {
-  const { token, object, stored, earlierMember } = input
+  const { token, object, stored, members } = input
   const live = stored?.deleted === true ? undefined : stored
   const ownUid = findOwnUid(token, live, input)
   if (ownUid !== undefined && ownUid !== object?.uid) return { kind: 'delete', uid: ownUid }
@@ -84,12 +85,21 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   const denial = input.findDenial(resolved.value.effective)
   if (denial !== undefined) return refuse('NotAllowed', denial)
   if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body.value)) return { kind: 'keep' }
-  if (earlierMember === undefined) return { kind: 'write', body: body.value }
-  const { nodeId, release } = earlierMember
-  return refuse(
-    'WaitingForUpgrade',
-    `${nodeId} runs Waiter ${release}, which does not know objects. Upgrade all hosts.`,
-  )
+  const waiting = explainWait(body.value, live, members)
+  return waiting === undefined ? { kind: 'write', body: body.value } : refuse('WaitingForUpgrade', waiting)
+}
+
+/** Explains why the token of an object cannot be written before all members are upgraded. Returns undefined if it can. */
+function explainWait(
+  body: JsonObject,
+  live: TokenRecord | undefined,
+  members: readonly MemberRelease[],
+): string | undefined {
+  const earlier = findMemberLacking(members, FEATURES_SINCE.objects)
+  if (earlier !== undefined)
+    return `${earlier.nodeId} runs Waiter ${earlier.release}, which does not know objects. Upgrade all hosts.`
+  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live)), members)
+  return unknown && explainUnknown(unknown)
 }
 
 /**

@@ -49,7 +49,7 @@ export function inspectExtraField(
   else if (allowed !== 'any' && !allowed.includes(field))
     found.problems.push(`${refusal} If Kubernetes has this field, an administrator can add ${field} ${HOW_TO_ALLOW}`)
   else {
-    found.newFields.push(path)
+    found.laterFields.push({ name: path, since: '0.3.0' })
     unknownField(field.slice(field.lastIndexOf('.') + 1), 0)(value, path, found)
   }
 }

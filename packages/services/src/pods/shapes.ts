@@ -1,3 +1,5 @@
+import type { LaterPart } from '../keys/key-entry.ts'
+import type { WaiterRelease } from '../keys/releases.ts'
 import { isJsonObject } from '../values/json.ts'
 import { ENTRIES_MAX, listed } from '../values/map-checks.ts'
 import { DESCRIPTION_STRING_CHARS_MAX, type ValueCheck } from '../values/value-checks.ts'
@@ -23,8 +25,8 @@ export interface NeededGrant {
 export interface Inspection {
   readonly problems: string[]
   readonly grants: NeededGrant[]
-  /** The paths of the fields that release 0.2.0 rejects. */
-  readonly newFields: string[]
+  /** The fields that some release rejects, named by their paths. */
+  readonly laterFields: LaterPart[]
   /** The service account as which the pod runs. */
   readonly serviceAccount: string
   /** Checks a field that Waiter does not allow by itself. `refusal` is the problem unless an administrator allows it. */
@@ -72,17 +74,17 @@ export function granted(kind: GrantKind, shape: Shape = objectName): Shape {
   }
 }
 
-/** Marks a field that release 0.2.0 rejects, so that no token gets it before all hosts are upgraded. */
-export function added(shape: Shape): Shape {
+/** Names the release that introduced a field, so that no token gets the field while a member would reject it. */
+export function addedIn(since: WaiterRelease, shape: Shape): Shape {
   return (value, path, found) => {
     shape(value, path, found)
-    found.newFields.push(path)
+    found.laterFields.push({ name: path, since })
   }
 }
 
 /** Accepts the given values. Others are accepted only if an administrator has allowed the field. */
 export function onlyBy(safe: (value: unknown) => boolean, phrase: string): Shape {
-  return added((value, path, found) => {
+  return addedIn('0.3.0', (value, path, found) => {
     if (!safe(value)) found.inspectExtra(value, path, `${path} is not allowed. Allowed here: ${phrase}.`)
   })
 }

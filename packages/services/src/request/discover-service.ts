@@ -1,12 +1,12 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
-import type { DescriptorError, DiscoveredToken, Discovery } from './descriptor.ts'
+import { PARAMETERS } from '../keys/key-table.ts'
 import { findHostToken, hostToken, withoutPort } from '../tokens/host-token.ts'
-import { PARAMETERS } from '../description/parameters.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { tokenEtag } from '../tokens/token-etag.ts'
 import { computeTokenMetadata } from '../tokens/token-metadata.ts'
+import type { DescriptorError, DiscoveredToken, Discovery } from './descriptor.ts'
 import type { WaiterHeaders } from './waiter-headers.ts'
 
 /** The prefix of a raw service id that is used as a token: `^SERVICE-ID#<service-id>`. */

@@ -1,6 +1,6 @@
 import type { JsonObject } from '../values/json.ts'
 import { listOfMaps, textLike } from '../values/list-checks.ts'
-import { oneOf, type ValueCheck } from '../values/value-checks.ts'
+import { oneOf, TEXT_LIST_SCHEMA, TEXT_SCHEMA, withSchema } from '../values/value-checks.ts'
 
 export const NO_WAKE_RULES_MAX = 16
 export const NO_WAKE_BODY_CHARS_MAX = 2_048
@@ -41,7 +41,7 @@ interface MatchedRequest {
 /** Returns the fixed answer of the first rule that matches the request. */
 export type NoWakeMatcher = (request: MatchedRequest) => FixedAnswer | undefined
 
-export const checkNoWake: ValueCheck = listOfMaps({
+export const checkNoWake = listOfMaps<NoWakeRule>({
   entriesMax: NO_WAKE_RULES_MAX,
   example: '{"path": "/robots.txt"}',
   keys: {
@@ -50,17 +50,20 @@ export const checkNoWake: ValueCheck = listOfMaps({
       256,
       'a percent-encoded path without a query, such as /robots.txt. Only its last character can be *',
     ),
-    methods: (value, name) =>
+    methods: withSchema(TEXT_LIST_SCHEMA, (value, name) =>
       Array.isArray(value) && value.length > 0 && value.length <= METHODS.length && value.every(isMethod)
         ? undefined
         : `${name} must be a list with some of ${METHODS.join(', ')}.`,
+    ),
     'user-agent': textLike(/^[!-~][ -~]*$/, 64, 'a part of the header in ASCII, such as UptimeRobot'),
-    status: (value, name) =>
+    status: withSchema({ type: 'integer' }, (value, name) =>
       isFixedStatus(value) ? undefined : `${name} must be 200, 204, or an integer between 400 and 599.`,
-    body: (value, name) =>
+    ),
+    body: withSchema(TEXT_SCHEMA, (value, name) =>
       typeof value === 'string' && value.length <= NO_WAKE_BODY_CHARS_MAX && value.isWellFormed()
         ? undefined
         : `${name} must be a string of at most ${NO_WAKE_BODY_CHARS_MAX} characters.`,
+    ),
     // A browser runs neither of these types, so a token cannot put a page or a script on Waiter's own origin.
     'content-type': oneOf(['text/plain', 'application/json']),
   },

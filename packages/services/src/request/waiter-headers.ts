@@ -50,9 +50,11 @@ const MAP_PREFIXES = ['env-', 'param-', 'metadata-']
  * `metadata-*`.
  */
 export function isDescriptionHeader(name: string): boolean {
-  // Only a token names a release. Clients may use this header for their own purposes, as they could with 0.2.0.
-  if (name === 'release') return false
-  return findParameter(name) !== undefined || MAP_PREFIXES.some(prefix => name.startsWith(prefix))
+  const parameter = findParameter(name)
+  if (parameter === undefined) return MAP_PREFIXES.some(prefix => name.startsWith(prefix))
+  // Clients may use a header such as `x-waiter-release` for their own purposes, as they could before the parameter
+  // existed. A header that asks for a private service counts, so that the request is refused.
+  return !parameter.isTokenOnly || parameter.makesPrivate === true
 }
 
 /**

@@ -1,6 +1,6 @@
 import { canonicalJson, type JsonObject } from '../values/json.ts'
 import { listOfMaps, textLike } from '../values/list-checks.ts'
-import { integerBetween, oneOf, type ValueCheck } from '../values/value-checks.ts'
+import { integerBetween, oneOf, withSchema } from '../values/value-checks.ts'
 
 export const SCHEDULE_ENTRIES_MAX = 10
 export const CALL_TIMEOUT_SECS_MAX = 3_600
@@ -45,17 +45,18 @@ const checkEntries = listOfMaps({
     method: oneOf(['GET', 'POST']),
     'timeout-secs': integerBetween(1, CALL_TIMEOUT_SECS_MAX),
   },
+  required: ['cron'],
   checkEntry,
 })
 
 /** Checks the form of `schedule`. The meaning of expressions and zones needs `croner`: see `findCronProblems`. */
-export const checkSchedule: ValueCheck = (value, name) => {
+export const checkSchedule = withSchema<readonly ScheduleEntry[]>(checkEntries.schema, (value, name) => {
   const problem = checkEntries(value, name)
   if (problem !== undefined) return problem
   const keys = (value as readonly ScheduleEntry[]).map(keyOfEntry)
   const repeated = keys.findIndex((key, index) => keys.indexOf(key) < index)
   return repeated < 0 ? undefined : `${name}[${repeated}] repeats an earlier entry.`
-}
+})
 
 function checkEntry(entry: JsonObject, where: string): string | undefined {
   const has = (key: string): boolean => entry[key] !== undefined

@@ -1,4 +1,5 @@
 import { err, ok, type Result } from '@waiter/base'
+import { TEXT_LIST_SCHEMA, withSchema } from '../values/value-checks.ts'
 import { foldHost, hostKey } from './host-token.ts'
 
 /** The most entries in a token's `hosts`. */
@@ -55,7 +56,7 @@ function parseName(text: string): Result<string, string> {
 }
 
 /** Validates the token key `hosts`. */
-export function checkHosts(value: unknown, key: string): string | undefined {
+export const checkHosts = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, key) => {
   if (!Array.isArray(value) || value.length > HOSTS_MAX)
     return `${key} must be a list of at most ${HOSTS_MAX} host names, such as ["example.com", "example.com/api"].`
   const seen = new Set<string>()
@@ -70,7 +71,7 @@ export function checkHosts(value: unknown, key: string): string | undefined {
     return []
   })
   return lines.length > 0 ? lines.join('\n') : undefined
-}
+})
 
 /** Returns the valid entries in the `hosts` of a token, or of a request body that has not been validated. */
 export function hostEntriesOf(token: { readonly hosts?: unknown } | undefined): readonly HostEntry[] {

@@ -1,6 +1,7 @@
 import type { Entitlements } from '../access/entitlements.ts'
 import { isPermitted, roleTowards, roleTowardsToken } from '../access/permissions.ts'
 import type { ServicesConfig } from '../config.ts'
+import { TOKEN_KEYS } from '../keys/key-table.ts'
 import { refuseNamespaceUser } from '../objects/object-token.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
 import type { TokenError, TokenRecord } from './token.ts'
@@ -70,7 +71,7 @@ function authorizeNew(input: TokenAuthorizationInput): TokenError | undefined {
 }
 
 /** `hosts` is among these keys because a path prefix can take requests away from the owner's other tokens. */
-const NOT_FOR_EDITORS = ['editor', 'hosts', 'owner', 'run-as-user']
+const NOT_FOR_EDITORS = TOKEN_KEYS.filter(key => key.isOwnerOnly).map(key => key.name)
 
 function authorizeChange(input: TokenAuthorizationInput, live: TokenRecord): TokenError | undefined {
   const { token, requester, entitlements } = input

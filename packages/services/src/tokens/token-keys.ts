@@ -1,7 +1,7 @@
 import { nearestWord } from '@waiter/base'
+import { findKey } from '../keys/key-table.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
-import { findParameter } from '../description/parameters.ts'
-import { SYSTEM_METADATA, USER_METADATA } from './token-metadata.ts'
+import { SYSTEM_METADATA } from './token-metadata.ts'
 import { editableKeys } from './token-record.ts'
 
 /** A problem with one key of a token body. */
@@ -19,18 +19,13 @@ export type TokenKeyProblem =
 export function findTokenKeyProblems(body: JsonObject): readonly TokenKeyProblem[] {
   const problems: TokenKeyProblem[] = []
   for (const key of Object.keys(body)) {
-    if (SYSTEM_METADATA.some(name => name === key)) problems.push({ kind: 'system', key })
-    else if (!editableKeys().includes(key))
-      problems.push({ kind: 'unknown', key, nearest: nearestWord(key, editableKeys()) })
+    const entry = findKey(key)
+    if (SYSTEM_METADATA.includes(key)) problems.push({ kind: 'system', key })
+    else if (entry === undefined) problems.push({ kind: 'unknown', key, nearest: nearestWord(key, editableKeys()) })
     else {
-      const message = findValueProblem(key, ownValue(body, key))
+      const message = entry.check(ownValue(body, key), key)
       if (message !== undefined) problems.push({ kind: 'invalid', key, message })
     }
   }
   return problems
-}
-
-function findValueProblem(key: string, value: unknown): string | undefined {
-  const check = findParameter(key)?.check ?? USER_METADATA[key as keyof typeof USER_METADATA]
-  return check(value, key)
 }

@@ -1,12 +1,12 @@
 import { err, ok, type Result } from '@waiter/base'
-import { PARAMETERS } from '../description/parameters.ts'
+import { TOKEN_KEYS } from '../keys/key-table.ts'
 import { parseIsoTime } from '../values/iso-time.ts'
 import { isJsonObject, type JsonObject, ownValue, sortedCopy } from '../values/json.ts'
 import { datesFromFirstRelease, type PreviousToken, type TokenError, type TokenSystemMetadata } from './token.ts'
-import { SYSTEM_METADATA, USER_METADATA } from './token-metadata.ts'
+import { SYSTEM_METADATA } from './token-metadata.ts'
 import { tokenError } from './token-name.ts'
 
-const EDITABLE_KEYS: readonly string[] = [...PARAMETERS.map(rule => rule.name), ...Object.keys(USER_METADATA)].sort()
+const EDITABLE_KEYS: readonly string[] = TOKEN_KEYS.map(key => key.name)
 
 /** Keys that users may set in a token: service parameters and user metadata. */
 export function editableKeys(): readonly string[] {

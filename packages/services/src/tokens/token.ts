@@ -1,8 +1,7 @@
 import type { Millis } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
-import type { NoWakeRule } from '../request/no-wake.ts'
-import type { ScheduleEntry } from '../schedule/schedule-entry.ts'
-import type { TrafficSplit } from '../versions/traffic-split.ts'
+import type { ValuesOf } from '../keys/key-entry.ts'
+import type { METADATA_ENTRIES } from '../keys/metadata-entries.ts'
 
 /** One rule of `cors-rules`: which origins may call which paths with which methods. Patterns match the whole text. */
 export interface CorsRule {
@@ -15,43 +14,10 @@ export interface CorsRule {
  * Whether a token gets a service of its own (`exclusive`), or shares it with tokens that have the same description
  * (`legacy`). `default` depends on the cluster's configuration.
  */
-export type ServiceMapping = 'default' | 'exclusive' | 'legacy'
+export type ServiceMapping = NonNullable<TokenUserMetadata['service-mapping']>
 
 /** The metadata that users set on a token, besides the service parameters. Keys are wire names. */
-export interface TokenUserMetadata {
-  /** If true, the token's service starts without a request, and does not stop for being idle. */
-  readonly 'always-on'?: boolean
-  readonly 'cors-rules'?: readonly CorsRule[]
-  /** The keys that `waiter deploy` took from the folder, such as `hosts` or `env.COLOUR`. Only that command reads them. */
-  readonly 'deploy-keys'?: readonly string[]
-  /** A user who may edit everything except `editor`, `hosts`, `owner` and `run-as-user`. */
-  readonly editor?: string
-  readonly 'fallback-period-secs'?: number
-  /** If false, the service receives Waiter's credentials in `authorization` instead of the client's. */
-  readonly 'forward-authorization'?: boolean
-  /** Further host names, wildcards and path prefixes under which the token is reached (`parseHostEntry`). */
-  readonly hosts?: readonly string[]
-  readonly 'https-redirect'?: boolean
-  readonly maintenance?: { readonly message: string }
-  /** The requests that neither start the service nor keep it running. */
-  readonly 'no-wake'?: readonly NoWakeRule[]
-  readonly owner?: string
-  /** If true, the application serves the paths on its host that Waiter otherwise handles, such as `/token`. */
-  readonly 'own-paths'?: boolean
-  readonly 'queue-timeout-ms'?: number
-  /** The times at which instances are kept, or paths are called. */
-  readonly schedule?: readonly ScheduleEntry[]
-  readonly 'service-mapping'?: ServiceMapping
-  readonly 'socket-timeout-ms'?: number
-  readonly 'stale-timeout-mins'?: number
-  /** How long streams stay open on an instance that must end before the next one starts. */
-  readonly 'stream-close-secs'?: number
-  readonly 'streaming-timeout-ms'?: number
-  /** The share of requests that the newest version gets. The previous version gets the rest. */
-  readonly 'traffic-split'?: TrafficSplit
-  /** If false, a bad version is not withdrawn and keeps serving. */
-  readonly 'withdraw-bad-versions'?: boolean
-}
+export interface TokenUserMetadata extends Partial<ValuesOf<typeof METADATA_ENTRIES>> {}
 
 /** The token metadata that Waiter itself sets. */
 export interface TokenSystemMetadata {

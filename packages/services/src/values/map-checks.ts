@@ -1,6 +1,7 @@
 import { utf8Length } from '@waiter/base'
+import type { LaterPart } from '../keys/key-entry.ts'
 import { isJsonObject } from './json.ts'
-import type { ValueCheck } from './value-checks.ts'
+import { TEXT_LIST_SCHEMA, TEXT_MAP_SCHEMA, type TypedCheck, withSchema } from './value-checks.ts'
 
 /** A POSIX name, in which dots may follow the first character, as in `spring.profiles.active`. */
 const ENV_NAME = /^[A-Za-z_][\w.]*$/
@@ -27,20 +28,20 @@ export function isEnvName(name: string): boolean {
 }
 
 /** Returns the variables of an `env` whose name or value releases 0.1.0 and 0.2.0 reject. */
-export function findNewEnvForms(env: unknown): readonly string[] {
+export function listLaterVariables(env: unknown): readonly LaterPart[] {
   const isNew = ([name, value]: [string, unknown]): boolean =>
     isEnvName(name) &&
     typeof value === 'string' &&
     (!PLAIN_ENV_NAME.test(name) || value === '' || value.length > EARLIER_ENV_VALUE_CHARS_MAX)
   return Object.entries(isJsonObject(env) ? env : {})
     .filter(isNew)
-    .map(([name]) => name)
+    .map(([name]) => ({ name: `the name or value of env.${name}`, since: '0.3.0' }))
 }
 
 /**
  * Validates the names, values and number of entries of `env`, rejects reserved names, and reports all problems at once.
  */
-export const checkEnv: ValueCheck = checkMap({
+export const checkEnv = checkMap({
   isKey: isEnvName,
   keyRule: `A key starts with a letter or underscore, has only letters, digits, underscores and dots, and at most ${KEY_CHARS_MAX} characters. It cannot be __proto__.`,
   isValue: text => utf8Length(text) <= ENV_VALUE_BYTES_MAX,
@@ -49,7 +50,7 @@ export const checkEnv: ValueCheck = checkMap({
 })
 
 /** Validates the names, values and number of entries of `metadata`. */
-export const checkMetadata: ValueCheck = checkMap({
+export const checkMetadata = checkMap({
   isKey: key => METADATA_NAME.test(key) && key.length <= KEY_CHARS_MAX,
   keyRule: `A key starts with a lower-case letter, has only lower-case letters, digits and hyphens, and at most ${KEY_CHARS_MAX} characters.`,
   isValue: text => text.length <= METADATA_VALUE_CHARS_MAX,
@@ -58,7 +59,7 @@ export const checkMetadata: ValueCheck = checkMap({
 })
 
 /** Validates `allowed-params`, the list of environment variable names that requests may set. */
-export const checkAllowedParams: ValueCheck = (value, name) => {
+export const checkAllowedParams = withSchema<readonly string[]>(TEXT_LIST_SCHEMA, (value, name) => {
   if (!Array.isArray(value)) return `${name} is invalid. It must be a list of environment variable names.`
   if (value.length > ENTRIES_MAX) return `${name} is invalid. It must have at most ${ENTRIES_MAX} entries.`
   const bad = value.filter(
@@ -70,7 +71,7 @@ export const checkAllowedParams: ValueCheck = (value, name) => {
   }
   const reserved = value.filter(isReservedEnvName)
   return reserved.length > 0 ? `${name} is invalid. ${reservedSentence(reserved)}` : undefined
-}
+})
 
 const LISTED_MAX = 10
 const LISTED_CHARS_MAX = 64
@@ -93,8 +94,8 @@ interface MapRules {
   readonly isReserved: (key: string) => boolean
 }
 
-function checkMap(rules: MapRules): ValueCheck {
-  return (value, name) => {
+function checkMap(rules: MapRules): TypedCheck<Readonly<Record<string, string>>> {
+  return withSchema(TEXT_MAP_SCHEMA, (value, name) => {
     if (!isJsonObject(value)) return `${name} must be a map from string to string.`
     const keys = Object.keys(value)
     if (keys.length > ENTRIES_MAX) return `${name} must have at most ${ENTRIES_MAX} entries, it has ${keys.length}.`
@@ -106,7 +107,7 @@ function checkMap(rules: MapRules): ValueCheck {
     if (badValues.length > 0) lines.push(`${name} values ${rules.valueRule}. Not so: ${listed(badValues)}.`)
     if (reserved.length > 0) lines.push(reservedSentence(reserved))
     return lines.length > 0 ? lines.join('\n') : undefined
-  }
+  })
 }
 
 function reservedSentence(names: readonly string[]): string {

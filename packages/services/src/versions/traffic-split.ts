@@ -1,4 +1,5 @@
 import { isJsonObject, ownValue } from '../values/json.ts'
+import { TEXT_SCHEMA, type ValueSchema, withSchema } from '../values/value-checks.ts'
 
 /**
  * The token metadata `traffic-split`: the share of requests for the newest version. The previous version gets the rest.
@@ -13,10 +14,15 @@ export interface TrafficSplit {
 /** Users and requests are hashed into this many buckets. Each bucket goes entirely to one version. */
 export const SPLIT_BUCKETS = 10_000
 const SPLIT_KEYS = ['percent', 'sticky']
+const SPLIT_SCHEMA: ValueSchema = {
+  type: 'object',
+  required: ['percent'],
+  properties: { percent: { type: 'number', minimum: 0, maximum: 100 }, sticky: TEXT_SCHEMA },
+}
 const HEADER_STICKY = /^header:[a-z0-9][a-z0-9-]{0,99}$/
 
 /** Validates `traffic-split`. */
-export function checkTrafficSplit(value: unknown, name: string): string | undefined {
+export const checkTrafficSplit = withSchema<TrafficSplit>(SPLIT_SCHEMA, (value, name) => {
   if (!isJsonObject(value) || Object.keys(value).some(key => !SPLIT_KEYS.includes(key)))
     return `${name} must be a map with percent and optionally sticky.`
   const percent = ownValue(value, 'percent')
@@ -28,7 +34,7 @@ export function checkTrafficSplit(value: unknown, name: string): string | undefi
     sticky === 'cookie' ||
     (typeof sticky === 'string' && HEADER_STICKY.test(sticky) && !sticky.startsWith('header:x-waiter-'))
   return isSticky ? undefined : `${name}.sticky must be cookie, or header: and the name of a header in lower case.`
-}
+})
 
 /**
  * Returns true if a traffic split sends this hash bucket of clients to the newest version. Raising the percentage never

@@ -116,7 +116,7 @@ export class ObjectReconciler {
       token,
       object,
       stored,
-      earlierMember: tokens.findEarlierMember(),
+      members: tokens.listMembers(),
       findDenial: effective => findDenial(effective, { ...policy.get(), extraPodFields }),
     })
     if (plan.kind === 'delete') {

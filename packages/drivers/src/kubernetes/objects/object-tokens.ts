@@ -1,5 +1,4 @@
-import type { JsonObject, TokenRecord } from '@waiter/services'
-import type { ObjectPlanInput } from '@waiter/services/objects'
+import type { JsonObject, MemberRelease, TokenRecord } from '@waiter/services'
 import type { TokenStanding } from '@waiter/services/status'
 
 /**
@@ -18,7 +17,8 @@ export interface ObjectTokens {
   takeChanged(): readonly string[]
   /** Returns undefined while the leader has not yet seen the write that `find` returns. */
   standingOf(token: string): TokenStanding | undefined
-  findEarlierMember(): ObjectPlanInput['earlierMember']
+  /** Lists the control nodes with their releases. */
+  listMembers(): readonly MemberRelease[]
   /** @throws WaiterError with a status below 500 if the rules for tokens refuse the write */
   write(change: { token: string; uid: string; body: JsonObject }, confirm: Confirm): Promise<void>
   delete(change: { token: string; uid: string }, confirm: Confirm): Promise<void>

@@ -1,5 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
-import { containerPortsOf, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
+import { containerPortsOf, listUnsupported, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { Pins } from '../../images/pins.ts'
 import type { PodSpec } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
@@ -38,6 +38,12 @@ export function createReplicaSetSpec(
   const { id, effective } = definition
   const denial = findDenial(effective, options)
   if (denial !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', denial)
+  const foreign = listUnsupported(effective, 'kubernetes')
+  if (foreign.length > 0)
+    throw schedulerError(
+      'WTR_UNSUPPORTED_SERVICE',
+      `Kubernetes does not support ${foreign.join(', ')}. Remove that, or choose another platform with scheduler.`,
+    )
   assertPodRelease(effective, options)
   const name = replicaSetName(id, options.servicePrefix)
   const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }

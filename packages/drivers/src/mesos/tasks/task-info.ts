@@ -1,6 +1,6 @@
 import { schedulerError } from '@waiter/schedulers'
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
-import { type EffectiveDescription, listPodParameters, type ServiceDefinition } from '@waiter/services'
+import { type EffectiveDescription, listUnsupported, type ServiceDefinition } from '@waiter/services'
 import { assertDownloadable, type ReleaseSource } from '../../release-download.ts'
 import type { Resource } from '../api/messages.ts'
 import type { Task } from '../state/service-table.ts'
@@ -32,7 +32,7 @@ export interface TaskSettings {
 /** @throws WaiterError `WTR_UNSUPPORTED_SERVICE` */
 export function assertLaunchable(definition: ServiceDefinition, settings: TaskSettings): void {
   const { effective } = definition
-  const foreign = listPodParameters(effective).filter(name => name !== 'gpus')
+  const foreign = listUnsupported(effective, 'mesos')
   if (foreign.length > 0)
     throw schedulerError(
       'WTR_UNSUPPORTED_SERVICE',

@@ -1,32 +1,10 @@
-import { integerBetween, numberBetween, numberWhere, oneOf, type ValueCheck } from '../values/value-checks.ts'
-
-/** The settings of the scaling policy `kpa`. They have the names and ranges of Knative's annotations. */
-export interface KpaParameters {
-  readonly 'kpa-activation-scale': number
-  readonly 'kpa-initial-scale': number
-  readonly 'kpa-max-scale-down-rate': number
-  readonly 'kpa-max-scale-up-rate': number
-  readonly 'kpa-metric': 'concurrency' | 'rps'
-  readonly 'kpa-metric-aggregation-algorithm': 'linear' | 'weighted-exponential'
-  readonly 'kpa-panic-threshold-percentage': number
-  readonly 'kpa-panic-window-percentage': number
-  readonly 'kpa-scale-down-delay-secs': number
-  readonly 'kpa-scale-to-zero-retention-secs': number
-  readonly 'kpa-target': number
-  readonly 'kpa-target-utilization-percentage': number
-  readonly 'kpa-window-secs': number
-}
-
-interface KpaDeclaration {
-  readonly check: ValueCheck
-  readonly about: string
-  readonly isOverridable: true
-  readonly isTextHeader?: true
-}
+import { integerBetween, numberBetween, numberWhere, oneOf, type TypedCheck } from '../values/value-checks.ts'
+import type { ParameterEntry } from './key-entry.ts'
 
 const checkRate = numberWhere(value => value > 1, 'a number greater than 1')
 
-export const KPA_DECLARATIONS: Readonly<Record<keyof KpaParameters, KpaDeclaration>> = {
+/** The settings of the scaling policy `kpa`. They have the names and ranges of Knative's annotations. */
+export const KPA_ENTRIES = {
   'kpa-activation-scale': setting(integerBetween(1, 2000), 'the fewest instances while there is load. Default: 1.'),
   'kpa-initial-scale': setting(integerBetween(1, 2000), 'how many instances a new service starts. Default: 1.'),
   'kpa-max-scale-down-rate': setting(checkRate, 'one decision divides the instances by at most this. Default: 2.'),
@@ -67,8 +45,8 @@ export const KPA_DECLARATIONS: Readonly<Record<keyof KpaParameters, KpaDeclarati
     'the percentage of `kpa-target` to aim at. Default: 70.',
   ),
   'kpa-window-secs': setting(integerBetween(6, 3600), 'the stable window. Default: 60.'),
-}
+} satisfies Record<string, ParameterEntry>
 
-function setting(check: ValueCheck, about: string): KpaDeclaration {
-  return { check, about: `With \`kpa\`: ${about}`, isOverridable: true }
+function setting<Value>(check: TypedCheck<Value>, about: string) {
+  return { since: '0.2.0', isOverridable: true, check, about: `With \`kpa\`: ${about}` } as const
 }

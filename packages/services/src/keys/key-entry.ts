@@ -1,0 +1,88 @@
+import type { TypedCheck } from '../values/value-checks.ts'
+import type { WaiterRelease } from './releases.ts'
+
+export const PLATFORM_KINDS = ['process', 'kubernetes', 'mesos', 'marathon'] as const
+export type PlatformKind = (typeof PLATFORM_KINDS)[number]
+
+/** The kinds of platform on which a key works. The others refuse to start a service that uses it. */
+export interface PlatformNeed {
+  readonly kinds: readonly PlatformKind[]
+  /** The other platforms run the service as if it did not have the key. */
+  readonly isIgnoredElsewhere?: true
+  /** Why only Waiter's own hosts have the key. A token that would run elsewhere is refused with this when it is written. */
+  readonly ownHostsReason?: string
+  /** What an administrator must have set up, for the manual. */
+  readonly setup?: string
+}
+
+/** A part of a value that came with a later release than its key. Earlier releases reject a token that has it. */
+export interface LaterPart {
+  /** Names the part in a message. */
+  readonly name: string
+  readonly since: WaiterRelease
+}
+
+/** What is declared about every key of a token, including those that only Waiter sets. */
+export interface BaseEntry {
+  /** One or two sentences of Markdown. Links are relative to docs/reference. */
+  readonly about: string
+  /** The release that introduced the key. No token gets the key while a member of the cluster lacks it. */
+  readonly since: WaiterRelease
+  /** Relaxes that rule for values that earlier releases may ignore: `false` and `[]` (`off`), or all of them (`any`). */
+  readonly mayBeIgnored?: 'off' | 'any'
+  /** Lists the later parts of a value, which may be invalid. */
+  readonly listLaterParts?: (value: unknown) => readonly LaterPart[]
+  /** Absent if the key works on all platforms. */
+  readonly platforms?: PlatformNeed
+}
+
+/** Everything that the code and the manual know about a key that users set. */
+export interface KeyEntry extends BaseEntry {
+  /** It also gives the key its JSON Schema and its TypeScript type. */
+  readonly check: TypedCheck<unknown>
+  /** The value that applies if neither the token, its profile nor the cluster's configuration sets one. */
+  readonly default?: unknown
+  /** Neither a profile, the cluster's defaults nor a header can set the key. */
+  readonly isTokenOnly?: true
+  /** The token's editor cannot change the key. */
+  readonly isOwnerOnly?: true
+  /**
+   * The spec of a Kubernetes object cannot have the key, although it works with pods. An object runs an image as a
+   * private service, and must not name another user, platform or namespace.
+   */
+  readonly isNotForObjects?: true
+  /** Replaces `about` and the default in the definition of the Kubernetes objects. */
+  readonly aboutInObjects?: string
+}
+
+/** A service parameter is a key that is hashed into the service id, so that a change of it makes a new version. */
+export interface ParameterEntry extends KeyEntry {
+  /** Every service has the parameter, and it has no default. */
+  readonly isRequired?: true
+  /** Waiter takes the required parameter from the request if the token omits it. */
+  readonly isFilledIn?: true
+  /** An override may change the parameter without creating a new service. */
+  readonly isOverridable?: true
+  /** The value of the parameter's `x-waiter-*` header is used as plain text instead of being parsed as JSON. */
+  readonly isTextHeader?: true
+  /** The value `true` makes the token's service private. Such a parameter also needs `isTokenOnly`. */
+  readonly makesPrivate?: true
+  /** The parameter is accepted for compatibility with the original Waiter, but is ignored. */
+  readonly hasNoEffect?: true
+}
+
+export const TEXT = { isTextHeader: true } as const
+export const OVERRIDABLE = { isOverridable: true } as const
+export const NO_EFFECT = { hasNoEffect: true } as const
+
+type Entries = Readonly<Record<string, KeyEntry>>
+
+/** The values of all keys of a table, under their wire names. */
+export type ValuesOf<Table extends Entries> = {
+  readonly [Name in keyof Table]: Table[Name]['check'] extends TypedCheck<infer Value> ? Value : never
+}
+
+/** The names of the keys whose entries have this field. */
+export type NamesWith<Table extends Entries, Field extends keyof ParameterEntry> = {
+  [Name in keyof Table]: Field extends keyof Table[Name] ? Name : never
+}[keyof Table]

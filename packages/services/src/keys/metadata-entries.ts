@@ -1,0 +1,153 @@
+import { checkNoWake } from '../request/no-wake.ts'
+import { checkSchedule } from '../schedule/schedule-entry.ts'
+import { checkHosts } from '../tokens/host-entry.ts'
+import { checkCorsRules, checkDeployKeys, checkMaintenance } from '../tokens/metadata-checks.ts'
+import { booleanValue, integerBetween, nameText, oneOf } from '../values/value-checks.ts'
+import { checkTrafficSplit } from '../versions/traffic-split.ts'
+import type { KeyEntry } from './key-entry.ts'
+
+/** The default of `stream-close-secs`. */
+export const STREAM_CLOSE_SECS = 5
+
+const checkUser = nameText(256)
+const checkTimeout = integerBetween(0, 3_600_000)
+
+/** The keys that users set besides the service parameters. A change of one makes no new version. */
+export const METADATA_ENTRIES = {
+  'always-on': {
+    since: '0.3.0',
+    mayBeIgnored: 'off',
+    isTokenOnly: true,
+    check: booleanValue,
+    about: '`true`: the service [starts without a request](../guides/scale-to-zero.md#always-on), and keeps running.',
+    aboutInObjects:
+      'The service starts without a request, and never stops. Default: true if min-instances is at least 1.',
+  },
+  'cors-rules': {
+    since: '0.1.0',
+    check: checkCorsRules,
+    about: 'Which [origins](../operations/security.md#pages-in-browsers) may call which paths with which methods.',
+  },
+  'deploy-keys': {
+    since: '0.3.0',
+    mayBeIgnored: 'off',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: checkDeployKeys,
+    about: 'The keys that [`waiter deploy`](../guides/deploy.md#the-file-waiter-appyaml) took from the folder.',
+  },
+  editor: {
+    since: '0.1.0',
+    isOwnerOnly: true,
+    isNotForObjects: true,
+    check: checkUser,
+    about: 'Another user who may change the token, [except for some keys](#who-may-set-a-key).',
+  },
+  'fallback-period-secs': {
+    since: '0.1.0',
+    check: integerBetween(0, 86_400),
+    default: 300,
+    about: 'For so long after a change, the previous version may answer while the new one starts. 0: never.',
+  },
+  'forward-authorization': {
+    since: '0.2.0',
+    check: booleanValue,
+    about:
+      "`false`: the service gets Waiter's [credentials](../guides/services.md#what-a-service-finds-in-a-request) instead of the client's.",
+  },
+  hosts: {
+    since: '0.3.0',
+    mayBeIgnored: 'off',
+    isTokenOnly: true,
+    isOwnerOnly: true,
+    check: checkHosts,
+    about: 'Further [host names](../guides/host-names.md) of the service. Each may have a path prefix.',
+  },
+  'https-redirect': {
+    since: '0.1.0',
+    check: booleanValue,
+    default: false,
+    about: 'Requests without TLS are [redirected](../operations/https.md) to HTTPS.',
+  },
+  maintenance: {
+    since: '0.1.0',
+    check: checkMaintenance,
+    about: '`{"message": "…"}`: all requests get 503 with this message.',
+  },
+  'no-wake': {
+    since: '0.3.0',
+    mayBeIgnored: 'off',
+    check: checkNoWake,
+    about:
+      'Rules for [requests that neither start the service nor keep it running](../guides/scale-to-zero.md#requests-that-do-not-wake-a-service).',
+  },
+  owner: {
+    since: '0.1.0',
+    isOwnerOnly: true,
+    isNotForObjects: true,
+    check: checkUser,
+    about: 'The user to whom the token belongs. By default it is the first writer.',
+  },
+  'own-paths': {
+    since: '0.2.0',
+    check: booleanValue,
+    about:
+      '`true`: the application also serves [paths that Waiter otherwise answers](../guides/services.md#paths-that-waiter-answers-itself), such as `/token`.',
+  },
+  'queue-timeout-ms': {
+    since: '0.1.0',
+    check: checkTimeout,
+    default: 300_000,
+    about: 'How long a request may [wait](time-outs.md) for an instance.',
+  },
+  schedule: {
+    since: '0.3.0',
+    mayBeIgnored: 'off',
+    isTokenOnly: true,
+    check: checkSchedule,
+    about: 'The [times](../guides/schedules.md) at which instances are kept, or a path is called.',
+  },
+  'service-mapping': {
+    since: '0.1.0',
+    isNotForObjects: true,
+    check: oneOf(['default', 'exclusive', 'legacy']),
+    default: 'legacy',
+    about: '`exclusive`: the token does not share its service with tokens of the same description.',
+  },
+  'socket-timeout-ms': {
+    since: '0.1.0',
+    check: checkTimeout,
+    default: 900_000,
+    about: 'How long an instance may [stay silent](time-outs.md) before it responds.',
+  },
+  'stale-timeout-mins': {
+    since: '0.1.0',
+    check: integerBetween(0, 240),
+    default: 15,
+    about: 'How long a superseded version is kept after the fallback period.',
+  },
+  'stream-close-secs': {
+    since: '0.3.0',
+    mayBeIgnored: 'any',
+    check: integerBetween(0, 3_600),
+    about: `How long streams stay open on an instance that [must end before the next one starts](../guides/versions.md#applications-that-must-not-run-twice). Default: ${STREAM_CLOSE_SECS}.`,
+  },
+  'streaming-timeout-ms': {
+    since: '0.1.0',
+    check: checkTimeout,
+    default: 60_000,
+    about: 'How long the transfer of a body may [stall](time-outs.md).',
+  },
+  'traffic-split': {
+    since: '0.1.0',
+    check: checkTrafficSplit,
+    about:
+      'The [share of requests](../guides/versions.md#send-only-some-requests-to-a-new-version) that the newest version gets. The previous version gets the rest.',
+  },
+  'withdraw-bad-versions': {
+    since: '0.1.0',
+    check: booleanValue,
+    default: true,
+    about: '`false`: a [bad version](../guides/versions.md#bad-versions) is not withdrawn, and keeps its requests.',
+  },
+} satisfies Record<string, KeyEntry>
