@@ -5,7 +5,7 @@ import { checkImage } from './build.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
 import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
-import { composeImageBody } from './token-body.ts'
+import { composeImageBody, type ImageBodyInput } from './token-body.ts'
 import { openTarget } from './write-version.ts'
 
 /** Runs an image from a registry. Returns the exit code. */
@@ -22,7 +22,9 @@ export async function deployImage(
   const target = await openTarget(context, token)
   const { io, api, user, tell } = target
   report['cluster'] = api.cluster.name
-  const description = composeImageBody({ image: given, version: '1', flagKeys, stored: target.stored, user })
+  const composeFor = (input: Omit<ImageBodyInput, 'flagKeys' | 'user'>): JsonObject =>
+    target.keepKnown(composeImageBody({ ...input, flagKeys, user }), [input.stored, flagKeys])
+  const description = composeFor({ image: given, version: '1', stored: target.stored })
   const { image, port, runsAsPods } = await explainingEnd(io, `The token ${token} is unchanged.`, () =>
     checkImage(api, { token, image: given, description }, { tell, show: tell }),
   )
@@ -32,15 +34,7 @@ export async function deployImage(
   const mayBeStale = runsAsPods && name.hash === undefined && (name.tag ?? 'latest') !== 'latest'
   const written: NewVersion = {
     compose: stored =>
-      composeImageBody({
-        image,
-        version,
-        port,
-        flagKeys,
-        stored,
-        user,
-        pullsAlways: mayBeStale && stored['image'] === image,
-      }),
+      composeFor({ image, version, port, stored, pullsAlways: mayBeStale && stored['image'] === image }),
     listHints: listImageHints,
   }
   return await serve(target, written, options, report)

@@ -68,18 +68,11 @@ export async function findPlatformRefusal(
 
 /** Computes the token to write, without `release` and the default `version`. */
 export function composeFor(
-  { api, token, user, project, plan, flagKeys }: FolderTarget,
+  { api, token, user, project, plan, flagKeys, keepKnown }: FolderTarget,
   stored: JsonObject,
   port?: number,
 ): JsonObject {
-  return composeBody({
-    token,
-    plan,
-    fileKeys: project.file.keys,
-    flagKeys,
-    stored,
-    port,
-    user,
-    routerUrl: api.cluster.url,
-  })
+  const fileKeys = project.file.keys
+  const body = composeBody({ token, plan, fileKeys, flagKeys, stored, port, user, routerUrl: api.cluster.url })
+  return keepKnown(body, [stored, fileKeys, flagKeys])
 }

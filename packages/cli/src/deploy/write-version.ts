@@ -8,6 +8,7 @@ import type { Io } from '../io.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
+import { keepKnownDefaults, readMemberReleases } from './known-defaults.ts'
 import { withRetries } from './retry.ts'
 
 /** The token and the cluster of a deployment. */
@@ -18,6 +19,8 @@ export interface Target {
   readonly user: string
   /** Prints one line of progress. */
   tell(text: string): void
+  /** Applies `keepKnownDefaults`, and tells the user once about each default that it leaves out. */
+  keepKnown(body: JsonObject, chosen: readonly JsonObject[]): JsonObject
 }
 
 /** Computes the token to write from the stored one, which is empty for a new token. */
@@ -38,7 +41,18 @@ export async function openTarget(
 ): Promise<Target & { readonly stored: JsonObject }> {
   const { io } = context
   const { api, stored } = await chooseTarget(context, token)
-  return { io, api, token, user: await api.whoAmI(), tell: progressOf(io, token), stored: bodyOf(stored) }
+  const [user, members] = await Promise.all([api.whoAmI(), readMemberReleases(api)])
+  const tell = progressOf(io, token)
+  const told = new Set<string>()
+  const keepKnown: Target['keepKnown'] = (wanted, chosen) => {
+    const { body, notes } = keepKnownDefaults(wanted, chosen, members)
+    for (const note of notes.filter(one => !told.has(one))) {
+      told.add(note)
+      tell(note)
+    }
+    return body
+  }
+  return { io, api, token, user, tell, keepKnown, stored: bodyOf(stored) }
 }
 
 /** Writes the token. It reads the token again, because somebody may have changed it during the build. */

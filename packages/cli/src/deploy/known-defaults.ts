@@ -1,0 +1,47 @@
+// During a rolling upgrade, `waiter deploy` leaves out the defaults that a member of the cluster does not know yet.
+import { WaiterError } from '@waiter/base'
+import { findKey, findUnknown, listNovelties, type MemberRelease } from '@waiter/services'
+import type { JsonObject } from '../documents/json-document.ts'
+import { isJson, textOf, type WaiterApi } from '../http/waiter-api.ts'
+
+export interface KnownBody {
+  readonly body: JsonObject
+  /** One sentence for each default that was left out. */
+  readonly notes: readonly string[]
+}
+
+/**
+ * Removes the keys that the command has added by itself, and that a member does not know.
+ *
+ * @param chosen the stored token and the keys of the file and the flags. These stay, so that the cluster refuses them.
+ */
+export function keepKnownDefaults(
+  body: JsonObject,
+  chosen: readonly JsonObject[],
+  members: readonly MemberRelease[],
+): KnownBody {
+  const defaults = Object.keys(body).filter(key => !chosen.some(keys => Object.hasOwn(keys, key)))
+  // The version gate admits some new keys, but the router that takes the write may be one that has never heard of them.
+  const keys = defaults.flatMap(name => findKey(name) ?? []).map(({ name, since }) => ({ key: name, since }))
+  const parts = listNovelties(body, undefined).filter(({ key }) => defaults.includes(key))
+  const unknown = new Map(findUnknown([...keys, ...parts], members).map(({ key, member }) => [key, member]))
+  return {
+    body: Object.fromEntries(Object.entries(body).filter(([key]) => !unknown.has(key))),
+    notes: [...unknown].map(
+      ([key, { nodeId, release }]) =>
+        `The default for ${key} is left out, because ${nodeId} runs Waiter ${release}. Deploy again when all hosts are upgraded.`,
+    ),
+  }
+}
+
+/** Lists the members with their releases. If the cluster does not answer, the list is empty, and the write reports why. */
+export async function readMemberReleases(api: WaiterApi): Promise<readonly MemberRelease[]> {
+  try {
+    const { members } = await api.readMembers()
+    const listed = Array.isArray(members) ? members.filter(isJson) : []
+    return listed.map(member => ({ nodeId: textOf(member, 'node'), release: textOf(member, 'release') }))
+  } catch (error) {
+    if (error instanceof WaiterError) return []
+    throw error
+  }
+}
