@@ -147,7 +147,7 @@ spec:
                   minimum: 0
                   maximum: 86400
                 forward-authorization:
-                  description: "false: the service gets Waiter's credentials instead of the client's."
+                  description: "false: the service gets Waiter's credentials instead of the client's. The default is usually true."
                   type: boolean
                 gpus:
                   description: GPUs (nvidia.com/gpu) that each pod gets. On Mesos, the resource gpus of each task.

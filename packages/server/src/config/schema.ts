@@ -400,7 +400,7 @@ export const settingsSchema = z.strictObject({
     'token-defaults': z
       .partialRecord(z.enum(TOKEN_DEFAULT_KEYS), z.unknown())
       .default({})
-      .describe('Defaults for [keys](../guides/services.md#tokens) that a token does not set.'),
+      .describe('Defaults for [keys](parameters.md#metadata) that a token does not set.'),
     'exclusive-promotion-start-time': z.iso
       .datetime()
       .default('2050-01-01T00:00:00Z')

@@ -53,7 +53,7 @@ export const METADATA_ENTRIES = {
     since: '0.2.0',
     check: booleanValue,
     about:
-      "`false`: the service gets Waiter's [credentials](../guides/services.md#what-a-service-finds-in-a-request) instead of the client's.",
+      "`false`: the service gets Waiter's [credentials](../guides/services.md#what-a-service-finds-in-a-request) instead of the client's. The default is usually `true`.",
   },
   hosts: {
     since: '0.3.0',
