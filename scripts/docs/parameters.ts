@@ -79,15 +79,9 @@ function renderPlatforms(): string {
 
 function renderRestrictions(): string {
   const list = (holds: (key: TokenKey) => boolean | undefined): string => working.filter(holds).map(code).join(', ')
-  return renderTable(
-    ['rule', 'keys'],
-    [
-      ["A token's `editor` cannot change these.", list(key => key.isOwnerOnly)],
-      ["Only a token can set these, not a profile, a header or the cluster's defaults.", list(key => key.isTokenOnly)],
-      [
-        'A [Kubernetes object](../guides/kubernetes-objects.md) cannot have these.',
-        list(key => !OBJECT_SPEC_KEYS.includes(key.name)),
-      ],
-    ],
-  )
+  return [
+    `- A token's \`editor\` cannot change ${list(key => key.isOwnerOnly)}.`,
+    `- Only a token can set ${list(key => key.isTokenOnly)}. A profile, a header and the cluster's defaults cannot.`,
+    `- A [Kubernetes object](../guides/kubernetes-objects.md) cannot have ${list(key => !OBJECT_SPEC_KEYS.includes(key.name))}.\n`,
+  ].join('\n')
 }
