@@ -11,6 +11,7 @@ import { LIBRARIES } from './compatibility/libraries.ts'
 import { LOGS } from './compatibility/logs.ts'
 import type { Probe, Subject } from './compatibility/probe.ts'
 import { LAST_REQUESTS, REQUESTS } from './compatibility/requests.ts'
+import { TEAM, TEAM_CONFIG } from './compatibility/team.ts'
 import { LATEST_RELEASE, RECORDED_CONFIG, unpackPrograms } from './support/released.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -20,17 +21,22 @@ const CATCH_UP_MS_MAX = 10_000
 async function start(options: StartWaiterOptions): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), 'waiter-compatibility-test-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  const waiter = await startWaiter({ config: RECORDED_CONFIG, ...options })
+  const waiter = await startWaiter(options)
   t.teardown(() => waiter.stop())
   return { waiter, directory, programs: options.programs ?? ROOT }
 }
 
 const programs = unpackPrograms(LATEST_RELEASE)
-const [released, today] = await Promise.all([start(programs.options), start({})])
+const startBoth = (config: Record<string, unknown>) =>
+  Promise.all([start({ config, ...programs.options }), start({ config })])
+const [oneUser, severalUsers] = await Promise.all([startBoth(RECORDED_CONFIG), startBoth(TEAM_CONFIG)])
 const needed = new Set<Correction>()
 
 /** Returns the facts of the release that are gone without a correction, and what has taken their place. */
-async function compare(probe: Probe): Promise<{ gone: string[]; added: string[] }> {
+async function compare(
+  probe: Probe,
+  [released, today]: readonly [Subject, Subject],
+): Promise<{ gone: string[]; added: string[] }> {
   const observe = async (subject: Subject) => new Set(await probe.observe(subject))
   const [before, after] = await Promise.all([observe(released), observe(today)])
   const gone = [...before].filter(fact => {
@@ -46,14 +52,16 @@ for (const [title, probes] of Object.entries({
   requests: REQUESTS,
   commands: COMMANDS,
   'the last requests': LAST_REQUESTS,
+  'several users': TEAM,
   logs: LOGS,
   libraries: LIBRARIES,
 }))
   t.test(`${title} give the results of ${LATEST_RELEASE}`, async t => {
+    const subjects = probes === TEAM ? severalUsers : oneUser
     for (const probe of probes) {
-      let difference = await compare(probe)
+      let difference = await compare(probe, subjects)
       const agree = async () => {
-        difference = await compare(probe)
+        difference = await compare(probe, subjects)
         return difference.gone.length === 0 || undefined
       }
       if (difference.gone.length > 0 && probe.isRepeatable)

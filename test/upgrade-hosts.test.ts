@@ -4,8 +4,9 @@ import { eventually, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { VERSION } from '../packages/server/src/version.ts'
 import { untilLed } from './support/control-nodes.ts'
-import { LATEST_RELEASE, RELEASES, type Release, unpackPrograms } from './support/released.ts'
-import { helloService, postToken, serviceIdOf } from './support/services.ts'
+import { deployApp, describeApp } from './support/deployed-app.ts'
+import { canDeploy, LATEST_RELEASE, RELEASES, type Release, unpackPrograms } from './support/released.ts'
+import { type Description, helloService, postToken, serviceIdOf } from './support/services.ts'
 import { createHosts, type Member, membersOf, untilVoters } from './support/several-hosts.ts'
 import { NOTICE_MS, startTraffic } from './support/traffic.ts'
 
@@ -28,20 +29,55 @@ async function transferTo(t: Test, heir: StartedWaiter, leads: string): Promise<
   await untilLed(heir, term)
 }
 
+/** How a new token comes about, and what its service answers. */
+interface Creation {
+  create(token: string, settings: Description): Promise<unknown>
+  readonly text: RegExp
+}
+
+const byPost = (waiter: StartedWaiter): Creation => ({
+  create: (token, settings) => postToken(waiter, token, helloService(token, settings)),
+  text: /^Hello World$/,
+})
+
+/** Today's `waiter deploy` uploads a folder, which one host builds and the others fetch. */
+const byDeploy = ({ url }: StartedWaiter): Creation => ({
+  create: (token, settings) => deployApp({ url, token, files: describeApp(`the folder ${token}`, settings) }),
+  text: /"built":"the folder scaled-by-/,
+})
+
 /** Instances start on hosts of both releases. A new leader may place its first services before it has reached every host. */
-async function expectScaling(t: Test, all: readonly StartedWaiter[], token: string, leads: string): Promise<void> {
+async function expectScaling(
+  t: Test,
+  all: readonly StartedWaiter[],
+  how: Creation,
+  token: string,
+  leads: string,
+): Promise<void> {
   let hostsUsed = 0
   for (let attempt = 1; attempt <= PLACEMENTS_MAX && hostsUsed < all.length; attempt++)
-    hostsUsed = await countHostsUsed(t, all, `${token}-${attempt}`, leads)
+    hostsUsed = await countHostsUsed(t, all, how, `${token}-${attempt}`, leads)
   t.equal(hostsUsed, all.length, `${leads}: instances run on every host`)
 }
 
 /** Starts a service with as many instances as there are hosts. */
-async function countHostsUsed(t: Test, all: readonly StartedWaiter[], token: string, leads: string): Promise<number> {
+async function countHostsUsed(
+  t: Test,
+  all: readonly StartedWaiter[],
+  how: Creation,
+  token: string,
+  leads: string,
+): Promise<number> {
   const [first] = all as [StartedWaiter]
-  await postToken(first, token, helloService(token, { 'min-instances': all.length, 'max-instances': all.length }))
-  for (const waiter of all) t.equal(await statusOf(waiter, token), 200, `${leads}: every host serves a new token`)
-  const id = await serviceIdOf(first, { 'x-waiter-token': token })
+  const headers = { 'x-waiter-token': token }
+  await how.create(token, { 'min-instances': all.length, 'max-instances': all.length })
+  for (const waiter of all)
+    t.match(
+      await waiter.request({ headers }),
+      { status: 200, text: how.text },
+      `${leads}: every host serves a new token`,
+    )
+  const id = await serviceIdOf(first, headers)
   const hosts = await eventually(async () => {
     const instances = (await first.api(`/apps/${id}`)).instances['active-instances']
     const healthy = instances.filter((instance: Record<string, unknown>) => instance['healthy?'])
@@ -150,14 +186,16 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
     await expectVersions(t, upgraded, order.slice(0, index + 1), `host ${name} is back`)
     if (name === first) {
       const old = byName.get(second) ?? a
-      for (const [leader, who] of [
-        [old, 'released'],
-        [upgraded, 'new'],
+      for (const [leader, follower, who] of [
+        [old, upgraded, 'released'],
+        [upgraded, old, 'new'],
       ] as const) {
         const leads = `${who} programs lead`
         await transferTo(t, leader, leads)
         await expectVersions(t, old, [first], leads)
-        await expectScaling(t, all, `scaled-by-${who}`, leads)
+        const how = canDeploy(release) ? byDeploy(follower) : byPost(follower)
+        await expectScaling(t, all, how, `scaled-by-${who}`, leads)
+        tokens.push(`scaled-by-${who}-1`)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)

@@ -1,10 +1,26 @@
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { eventually, type StartedWaiter, startWaiter } from '@waiter/testkit'
+import { eventually, request, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { BLOG, configureTeam, describeBlog, KEPT, readFingerprint, SECRET, WIKI } from './released/team.ts'
+import { deployApp } from './support/deployed-app.ts'
 import { pidsOf } from './support/lives.ts'
-import { type Answers, RECORDED_CONFIG, RELEASES, unpackData, unpackPrograms } from './support/released.ts'
+import { actAs } from './support/logins.ts'
+import {
+  type Answers,
+  RECORDED_CONFIG,
+  RECORDED_USER,
+  RELEASES,
+  type RecordedTeam,
+  type Release,
+  type ReleasedData,
+  unpackData,
+  unpackPrograms,
+} from './support/released.ts'
 import { echoService, helloService, onTheFly, postToken, serviceIdOf } from './support/services.ts'
 
 /** The status of a request to each recorded token (see `test/released/record.ts`). */
@@ -67,20 +83,80 @@ async function expectRollouts(t: Test, waiter: StartedWaiter): Promise<void> {
   t.equal(await stateOf('split', '2'), 'serving', 'both versions of the split serve')
 }
 
+/** Returns the keys of the section `acme` for an authority and a name server that give no answer, and so no new certificate. */
+async function startSilentAuthority(t: Test): Promise<object> {
+  const authority = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
+  const names = createSocket('udp4').bind(0, '127.0.0.1')
+  await Promise.all([once(authority, 'listening'), once(names, 'listening')])
+  t.teardown(() => {
+    authority.close()
+    names.close()
+  })
+  return {
+    directory: `https://127.0.0.1:${(authority.address() as AddressInfo).port}/dir`,
+    resolvers: [`127.0.0.1:${names.address().port}`],
+  }
+}
+
+/** Starts today's code on recorded data. Requests come from `RECORDED_USER`. */
+async function open(t: Test, { dataDirectory, team }: ReleasedData): Promise<StartedWaiter> {
+  const options = { dataDirectory, args: ['--nodes', '3'] }
+  if (team === undefined) return startWaiter({ ...options, config: RECORDED_CONFIG })
+  // The history shows only the last week, so Waiter's clock goes on from the end of the recording.
+  const clock = new URL(`support/set-clock-back.mjs?ms=${Date.now() - team.atMs}`, import.meta.url)
+  const config = configureTeam(await startSilentAuthority(t))
+  return actAs(
+    RECORDED_USER,
+    await startWaiter({ ...options, config, environment: { NODE_OPTIONS: `--import=${clock}` } }),
+  )
+}
+
+/** Checks what `recordTeam` has stored, and that its users can go on working. */
+async function expectTeam(t: Test, waiter: StartedWaiter, team: RecordedTeam, release: Release): Promise<void> {
+  const [anna, ben] = [actAs('anna', waiter), actAs('ben', waiter)]
+  const { totals } = await anna.api(`/history?token=${BLOG}`)
+  t.ok(totals.requests >= team.requests, 'the history has the recorded requests', { totals })
+  t.equal(await readFingerprint(waiter), team.fingerprint, 'the recorded certificate is served')
+  t.match((await ask(ben, WIKI)).text, '"built":"wiki"', "ben's release runs")
+  t.equal((await ask(anna, WIKI)).status, 403, 'anna still may not use it')
+
+  const expectBlog = async (built: string, what: string): Promise<void> => {
+    const answer = await eventually(async () => {
+      const { text } = await request({ port: waiter.port, headers: { host: BLOG } })
+      return text.includes(`"built":"${built}"`) ? JSON.parse(text) : undefined
+    }, `${what} to answer`)
+    t.strictSame(answer, { built, secret: SECRET, kept: KEPT }, `${what} has the blog's secret and its data`)
+  }
+  await expectBlog('second', 'the current release')
+  const rollBack = { method: 'POST', path: `/token-rollback?token=${BLOG}` }
+  t.equal((await ben.request(rollBack)).status, 403, 'ben may not roll the blog back')
+  t.equal((await anna.request(rollBack)).status, 200, 'anna may')
+  await expectBlog('first', 'the release before it')
+  const programs = unpackPrograms(release).path
+  await deployApp({ url: waiter.url, programs, user: 'anna', token: BLOG, files: describeBlog('third') })
+  await expectBlog('third', `what the command of ${release} deploys`)
+}
+
 for (const release of RELEASES) {
   t.test(`a data directory of ${release} opens, and its tokens can be written and rolled back`, async t => {
     const data = unpackData(release)
     t.teardown(() => data.remove())
-    const { dataDirectory, answers, snapshot } = data
-    const waiter = await startWaiter({ dataDirectory, args: ['--nodes', '3'], config: RECORDED_CONFIG })
+    const { answers, snapshot, team } = data
+    const waiter = await open(t, data)
     t.teardown(() => waiter.stop())
-    await expectAnswers(t, waiter, answers)
+    const expectAllAnswers = async (): Promise<void> => {
+      await expectAnswers(t, waiter, answers)
+      for (const [user, own] of Object.entries(team?.answers ?? {})) await expectAnswers(t, actAs(user, waiter), own)
+    }
+    await expectAllAnswers()
+    if (team !== undefined) await expectTeam(t, waiter, team, release)
 
     t.match((await ask(waiter, 'paused')).text, /suspended/, 'a suspended service stays suspended')
     t.match((await ask(waiter, 'closed')).text, /Back at noon/, 'a token in maintenance stays so')
     t.equal((await ask(waiter, 'deleted')).status, 404, 'a deleted token stays deleted')
     const tokens: { token: string }[] = await waiter.api('/tokens')
-    t.strictSame(tokens.map(({ token }) => token).sort(), Object.keys(STATUSES).sort())
+    const recorded = [...Object.keys(STATUSES), ...(team === undefined ? [] : [BLOG, WIKI])]
+    t.strictSame(tokens.map(({ token }) => token).sort(), recorded.sort())
     await expectRollouts(t, waiter)
     for (const [token, status] of Object.entries(STATUSES)) {
       t.equal((await ask(waiter, token)).status, status, `${token} answers as before`)
@@ -92,7 +168,7 @@ for (const release of RELEASES) {
 
     const restored = await waiter.request({ method: 'POST', path: '/cluster/restore?force=true', body: snapshot })
     t.equal(restored.status, 200, `a snapshot of ${release} can be restored: ${restored.text}`)
-    await expectAnswers(t, waiter, answers)
+    await expectAllAnswers()
   })
 
   t.test(`${release} is killed, and the current release takes over its services`, async t => {

@@ -63,6 +63,7 @@ async function execute(subject: Subject, words: readonly string[], stdin = ''): 
       yield* stdin.split('\n')
     },
     ask: async () => undefined,
+    askHidden: async () => undefined,
     isInteractive: false,
     columns: undefined,
     environment: { HOME: subject.directory },
@@ -74,7 +75,7 @@ async function execute(subject: Subject, words: readonly string[], stdin = ''): 
 }
 
 /** In the command line, `CMD` stands for the command of a service, and `~` for the working directory. */
-function run(line: string, { stdin, depth = 'values', note }: Options = {}): Probe {
+export function run(line: string, { stdin, depth = 'values', note }: Options = {}): Probe {
   return {
     name: `waiter ${line}${note === undefined ? '' : ` (${note})`}`,
     isRepeatable: READS.test(line.replace('--original ', '')),

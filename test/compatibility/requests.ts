@@ -23,7 +23,10 @@ const SHOP = echoService('shop', {
   'max-instances': 1,
 })
 
-const to = (token: string, headers = {}): Options => ({ note: token, headers: { 'x-waiter-token': token, ...headers } })
+export const to = (token: string, headers = {}): Options => ({
+  note: token,
+  headers: { 'x-waiter-token': token, ...headers },
+})
 
 /** `SERVICE` and `INSTANCE` in the request line stand for those of the token `shop`. */
 async function send(waiter: StartedWaiter, line: string, { headers, body }: Options = {}) {
@@ -39,7 +42,7 @@ async function send(waiter: StartedWaiter, line: string, { headers, body }: Opti
   return await waiter.request(body === undefined ? request : { ...request, body: text })
 }
 
-function ask(line: string, options: Options = {}): Probe {
+export function ask(line: string, options: Options = {}): Probe {
   return {
     name: options.note === undefined ? line : `${line} (${options.note})`,
     isRepeatable: /^(GET |POST \/token-deploy)/.test(line),
@@ -47,11 +50,11 @@ function ask(line: string, options: Options = {}): Probe {
   }
 }
 
-function look(name: string, observe: (waiter: StartedWaiter) => Promise<Facts>): Probe {
+export function look(name: string, observe: (waiter: StartedWaiter) => Promise<Facts>): Probe {
   return { name, isRepeatable: true, observe: ({ waiter }) => observe(waiter) }
 }
 
-const create = (token: string, body: unknown, note?: string): Probe =>
+export const create = (token: string, body: unknown, note?: string): Probe =>
   ask(`POST /token?token=${token}`, { body, ...(note !== undefined && { note }) })
 
 const TOKENS: readonly Probe[] = [

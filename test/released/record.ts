@@ -9,10 +9,13 @@ import { dirname, join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { eventually, type StartedWaiter, startWaiter } from '@waiter/testkit'
 import { untilLed } from '../support/control-nodes.ts'
+import { actAs } from '../support/logins.ts'
+import { startPebble } from '../support/pebble.ts'
 import {
   type Answers,
   archiveOf,
   COMMITS,
+  canDeploy,
   RECORDED_CONFIG,
   RECORDED_USER,
   RELEASES,
@@ -20,12 +23,19 @@ import {
   unpackPrograms,
 } from '../support/released.ts'
 import { type Description, postToken, serviceIdOf } from '../support/services.ts'
+import { configureTeam, recordTeam } from './team.ts'
 
 const WINDOW_BITS = 24
 /** What runs, and nothing else. */
 const PROGRAMS = [
-  ...['package.json', 'scripts/start.mjs', 'scripts/lib', 'packages', ':(exclude)packages/testkit'],
-  ...['packages/*/test/**', 'packages/*/benchmarks/**', '**/simulator/**', '**/chaos/**'].map(exclude),
+  ...['package.json', 'scripts', ':(exclude)scripts/docs', 'packages', ':(exclude)packages/testkit'],
+  ...[
+    'packages/*/test/**',
+    'packages/*/benchmarks/**',
+    'packages/*/simulation/**',
+    '**/simulator/**',
+    '**/chaos/**',
+  ].map(exclude),
   ...['**/*.md', '**/tsconfig*.json'].map(exclude),
 ]
 
@@ -48,12 +58,17 @@ const programs = unpackPrograms(release)
 const folder = mkdtempSync(join(tmpdir(), 'waiter-record-'))
 // Services may run as another user, who must reach their working directories.
 chmodSync(folder, 0o711)
+const pebble = canDeploy(release) ? await startPebble() : undefined
 try {
   const answers = await fill(join(folder, 'waiter'))
   writeFileSync(join(folder, 'answers.json'), JSON.stringify(answers, undefined, 2))
-  const left = ['logs', 'lock', 'lock.held', 'test-config.yaml'].map(name => `--exclude=waiter/${name}`)
+  // Unpacked releases belong to accounts of this machine. Without them, the tests must open the archives.
+  const left = ['logs', 'lock', 'lock.held', 'test-config.yaml', 'scheduler/releases'].map(
+    name => `--exclude=waiter/${name}`,
+  )
   save('data', run('tar', ['-c', '-C', folder, '--owner=0', '--group=0', '--sort=name', ...left, '.']))
 } finally {
+  pebble?.stop()
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
 }
 
@@ -74,13 +89,13 @@ function save(name: 'programs' | 'data', tar: Buffer): void {
 }
 
 async function fill(dataDirectory: string): Promise<Answers> {
-  const start = (nodes: number): Promise<StartedWaiter> =>
-    startWaiter({
-      dataDirectory,
-      ...programs.options,
-      args: ['--nodes', String(nodes)],
-      config: RECORDED_CONFIG,
-    })
+  const config = pebble === undefined ? RECORDED_CONFIG : configureTeam(pebble.settings)
+  const start = async (nodes: number): Promise<StartedWaiter> => {
+    const waiter = await startWaiter({ dataDirectory, ...programs.options, args: ['--nodes', String(nodes)], config })
+    if (pebble === undefined) return waiter
+    pebble.routerPorts = waiter.ports
+    return actAs(RECORDED_USER, waiter)
+  }
   // What is written while there is one control node reaches the other two as a snapshot, the rest as entries of the log.
   const one = await start(1)
   await writeTokens(one)
@@ -88,6 +103,10 @@ async function fill(dataDirectory: string): Promise<Answers> {
   const three = await start(3)
   await untilLed(three)
   const services = await writeServices(three)
+  if (pebble !== undefined) {
+    const team = await recordTeam(three, programs.path)
+    writeFileSync(join(dataDirectory, '..', 'team.json'), JSON.stringify(team, undefined, 2))
+  }
   const answers = await ask(three, services)
   const snapshot = await three.request({ path: '/cluster/snapshot' })
   writeFileSync(join(dataDirectory, '..', 'cluster.snapshot'), snapshot.body)

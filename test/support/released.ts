@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
   chmodSync,
@@ -18,10 +18,12 @@ import { brotliDecompressSync } from 'node:zlib'
 import { guestEnvironment, type StartWaiterOptions } from '@waiter/testkit'
 
 /** The commit of each release, oldest first. 0.2.0 reports itself as 0.1.0. */
-export const COMMITS = { '0.1.0': 'ea603dc', '0.2.0': '71d9f08' } as const
+export const COMMITS = { '0.1.0': 'ea603dc', '0.2.0': '71d9f08', '0.3.0': '399fad7a' } as const
 export type Release = keyof typeof COMMITS
 export const RELEASES = Object.keys(COMMITS) as readonly Release[]
 export const LATEST_RELEASE = RELEASES.at(-1) as Release
+/** Whether a release has `waiter deploy`, secrets, data directories, automatic certificates and the history. */
+export const canDeploy = (release: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf('0.3.0')
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 /** Git ignores this folder. It cannot be in `node_modules`, where Node does not strip types. */
@@ -29,11 +31,23 @@ const PROGRAMS = join(ROOT, '.tap', 'released')
 
 /** Not a user of any machine: the ids of services do not depend on who runs the tests. */
 export const RECORDED_USER = 'recorded-user'
-/** What the data were written with. */
+/** What the data of releases before 0.3.0 were written with. */
 export const RECORDED_CONFIG = { 'authenticator-config': { 'one-user': { 'run-as-user': RECORDED_USER } } }
 
 /** What the release answered about what it had stored, by path. */
 export type Answers = Readonly<Record<string, { readonly status: number; readonly body?: unknown }>>
+
+/** What the release answered to several users (see `test/released/team.ts`). */
+export interface RecordedTeam {
+  /** By user. */
+  readonly answers: Readonly<Record<string, Answers>>
+  /** Of the blog's certificate. */
+  readonly fingerprint: string
+  /** The number of requests in the blog's history. */
+  readonly requests: number
+  /** When the recording ended. */
+  readonly atMs: number
+}
 
 /** A folder that goes when `remove` is called. */
 export interface Unpacked {
@@ -88,14 +102,23 @@ export interface ReleasedData extends Unpacked {
   readonly answers: Answers
   /** What `waiter cluster snapshot` wrote. */
   readonly snapshot: Buffer
+  /** Undefined for releases before 0.3.0. */
+  readonly team: RecordedTeam | undefined
 }
 
 export function unpackData(release: Release): ReleasedData {
   const unpacked = unpack(release, 'data', tmpdir())
   const read = (name: string): Buffer => readFileSync(join(unpacked.path, name))
+  const dataDirectory = join(unpacked.path, 'waiter')
+  const guest = guestEnvironment(ROOT)['WAITER_SCHEDULER_CONFIG__PROCESS__GUEST_ACCOUNT']
+  // The archive has no owners, but the data directory of a token must belong to the account of its service.
+  if (canDeploy(release) && guest !== undefined)
+    for (const name of readdirSync(join(dataDirectory, 'app-data')))
+      execFileSync('chown', ['-R', `${guest}:`, join(dataDirectory, 'app-data', name)])
   return {
     ...unpacked,
-    dataDirectory: join(unpacked.path, 'waiter'),
+    dataDirectory,
+    team: canDeploy(release) ? JSON.parse(read('team.json').toString()) : undefined,
     answers: JSON.parse(read('answers.json').toString()),
     snapshot: read('cluster.snapshot'),
   }

@@ -1,0 +1,123 @@
+/** The requests and commands of several users, for a Waiter that requires logins. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { describeApp } from '../support/deployed-app.ts'
+import { actAs, configureLogins, keyOf } from '../support/logins.ts'
+import { RECORDED_USER as ADMINISTRATOR } from '../support/released.ts'
+import { echoService, helloService } from '../support/services.ts'
+import { run } from './commands.ts'
+import { describeJson } from './facts.ts'
+import type { Probe } from './probe.ts'
+import { ask, create, look, to } from './requests.ts'
+
+export const TEAM_CONFIG = configureLogins(ADMINISTRATOR, ['anna', 'ben'])
+
+const KEYS = { depth: 'keys' } as const
+const BLOG = {
+  'run-as-user': 'anna',
+  'permitted-user': '*',
+  authentication: 'disabled',
+  'data-directory': true,
+  'single-instance': true,
+  'scaling-policy': 'waiter',
+}
+const DIARY = echoService('diary', {
+  'run-as-user': 'anna',
+  'permitted-user': 'anna',
+  'scaling-policy': 'waiter',
+  env: { A: 'b' },
+})
+
+/** Returns the probes with the user's API key in their requests and commands. */
+function by(user: string, ...probes: readonly Probe[]): readonly Probe[] {
+  const settings = JSON.stringify({ http: { auth: { type: 'bearer', bearer: { key: keyOf(user) } } } })
+  return probes.map(probe => ({
+    ...probe,
+    name: `${user}: ${probe.name}`,
+    observe: subject => {
+      writeFileSync(join(subject.directory, '.waiter.json'), settings, { mode: 0o600 })
+      return probe.observe({ ...subject, waiter: actAs(user, subject.waiter) })
+    },
+  }))
+}
+
+function deploy(text: string, flags: string): Probe {
+  const probe = run(`deploy blog --watch-secs 0 ${flags}`.trim(), { note: text })
+  return {
+    ...probe,
+    observe: subject => {
+      writeFiles(join(subject.directory, 'blog'), describeApp(text, BLOG))
+      return probe.observe(subject)
+    },
+  }
+}
+
+const READS: readonly Probe[] = [
+  ask('GET /waiter-auth'),
+  ask('GET /token?token=diary'),
+  ask('GET /token-secrets?token=blog'),
+  ask('GET /registry-logins?owner=anna'),
+  ask('GET /data-directories?token=blog', KEYS),
+  ask('GET /', { ...to('diary'), ...KEYS }),
+  ...[
+    '/logs?token=diary',
+    '/overview?name=blog',
+    '/explain?name=blog',
+    '/advice?name=blog',
+    '/history?token=blog',
+    '/state/leader',
+  ].map(path => ask(`GET ${path}`, KEYS)),
+]
+
+export const TEAM: readonly Probe[] = [
+  ...by(
+    'anna',
+    create('diary', DIARY),
+    create('theirs', helloService('theirs', { 'run-as-user': 'ben' })),
+    deploy('first', '--dry-run'),
+    deploy('first', ''),
+    deploy('first', '--json'),
+    deploy('second', '--json'),
+    run('deploy missing'),
+    run('secrets set blog API_KEY', { stdin: 'a secret' }),
+    run('secrets list blog --json'),
+    run('registry login registry.example.test anna', { stdin: 'a password' }),
+    run('registry list --json'),
+    run('data list --json', KEYS),
+    run('export blog --json'),
+    run('open blog --print'),
+    run('tokens'),
+    look('what a service learns about its user', async waiter => {
+      const { headers } = JSON.parse((await waiter.request({ headers: { 'x-waiter-token': 'diary' } })).text)
+      return [...describeJson(headers, 'keys'), `user ${headers['x-waiter-auth-principal']}`]
+    }),
+  ),
+  ...['anna', 'ben', ADMINISTRATOR].flatMap(user => by(user, ...READS)),
+  ...by('a stranger', ask('GET /tokens'), run('tokens')),
+  // These have no login.
+  ask('GET /token?token=diary'),
+  ask('GET /', to('diary')),
+  ask('GET /', { headers: { host: 'blog' }, note: 'public' }),
+  ask('GET /', {
+    ...to('blog', { host: 'other.example', origin: 'https://other.example' }),
+    note: 'a browser names a public token',
+  }),
+  ask('GET /', { ...to('blog', { host: 'other.example' }), note: 'a program names a public token' }),
+  ...by(
+    'ben',
+    create('diary', helloService('taken')),
+    ask('POST /token-secrets?token=blog', { body: { unset: ['API_KEY'] } }),
+    ask('DELETE /data-directories?token=blog&owner=anna'),
+    ask('GET /cluster/snapshot'),
+    deploy('by ben', '--json'),
+    run('delete diary --force'),
+  ),
+  ...by(
+    'anna',
+    ask('DELETE /data-directories?token=blog', { note: 'in use' }),
+    run('secrets unset blog API_KEY'),
+    run('registry logout registry.example.test'),
+    run('restart diary'),
+  ),
+]

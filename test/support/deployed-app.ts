@@ -1,0 +1,51 @@
+/** A small application that the `waiter` command of any release can deploy. */
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { keyOf } from './logins.ts'
+import type { Description } from './services.ts'
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url))
+const COMMAND_MS_MAX = 120_000
+
+/** Answers with the text that its build has made, its secret, and the body of the last `PUT`, which is in its data directory. */
+const SERVER = `const fs = require('fs')
+const { API_KEY: secret, PORT, WAITER_DATA } = process.env
+const built = fs.readFileSync('built.txt', 'utf8')
+const file = WAITER_DATA + '/kept.txt'
+require('http').createServer(async (request, response) => {
+  if (request.method === 'PUT') await fs.promises.writeFile(file, request)
+  response.end(JSON.stringify({ built, secret, kept: fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined }))
+}).listen(PORT)`
+
+/** The files of the application. @param settings further keys of `waiter-app.yaml` */
+export function describeApp(text: string, settings: Description = {}): Record<string, string | object> {
+  const defaults = { cmd: 'exec node server.js', build: 'cp source.txt built.txt', cpus: 0.1, mem: 128 }
+  return { 'waiter-app.yaml': { ...defaults, ...settings }, 'server.js': SERVER, 'source.txt': text }
+}
+
+export interface Deployment {
+  readonly url: string
+  readonly token: string
+  readonly files: Record<string, string | object>
+  /** The folder of the release whose command deploys. The default is this checkout. */
+  readonly programs?: string
+  /** Whose API key the command sends. */
+  readonly user?: string
+}
+
+/** Runs `waiter deploy` on a folder with these files, as a process. Throws unless it succeeds. */
+export async function deployApp({ url, token, files, programs = ROOT, user }: Deployment): Promise<void> {
+  const home = mkdtempSync(join(tmpdir(), 'waiter-deploy-'))
+  const auth = user === undefined ? {} : { auth: { type: 'bearer', bearer: { key: keyOf(user) } } }
+  writeFiles(home, { '.waiter.json': { clusters: [{ name: 'waiter', url, ...auth }] } })
+  writeFiles(join(home, 'app'), files)
+  const args = [join(programs, 'packages/cli/bin/waiter.mjs'), 'deploy', 'app', '--name', token, '--watch-secs', '0']
+  const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home }, timeout: COMMAND_MS_MAX }
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  execFile(process.execPath, args, options, error => (error === null ? resolve() : reject(error)))
+  await promise.finally(() => rmSync(home, { recursive: true, force: true }))
+}
