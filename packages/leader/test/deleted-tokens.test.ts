@@ -1,5 +1,7 @@
 import type { SilentHost } from '@waiter/schedulers'
 import t, { type Test } from 'tap'
+import { service } from './support/leader-world.ts'
+import { cpus } from './support/scaling-world.ts'
 import { beginWithToken } from './support/token-world.ts'
 
 const SECOND = 1_000
@@ -24,6 +26,26 @@ t.test('a service of a deleted token finishes its requests without further insta
   await w.write('1')
   await w.pass(10 * SECOND, SECOND)
   t.ok(w.count(definition) > 1, 'it scales again when the token is created again')
+})
+
+t.test('a service of a deleted token works off its queue before it makes room in a full cluster', async t => {
+  const w = await beginWithToken(t, { capacity: { capacity: cpus(1), quotas: new Map() } })
+  await w.write('1', { cpus: 1 })
+  const { definition, reference } = w.resolve()
+  w.front.sourceTokens = [...reference]
+  await w.send(3, definition)
+  await w.pass(5 * SECOND, SECOND)
+  await w.write('1', { cpus: 1, deleted: true })
+  const other = service('other', { cpus: 1 })
+  w.front.sourceTokens = []
+  await w.send(1, other)
+  for (let left = 3; left > 0; left--) {
+    await w.pass(20 * SECOND, SECOND)
+    t.strictSame([w.count(definition), w.count(other)], [1, 0], `${left} requests are left`)
+    await w.answer(definition)
+  }
+  await w.pass(5 * SECOND, SECOND)
+  t.strictSame([w.count(definition), w.count(other)], [0, 1])
 })
 
 t.test('a failing service of a deleted token is deleted at once, also by a new leader', async t => {

@@ -43,6 +43,15 @@ export const TOTAL_RULES: readonly Rule[] = [
     },
   },
   {
+    name: 'last-requests',
+    summary:
+      'At least the present number, if all tokens of the service are deleted. It is deleted after its last request.',
+    find({ hasOnlyDeletedTokens, requested }) {
+      if (!hasOnlyDeletedTokens) return undefined
+      return { atLeast: requested, reason: 'Its token was deleted, and it answers the requests that it has.' }
+    },
+  },
+  {
     name: 'share',
     summary: "At most the service's share of `scaling.capacity`, of its user's quota, or of a full platform.",
   },
@@ -56,7 +65,7 @@ export const TOTAL_RULES: readonly Rule[] = [
   },
   {
     name: 'deleted-token',
-    summary: 'Exactly the present number, if all tokens of the service are deleted.',
+    summary: 'Exactly the present number, if all tokens of the service are deleted. It asks for no further room.',
     find({ hasOnlyDeletedTokens, requested }) {
       if (!hasOnlyDeletedTokens) return undefined
       return { atLeast: requested, atMost: requested, reason: 'Its token was deleted, so it gets no further instance.' }
