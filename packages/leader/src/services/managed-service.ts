@@ -11,12 +11,11 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { type DeploymentErrorConfig, decideExpired, isAskedFor } from '@waiter/scaling'
+import { type DeploymentErrorConfig, isAskedFor } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
   isBypassService,
-  SECRETS_REVISION_FIELD,
   type ServiceDefinition,
   type ServiceOverrides,
   type Staleness,
@@ -26,6 +25,7 @@ import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from 
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
 import { findFullInstances } from './full-instances.ts'
+import { type Expired, InstanceExpiry } from './instance-expiry.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import { LenderLists } from './lender-lists.ts'
@@ -48,12 +48,6 @@ import { TrafficTotals } from './traffic-totals.ts'
 /** How many ended instances are kept per service for display to users. */
 const FAILED_MAX = 10
 const KILLED_MAX = 12
-
-/** The instances that must be replaced, and when the next one expires. */
-export interface Expired {
-  readonly ids: ReadonlySet<InstanceId>
-  readonly nextMs: Millis
-}
 
 /** Usage of a service, summed over all routers. */
 export interface Usage {
@@ -88,8 +82,7 @@ export class ManagedService {
   #removals: ReadonlyMap<InstanceId, Removal> = NO_ENTRIES
   /** Instances that started under this leader, so no earlier leader has assigned them. */
   #fresh: ReadonlySet<InstanceId> = NO_MEMBERS
-  #expireRequests: ReadonlySet<InstanceId> = NO_MEMBERS
-  #secretsRevision: number | undefined
+  readonly #expiry = new InstanceExpiry()
   /** The load reported by each instance of a service whose clients bypass the routers. */
   externalMetrics: ReadonlyMap<InstanceId, ExternalMetricsRow & { readonly receivedAtMs: Millis }> = NO_ENTRIES
   readonly references: ServiceReferences = new ServiceReferences()
@@ -199,22 +192,17 @@ export class ManagedService {
 
   /** Instances that a user wants replaced. */
   get expireRequests(): ReadonlySet<InstanceId> {
-    return this.#expireRequests
+    return this.#expiry.requests
   }
 
   /** The current revision of the service's secrets, if it is known. Instances with another one expire. */
   get secretsRevision(): number | undefined {
-    return this.#secretsRevision
+    return this.#expiry.secretsRevision
   }
 
   set secretsRevision(revision: number | undefined) {
-    this.#secretsRevision = revision
+    this.#expiry.secretsRevision = revision
     this.#change()
-  }
-
-  #hasOutdatedSecrets({ extra }: InstanceRecord): boolean {
-    const started = extra[SECRETS_REVISION_FIELD]
-    return started !== undefined && this.#secretsRevision !== undefined && started !== this.#secretsRevision
   }
 
   get requested(): number {
@@ -269,7 +257,7 @@ export class ManagedService {
   }
 
   requestExpiry(instanceId: InstanceId): void {
-    this.#expireRequests = withMember(this.#expireRequests, instanceId)
+    this.#expiry.request(instanceId)
     this.#change()
   }
 
@@ -329,11 +317,8 @@ export class ManagedService {
   setInstance(record: InstanceRecord, clocks: Clocks, isFresh = false): void {
     if (isFresh) this.#fresh = withMember(this.#fresh, record.instanceId)
     const before = this.#instances.get(record.instanceId)
-    const isKilled = record.state === 'killed'
-    let { message } = record
-    if (isKilled && this.#expireRequests.has(record.instanceId)) message = 'A user asked to replace it'
-    else if (isKilled && this.#hasOutdatedSecrets(record)) message = 'Its secrets have changed'
-    this.journal.observe(message === record.message ? record : { ...record, message }, before, this.definition)
+    const message = record.state === 'killed' ? this.#expiry.explain(record) : undefined
+    this.journal.observe(message === undefined ? record : { ...record, message }, before, this.definition)
     this.journal.observeNow(record, before, clocks)
     const tracked = trackInstance(record, clocks, before)
     if (before?.healthyAtMs == null) this.scaler.noteStarted(tracked)
@@ -351,7 +336,7 @@ export class ManagedService {
     if (isEnded(record)) {
       this.#removals = withoutEntry(this.#removals, record.instanceId)
       this.#fresh = withoutMember(this.#fresh, record.instanceId)
-      this.#expireRequests = withoutMember(this.#expireRequests, record.instanceId)
+      this.#expiry.forget(record.instanceId)
       this.externalMetrics = withoutEntry(this.externalMetrics, record.instanceId)
       forgetEnded(this.#instances, record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
     }
@@ -457,18 +442,13 @@ export class ManagedService {
     const { failingRevision } = this.loads
     const isKnown = known?.revision === revision && known.failingRevision === failingRevision
     if (isKnown && nowMs < known.nextMs) return known
-    const { expired, nextExpiryMs } = decideExpired({
+    const { ids, nextMs } = this.#expiry.find({
       instances: this.reachable(),
       nowMs,
       instanceExpiryMins: this.definition.effective['instance-expiry-mins'],
       suspects: this.loads.suspects(suspectAfterFailures),
     })
-    const due = expired.map(entry => entry.instanceId)
-    for (const record of this.reachable())
-      if (record.hostDrains || this.#expireRequests.has(record.instanceId) || this.#hasOutdatedSecrets(record))
-        due.push(record.instanceId)
-    const ids = due.length === 0 ? NO_MEMBERS : new Set(due)
-    this.#expiredNow = { ids, nextMs: nextExpiryMs, revision, failingRevision }
+    this.#expiredNow = { ids, nextMs, revision, failingRevision }
     return this.#expiredNow
   }
 
