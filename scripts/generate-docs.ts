@@ -3,6 +3,7 @@
  * (part of `npm run check:static -- generated`): fails when one is stale.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { withBounds } from './docs/bounds.ts'
 import { renderConfiguration } from './docs/configuration.ts'
 import { renderErrors } from './docs/errors.ts'
 import { renderLimits } from './docs/limits-page.ts'
@@ -20,6 +21,7 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/parameters.md': renderParameters,
   'docs/operations/clusters.md': withSnapshotContent,
   'docs/operations/security.md': withPermissions,
+  'packages/leader/README.md': withBounds,
   'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
   'deploy/kubernetes/base/waitertokens.yaml': renderObjectDefinition,
 }

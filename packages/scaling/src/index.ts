@@ -5,11 +5,12 @@
  * order:
  *
  * 1. `decideExpired` finds the instances that must be replaced.
- * 2. One of the `POLICIES` computes how many instances to request.
- * 3. `applyLimits` computes the step that may be taken now.
- * 4. `chooseVictims` selects the instances to stop. The leader removes them from all routers *before* it stops them
+ * 2. `findBounds` applies the rules for the number of instances, and one of the `POLICIES` chooses a number within them.
+ * 3. `resolveBounds` turns that number and all bounds into the decision.
+ * 4. `applyLimits` computes the step that may be taken now.
+ * 5. `chooseVictims` selects the instances to stop. The leader removes them from all routers *before* it stops them
  * (`SlotLedger.isReleased` in `@waiter/slots`).
- * 5. `decideStay` postpones a stop for `keep-warm-secs`, sessions and `busy-check`.
+ * 6. `decideStay` postpones a stop for sessions and `busy-check`.
  *
  * `decideDeploymentError` detects that a service cannot start, and `explainStart` explains why an instance does not.
  * `describeProgress` and `describeFailingStarts` describe starts in progress. `decideIdle` and `decideBroken` decide

@@ -1,0 +1,27 @@
+/** The rules for the number of instances, inside the README of the leader. */
+
+import { LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from '@waiter/scaling'
+import { withGeneratedPart } from './generated-part.ts'
+import { renderTable } from './markdown-table.ts'
+
+const GROUPS = [
+  ['These rules bound all instances, including the replacements for expired ones:', TOTAL_RULES],
+  [
+    'These rules apply only if the last instance would stop, after it has been healthy. They also postpone the deletion of the service.\n' +
+      'If that instance has expired, a rule with a fixed time gets a replacement for it:',
+    LAST_INSTANCE_RULES,
+  ],
+  [
+    'The policy chooses its target within these rules, and then adds the replacements for expired instances:',
+    POLICY_RULES,
+  ],
+] as const
+
+/** Puts today's rules in the place of those in `page`. */
+export function withBounds(page: string): string {
+  const groups = GROUPS.map(([lead, rules]) => {
+    const rows = rules.map(({ name, summary }) => [`\`${name}\``, summary])
+    return `${lead}\n\n${renderTable(['rule', 'number of instances'], rows)}`
+  })
+  return withGeneratedPart(page, 'packages/scaling/src/bounds/rules.ts', groups.join('\n'))
+}
