@@ -20,7 +20,11 @@ t.setTimeout(timeout)
 
 const home = mkdtempSync(join(tmpdir(), 'waiter-package-'))
 startGuard(home, true)
-const registry = await startLocalRegistry()
+/** For each download, whether the folder of the installation from Git was Waiter's already, or a link to its clone. */
+const downloads: boolean[] = []
+const registry = await startLocalRegistry(() =>
+  downloads.push(existsSync(join(home, 'from-git/lib/node_modules/waiter/package.json'))),
+)
 t.teardown(() => registry.close())
 const { version } = readJson('package.json')
 const ports = await claimPorts()
@@ -49,6 +53,8 @@ const user = new OtherUser(home, {
 t.test('npm install -g git+file:', { timeout }, async t => {
   await user.run('cd source; git init -q; git add .; git -c user.name=t -c user.email=t@localhost commit -qm test')
   await user.run('npm install -g --prefix from-git "git+file://$HOME/source"')
+  // See scripts/lib/git-installation.mjs.
+  t.equal(downloads[0], true, 'npm unpacks nothing into the folder that its inner run is about to replace')
   await serveHello(t, 'from-git/bin/waiter')
 })
 

@@ -4,8 +4,12 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** An npm registry on loopback that serves what the checkout has installed. Installations need no network with it. */
-export async function startLocalRegistry(): Promise<{ readonly url: string; close(): void }> {
+/**
+ * An npm registry on loopback that serves what the checkout has installed. Installations need no network with it.
+ *
+ * @param onDownload is called when npm asks for the archive of a package
+ */
+export async function startLocalRegistry(onDownload?: () => void): Promise<{ readonly url: string; close(): void }> {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   // Workspaces are links. No real registry has them.
   const folders = Object.keys(packages).filter(path => packages[path].link !== true && existsSync(path))
@@ -14,6 +18,7 @@ export async function startLocalRegistry(): Promise<{ readonly url: string; clos
     const packed = folders.find(folder => name === `${folder}.tgz`)
     response.setHeader('cache-control', 'max-age=3600')
     if (packed !== undefined) {
+      onDownload?.()
       const args = ['-c', '--hard-dereference', '--exclude=./node_modules', '--transform=s,^[.],package,']
       // Thousands of C headers, source maps and types would only cost time.
       const unused = ['./include', '*.map', '*.ts', '*.[cm]ts'].map(files => `--exclude=${files}`)
