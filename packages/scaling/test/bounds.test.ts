@@ -206,3 +206,8 @@ t.test('R7 always-on and standby outlast the idle time-out, even if another rule
   t.equal(resolve({}, 0, [standby]).outlastsIdleTimeout, true)
   t.equal(resolve({ scalesToZero: false }, 0).outlastsIdleTimeout, false)
 })
+
+t.test('a lock allows no start while more instances are being removed than the scheduler was asked for', async t => {
+  const lock = boundOf('lock', { atMost: -1, reason: '' })
+  t.equal(resolve({ requested: -1, outstanding: 1 }, 1, [lock]).decision.amount, 0)
+})

@@ -1,6 +1,6 @@
 /** Resolves the wish of a scaling policy and the bounds of all rules into one number of instances (rules R1 to R7). */
 import type { Millis } from '@waiter/base'
-import { clamp, Decision, decisionOf } from '../policies/decision.ts'
+import { Decision, decisionOf } from '../policies/decision.ts'
 import type { ScaleDecision, ScaleSpec } from '../scaling-policy.ts'
 import { type Bound, rankOf } from './bound.ts'
 import { POLICY_RULES, RULES, type SuppliedRule } from './rules.ts'
@@ -98,7 +98,7 @@ export function findLongest(bounds: readonly Bound[], count?: number): Bound | u
 }
 
 function limit(count: number, { atLeast, atMost }: Bound): number {
-  return clamp(atLeast, atMost, count)
+  return Math.min(atMost, Math.max(atLeast, count))
 }
 
 /** Returns the bounds whose ranks are at least `start` and below `end`. */
