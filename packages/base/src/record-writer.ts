@@ -157,7 +157,6 @@ export class RecordWriter {
     const { store, prefix } = this.#options
     let stored = await store.get(prefix + name).catch(rethrow)
     for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
-      if (this.#options.signal.aborted) throw notLeading()
       const text = change(stored?.value)
       // In doubt, write even the same text. The new version keeps the failed attempt from taking effect later.
       if (text === stored?.value && !isInDoubt) return
@@ -169,7 +168,8 @@ export class RecordWriter {
   }
 
   async #send(name: string, version: number, text: Text): Promise<StoreOutcome> {
-    const { store, prefix, mirror } = this.#options
+    const { store, prefix, mirror, signal } = this.#options
+    if (signal.aborted) throw notLeading()
     const outcome = await store.compareAndSet(prefix + name, version, text).catch(rethrow)
     if (outcome.kind === 'written') mirror?.learn(name, text, outcome.version)
     else if (outcome.current !== undefined) mirror?.learn(name, outcome.current.value, outcome.current.version)

@@ -4,6 +4,7 @@ import { createMemoryStore, type KeyValueStore, storeUnavailable } from '@waiter
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
 import { RouterRegistry } from '../src/routers/router-registry.ts'
+import type { HostStart } from '../src/state/leader-options.ts'
 
 const signal = new AbortController().signal
 
@@ -16,6 +17,13 @@ class World {
     return new RouterRegistry({ ...this, own, term: ++this.#term, log: silentLogger })
   }
 
+  /** Lets a new leader take over. @returns the ids of the routers that it waits for */
+  async takeOver(own?: HostStart): Promise<readonly string[]> {
+    const routers = this.leader(own).takeOver(signal)
+    await this.clock.settle()
+    return (await routers).map(({ routerId }) => routerId).sort()
+  }
+
   /** What happened, after everything under way is done. */
   async settled(happened: readonly string[]): Promise<readonly string[]> {
     await this.clock.settle()
@@ -24,7 +32,6 @@ class World {
 }
 
 const router = (routerId: string, nodeId = 'east-1') => ({ routerId, nodeId, worker: 1 })
-const idsOf = (routers: readonly { readonly routerId: string }[]) => routers.map(({ routerId }) => routerId).sort()
 
 t.test('a leader expects the routers of other hosts, and those from the current run of its own host', async t => {
   const world = new World()
@@ -34,7 +41,7 @@ t.test('a leader expects the routers of other hosts, and those from the current 
   first.register({ ...router('r1'), hostId: 'east', startId: 'start-1' }, note('r1'))
   first.register({ ...router('r2', 'west-1'), hostId: 'west', startId: 'start-7' }, note('r2'))
   t.strictSame(await world.settled(happened), ['r1', 'r2'])
-  const on = async (hostId: string, startId: string) => idsOf(await world.leader({ hostId, startId }).takeOver(signal))
+  const on = (hostId: string, startId: string) => world.takeOver({ hostId, startId })
   t.strictSame(await on('east', 'start-1'), ['r1', 'r2'])
   t.strictSame(await on('east', 'start-2'), ['r2'], 'its own ended with the former start')
   t.strictSame(await on('west', 'start-8'), ['r1'])
@@ -79,7 +86,7 @@ t.test('a router that returns before its removal stays; a new one with its worke
   registry.remove('r1', note('r1 removed'))
   registry.register(router('r2'), note('r2'))
   t.strictSame(await world.settled(happened), ['r1', 'r1 back', 'r2', 'r1 removed'])
-  t.strictSame(idsOf(await world.leader().takeOver(signal)), ['r2'])
+  t.strictSame(await world.takeOver(), ['r2'])
 })
 
 t.test('a later leader takes over the registry, and late writes of the former one fail', async t => {
@@ -89,13 +96,13 @@ t.test('a later leader takes over the registry, and late writes of the former on
   const note = (what: string) => () => void happened.push(what)
   former.register(router('r1'), note('r1'))
   await world.clock.settle()
-  t.strictSame(idsOf(await world.leader().takeOver(signal)), ['r1'])
+  t.strictSame(await world.takeOver(), ['r1'])
   former.markDead('r1', note('r1 given up'))
   former.register(router('r2', 'east-2'), note('r2'))
   t.strictSame((await world.settled(happened)).includes('r1 given up'), false, 'it does not lead, and gives nobody up')
   former.remove('r1', note('r1 removed'))
   t.strictSame(await world.settled(happened), ['r1'])
-  t.ok(idsOf(await world.leader().takeOver(signal)).includes('r1'))
+  t.ok((await world.takeOver()).includes('r1'))
 })
 
 t.test('retries an unavailable store, and confirms nothing until it responds', async t => {
@@ -112,6 +119,6 @@ t.test('retries an unavailable store, and confirms nothing until it responds', a
   await world.clock.advance(5_000)
   t.strictSame(happened, [])
   isAway = false
-  await world.clock.advance(1_000)
+  await world.clock.advance(2_000)
   t.strictSame(await world.settled(happened), ['r1'])
 })

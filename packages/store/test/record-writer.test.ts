@@ -125,6 +125,15 @@ t.test('when the term ends, all unfinished writes are rejected, and none is sent
   t.strictSame([w.sent, w.clock.pendingTimers], [['1'], 0])
 })
 
+t.test('a write is not sent if the term ends after its record has been read', async t => {
+  const w = new World()
+  const updated = w.writer.update('a', () => {
+    w.term.abort()
+    return '1'
+  })
+  t.strictSame([await w.after(0, updated), w.sent], ['rejected: WTR_STORE_UNAVAILABLE', []])
+})
+
 t.test('the number of unfinished writes is limited', async t => {
   const w = new World()
   for (let count = 0; count < RECORD_WRITES_MAX; count++) void w.writer.put('a', '1')

@@ -1,10 +1,9 @@
-import type { Clock, Logger, RouterId, Term } from '@waiter/base'
+import { type Clock, type LeaderStore, type Logger, RecordWriter, type RouterId, type Term } from '@waiter/base'
 import type { ServiceSlotsRow } from '@waiter/protocol'
 import { STORE_PREFIXES } from '@waiter/services'
-import type { KeyValueStore, Version } from '@waiter/store'
 import type { HostStart } from '../state/leader-options.ts'
 
-/** The retry delay after a failed store call. */
+/** The retry delay after the records could not be listed. */
 const STORE_RETRY_MS = 200
 
 /** A router's id, node and worker number. */
@@ -59,7 +58,7 @@ interface RouterRecord {
 
 export interface RouterRegistryOptions {
   /** The store must reject a deposed leader's writes, because a later leader would trust them. */
-  readonly store: Pick<KeyValueStore, 'list' | 'compareAndSet'>
+  readonly store: LeaderStore
   /** Identifies the leader's own host and its latest start. Routers from before that start are known to have exited. */
   readonly own: HostStart
   readonly term: Term
@@ -67,10 +66,9 @@ export interface RouterRegistryOptions {
   readonly log: Logger
 }
 
-/** A pending write of a router's record, with its callbacks. */
+/** A pending write of a router's record. */
 interface Wanted {
   readonly record: RouterRecord | undefined
-  readonly onWritten: () => void
   /** The routers whose records this write removes, each with its callback. */
   readonly endings: Map<RouterId, () => void>
 }
@@ -82,15 +80,20 @@ interface Wanted {
  */
 export class RouterRegistry {
   readonly #options: RouterRegistryOptions
-  /** The cached records of the store, by key. Only the current leader writes them. */
-  readonly #known = new Map<string, { readonly record: RouterRecord | undefined; readonly version: Version }>()
+  readonly #writer: RecordWriter
+  /** The cached records of the store, by key without the prefix. Only the current leader writes them. */
+  readonly #known = new Map<string, RouterRecord | undefined>()
   readonly #keys = new Map<RouterId, string>()
   readonly #wanted = new Map<string, Wanted>()
-  readonly #writing = new Set<string>()
-  #isOver = false
+  readonly #end = new AbortController()
 
   constructor(options: RouterRegistryOptions) {
     this.#options = options
+    this.#writer = new RecordWriter({ ...options, prefix: STORE_PREFIXES.routers, signal: this.#end.signal })
+  }
+
+  get #isOver(): boolean {
+    return this.#end.signal.aborted
   }
 
   /**
@@ -103,9 +106,9 @@ export class RouterRegistry {
     const { clock, log } = this.#options
     while (!signal.aborted && !this.#isOver) {
       try {
-        const routers = await this.#claimAll()
-        if (!this.#isOver) return routers
+        return await this.#claimAll()
       } catch (error) {
+        if (this.#isOver) break
         log.warn({ err: error }, 'could not read the router registry; retrying before assigning slots')
         await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
       }
@@ -153,14 +156,14 @@ export class RouterRegistry {
   }
 
   stop(): void {
-    this.#isOver = true
+    this.#end.abort()
     this.#wanted.clear()
   }
 
   /** Finds a router's stored or pending record. Returns undefined if another router has replaced it. */
   #find(routerId: RouterId): { readonly key: string; readonly record: RouterRecord | undefined } {
     const key = this.#keys.get(routerId) ?? ''
-    const record = this.#wanted.has(key) ? this.#wanted.get(key)?.record : this.#known.get(key)?.record
+    const record = this.#wanted.has(key) ? this.#wanted.get(key)?.record : this.#known.get(key)
     return { key, record: record?.['router-id'] === routerId ? record : undefined }
   }
 
@@ -169,78 +172,47 @@ export class RouterRegistry {
     const endings = new Map(this.#wanted.get(key)?.endings)
     if (record !== undefined) endings.delete(record['router-id'])
     if (ending !== undefined) endings.set(...ending)
-    if (!this.#writing.has(key) && isSame(this.#known.get(key)?.record, record)) {
+    const wanted = { record, endings }
+    const isStored = !this.#wanted.has(key) && isSame(this.#known.get(key), record)
+    this.#wanted.set(key, wanted)
+    const isLatest = (): boolean => this.#wanted.get(key) === wanted
+    const confirm = (): void => {
+      if (!isLatest()) return
       this.#wanted.delete(key)
       onWritten()
       for (const end of endings.values()) end()
-      return
     }
-    this.#wanted.set(key, { record, onWritten, endings })
-    if (!this.#writing.has(key)) void this.#write(key)
+    if (isStored) confirm()
+    // If the writer gives up, nothing is confirmed, and the router's slots stay as they are.
+    else this.#change(key, stored => (isLatest() ? record : stored)).then(confirm, () => undefined)
   }
 
-  /** Writes a worker's record, retrying until the store has the latest pending value. */
-  async #write(key: string): Promise<void> {
-    this.#writing.add(key)
-    const { log, clock } = this.#options
-    // Yield first, so that changes to this record that are made synchronously after this one share one write.
-    await Promise.resolve()
-    for (let wanted = this.#wanted.get(key); wanted !== undefined; wanted = this.#wanted.get(key)) {
-      try {
-        if (!(await this.#put(key, wanted.record))) continue
-      } catch (error) {
-        log.warn({ err: error, key }, 'could not write a router record; retrying with its slots unchanged')
-        await new Promise<void>(resolve => clock.schedule(STORE_RETRY_MS, resolve))
-        continue
-      }
-      if (this.#wanted.get(key) !== wanted) continue
-      this.#wanted.delete(key)
-      this.#writing.delete(key)
-      wanted.onWritten()
-      for (const end of wanted.endings.values()) end()
-      return
-    }
-    this.#writing.delete(key)
-  }
-
-  /** Writes one record. @returns false on a compare-and-set conflict */
-  async #put(key: string, record: RouterRecord | undefined): Promise<boolean> {
-    const { store, term } = this.#options
-    const known = this.#known.get(key)
-    if (isSame(known?.record, record)) return true
-    const value = record === undefined ? undefined : JSON.stringify(record)
-    const outcome = await store.compareAndSet(key, known?.version ?? NO_VERSION, value)
-    if (outcome.kind === 'written') {
-      this.#known.set(key, { record, version: record === undefined ? NO_VERSION : outcome.version })
-      return true
-    }
-    const { current } = outcome
-    const found = current === undefined ? undefined : (JSON.parse(current.value) as RouterRecord)
-    this.#known.set(key, { record: found, version: current?.version ?? NO_VERSION })
-    // A leader of a later term exists, so this one must stop writing.
-    if ((found?.term ?? 0) > term) this.stop()
-    return false
+  /** Changes a record. @returns the stored result */
+  async #change(
+    key: string,
+    change: (stored: RouterRecord | undefined) => RouterRecord | undefined,
+  ): Promise<RouterRecord | undefined> {
+    let record: RouterRecord | undefined
+    await this.#writer.update(key, text => {
+      const stored = text === undefined ? undefined : (JSON.parse(text) as RouterRecord)
+      // A leader of a later term exists, so this one must stop writing.
+      if ((stored?.term ?? 0) > this.#options.term) this.stop()
+      record = this.#isOver ? stored : change(stored)
+      return isSame(stored, record) ? text : JSON.stringify(record)
+    })
+    this.#known.set(key, record)
+    return record
   }
 
   async #claimAll(): Promise<readonly RegisteredRouter[]> {
     const { store, own, term } = this.#options
+    const claim = ({ 'given-up': _, ...rest }: RouterRecord) => ({ ...rest, host: rest.host ?? own.hostId, term })
     const keys: string[] = []
-    for await (const { key, value, version } of store.list(STORE_PREFIXES.routers)) {
-      const record = JSON.parse(value) as RouterRecord
-      this.#known.set(key, { record, version })
-      if ((record.host ?? own.hostId) === own.hostId && record.start !== own.startId) continue
-      keys.push(key)
+    for await (const { key, value } of store.list(STORE_PREFIXES.routers)) {
+      const { host = own.hostId, start } = JSON.parse(value) as RouterRecord
+      if (host !== own.hostId || start === own.startId) keys.push(key.slice(STORE_PREFIXES.routers.length))
     }
-    const claimed = await Promise.all(
-      keys.map(async key => {
-        for (let record = this.#known.get(key)?.record; record !== undefined; record = this.#known.get(key)?.record) {
-          if (this.#isOver) return undefined
-          const { 'given-up': _, ...rest } = record
-          if (await this.#put(key, { ...rest, host: record.host ?? own.hostId, term })) return record
-        }
-        return undefined
-      }),
-    )
+    const claimed = await Promise.all(keys.map(key => this.#change(key, stored => stored && claim(stored))))
     const found = claimed.filter(record => record !== undefined)
     return found.map(record => {
       const router = { routerId: record['router-id'], nodeId: record.node, worker: record.worker }
@@ -250,10 +222,8 @@ export class RouterRegistry {
   }
 }
 
-const NO_VERSION = 0 as Version
-
 function keyOf({ nodeId, worker }: WorkerId): string {
-  return `${STORE_PREFIXES.routers}${nodeId}/${worker}`
+  return `${nodeId}/${worker}`
 }
 
 function isSame(one: RouterRecord | undefined, other: RouterRecord | undefined): boolean {
