@@ -68,10 +68,11 @@ export class WorkQueue<Key = string> {
     this.#schedule()
   }
 
-  /** Drops the key's mark and timer. Work that is running goes on. */
+  /** Drops the key's mark, timer and back-off. Work that is running goes on. */
   unmark(key: Key): void {
     this.#cancelTimer(key)
     this.#marked.delete(key)
+    this.#failures.delete(key)
   }
 
   /** Has the key worked on after a delay, unless it is due earlier. Any earlier work on the key cancels this. */

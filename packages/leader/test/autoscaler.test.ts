@@ -1,4 +1,4 @@
-import { LOAD_BALANCING } from '@waiter/services'
+import { LOAD_BALANCING, STORE_PREFIXES } from '@waiter/services'
 import t from 'tap'
 import { causeOf } from './support/causes.ts'
 import { service } from './support/leader-world.ts'
@@ -118,6 +118,21 @@ t.test('the next leader restores the idle history, and starts an instance before
   t.equal(w.count(hourly), 0)
   await w.pass(24 * MINUTE)
   t.equal(w.count(hourly), 1)
+})
+
+t.test('traffic that arrives while the idle history is being saved is saved too', async t => {
+  const w = await begin(t)
+  const slow = Promise.withResolvers<void>()
+  const writes: string[] = []
+  w.beforeWrite = key => key.startsWith(STORE_PREFIXES.scalingHistory) && writes.push(key) && slow.promise
+  for (const pauseMs of [2 * MINUTE, 10_000]) {
+    await w.serve()
+    await w.pass(pauseMs)
+  }
+  t.equal(writes.length, 1)
+  slow.resolve()
+  await w.pass(2 * MINUTE)
+  t.equal(writes.length, 2)
 })
 
 for (const balancing of LOAD_BALANCING)

@@ -67,7 +67,7 @@ export class ScalingHistory {
 
   /** Schedules a save of the service's history after it has had traffic. */
   noteChange(service: ManagedService, nowMs: Millis): void {
-    if (this.#unsaved.has(service) || this.#unsaved.size >= HISTORIES_MAX) return
+    if (this.#unsaved.size >= HISTORIES_MAX) return
     this.#unsaved.markAfter(service, nowMs + SAVE_AFTER_MS - this.#state.clock.nowMs())
   }
 
