@@ -77,9 +77,10 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     objectNamespaces = [],
     capacityWaitMs = 0,
   } = options
+  // This fails again and again without a kubeconfig, so nothing may listen to the signal before.
+  const connection = await openConnection(options)
   const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock, signal, log })
   await pins?.load()
-  const connection = await openConnection(options)
   const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)

@@ -1,7 +1,9 @@
+import { getEventListeners } from 'node:events'
 import { type LeaderStore, type StoreEntry, silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import t from 'tap'
 import { PIN_UNUSED_MS_MAX } from '../../src/images/pins.ts'
+import { type KubernetesOptions, openKubernetesScheduler } from '../../src/kubernetes/open-kubernetes.ts'
 import { pinImages, readPin } from '../../src/kubernetes/spec/pinned-images.ts'
 import { createService } from '../../src/kubernetes/state/kube-service.ts'
 import { runsOtherImage } from '../../src/kubernetes/state/pinning.ts'
@@ -106,4 +108,12 @@ t.test('records outlive a leader, and go when they are too old or too many', asy
   t.strictSame([listObsolete(), entries.size, records.needsRenewal('a')], [[], 2, false])
   wallMs += PIN_UNUSED_MS_MAX + 1
   t.strictSame([listObsolete('a'), records.needsRenewal('a')], [['c'], true])
+})
+
+t.test('an attempt to open the scheduler without a kubeconfig leaves no writer of pins behind', async t => {
+  const { signal } = new AbortController()
+  const pinStore: Partial<LeaderStore> = { async *list() {} }
+  const options = { kubeconfig: `${t.testdir()}/missing`, pinStore, signal, log: silentLogger } as KubernetesOptions
+  await t.rejects(openKubernetesScheduler(options), { code: 'WTR_CONFIG' })
+  t.strictSame(getEventListeners(signal, 'abort'), [])
 })
