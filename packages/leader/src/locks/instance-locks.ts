@@ -1,4 +1,4 @@
-import { BoundedMap, type Millis, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Millis, type ServiceId, type WorkQueue } from '@waiter/base'
 import type { SilentHost } from '@waiter/schedulers'
 import {
   decideLock,
@@ -22,6 +22,7 @@ import { LockStore } from './lock-store.ts'
 
 /** A lock that waits for a host is checked at this interval, because a host without services causes no event. */
 const SILENT_CHECK_MS = 1_000
+const LOCKS_PER_TURN = 100
 /** The limit on absent services that are remembered because an unreachable host may still run them. */
 const ABSENT_MAX = 10_000
 const NOT_LOADED: StartWait = { cause: 'single-instance', message: 'The leader is loading its records.' }
@@ -51,8 +52,8 @@ export class InstanceLocks {
   readonly #waitsFor = new WeakMap<ManagedService, string>()
   /** The locks for which this leader knows that no instance runs on a host that it has never reached. */
   readonly #located = new Set<string>()
-  /** The locks for which a check of the silent hosts is scheduled. */
-  readonly #rechecked = new Set<string>()
+  /** The locks that wait for a host. All other reconciliation is synchronous, because `admit` needs its result. */
+  readonly #waiting: WorkQueue
   /** The tokens of each service that the scheduler does not list, but that an unreachable host may still run. */
   readonly #absent = new BoundedMap<ServiceId, readonly string[]>(ABSENT_MAX)
   readonly #modes = new WeakMap<TokenRecord, LockInput['mode']>()
@@ -62,6 +63,7 @@ export class InstanceLocks {
     this.#state = state
     this.#tokens = tokens
     this.#store = new LockStore(state, token => this.#reconcile(token))
+    this.#waiting = state.openQueue({ work: token => this.#reconcile(token), atOnce: LOCKS_PER_TURN })
   }
 
   /** Watches the stored locks until `stop`. @param loaded resolves when tokens, services and references are known */
@@ -175,7 +177,7 @@ export class InstanceLocks {
       if (decision.stops.includes(service.id))
         stopVersion(this.#state, service, drainLimitsOf(this.#state, this.#tokens.findLive(token)))
     }
-    if (hosts.awaited.length > 0) this.#recheckLater(token)
+    if (hosts.awaited.length > 0) this.#waiting.markAfter(token, SILENT_CHECK_MS)
     if (record === undefined && all.length === 0) this.#located.delete(token)
   }
 
@@ -269,15 +271,6 @@ export class InstanceLocks {
     if (wait?.cause === 'single-instance-lock')
       this.#state.log.warn({ serviceId: service.id, token, reason: describeObstacle(wait) }, 'a lock waits for a host')
     this.#state.touch(service)
-  }
-
-  #recheckLater(token: string): void {
-    if (this.#rechecked.has(token)) return
-    this.#rechecked.add(token)
-    this.#state.later(SILENT_CHECK_MS, () => {
-      this.#rechecked.delete(token)
-      this.#reconcile(token)
-    })
   }
 
   #leave(service: ManagedService, token: string): void {
