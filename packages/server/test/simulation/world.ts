@@ -120,8 +120,9 @@ export class World extends SimCluster<SimRouter> {
       stream.heardAtMs = this.time.nowMs
       this.checks.attached(routerId, stream.leaderTerm)
     })
-    call.on('cancelled', () => routerId !== undefined && this.checks.detached(routerId, stream.leaderTerm))
-    call.on('end', () => routerId !== undefined && this.checks.detached(routerId, stream.leaderTerm))
+    // The leader ends the call with an error if it refuses the hello.
+    for (const event of ['cancelled', 'end', 'error'])
+      call.on(event, () => routerId !== undefined && this.checks.detached(routerId, stream.leaderTerm))
     const { leaderSays, believesAnyTerm } = this.mutant ?? {}
     stream.clientEnd.on('data', (response: AttachResponse) => {
       if (response.message?.$case !== 'assignment') return
