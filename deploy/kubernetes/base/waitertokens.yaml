@@ -158,7 +158,7 @@ spec:
                   minimum: 0
                   maximum: 3600
                 health-check-authentication:
-                  description: "standard: health checks carry WAITER_USERNAME and WAITER_PASSWORD. Default: disabled."
+                  description: "standard: health checks carry Waiter's credentials. Default: disabled."
                   type: string
                   enum:
                     - disabled
