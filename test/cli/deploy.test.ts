@@ -134,7 +134,7 @@ t.test('the exit code says whether the application serves', async t => {
     { code: 0 },
     { code: 0 },
     { code: 1, deployment: { state: 'failed', reason: /answers \/ with 500/ } },
-    { code: 1, stderr: /not on \$PORT.*process\.env\.PORT/s },
+    { code: 1, deployment: { symptom: 'other-port' }, stderr: /not on \$PORT.*process\.env\.PORT/s },
   ])
   for (const { stderr } of results) t.notMatch(stderr, /waiter rollback/, 'a new token has nothing to roll back to')
 })
@@ -147,6 +147,18 @@ t.test('a release without /status whose front page fails gets no request', async
   t.equal((await deploy(write('blog', answering(200)))).code, 0)
   t.match(await deploy(write('blog', answering(500))), { code: 1, stderr: /GET \/ on port \d+ answered 500\./ })
   t.equal((await get('blog')).status, 200)
+})
+
+t.test('a version that has lost its health page is withdrawn with a hint', async t => {
+  const limits = { 'waiter-app.yaml': { 'grace-period-secs': 3, 'health-check-max-consecutive-failures': 1 } }
+  t.equal((await deploy(write('wiki', { ...server('s.end()'), ...limits }))).code, 0)
+  // The leader stores a moment later that the page exists, and accepts a version without it until then.
+  let attempt = 0
+  const refused = await eventually(async () => {
+    const result = await deploy(write('wiki', server(`s.writeHead(q.url === '/' ? 200 : 404).end('${++attempt}')`)))
+    return result.code === 0 ? undefined : result
+  }, 'a refused version')
+  t.match(refused, { code: 1, stderr: /An earlier version answered \/status/ })
 })
 
 t.test('a failed build, a link to the outside and Ctrl-C leave no token and no temporary file', async t => {

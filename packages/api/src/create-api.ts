@@ -1,6 +1,7 @@
 import type { HeaderPair, RequestError } from '@waiter/auth'
 import type { Exchange, OwnResponse, RequestHead } from '@waiter/proxy'
 import { ALL_METHODS, LoggedExchange, type RequestContext, toRequestError } from '@waiter/router'
+import { REQUEST_MESSAGES } from '@waiter/services'
 import { Hono } from 'hono'
 import { addAdviceRoutes } from './advice/advice-routes.ts'
 import { enterApi } from './api-access.ts'
@@ -226,7 +227,7 @@ function isSamePath(one: string, other: string): boolean {
   }
 }
 
-const NOT_FOUND: RequestError = { status: 404, message: 'Not found' }
+const NOT_FOUND: RequestError = { status: 404, message: REQUEST_MESSAGES['not-found'] }
 const WRONG_METHOD: RequestError = { status: 405, message: 'Invalid request method' }
 /** The methods that a `Request` accepts. No route uses the others (TRACE, CONNECT). */
 const METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH', 'OPTIONS'])

@@ -78,7 +78,11 @@ t.test('a failed download stays an error until a later one succeeds', async t =>
   const code = 'release-download-failed'
   for (const state of [failed, { running: {} }, { waiting: { reason: 'CrashLoopBackOff' } }])
     t.strictSame(read({ state, lastState: failed }), { code, message: 'Cannot download' })
-  t.strictSame(read({ state: { waiting: { reason: 'ErrImagePull' } } }), { code, message: 'ErrImagePull' })
+  t.strictSame(read({ state: { waiting: { reason: 'ErrImagePull' } } }), {
+    code,
+    reason: 'ErrImagePull',
+    message: 'ErrImagePull',
+  })
   t.equal(read({ state: { running: {} } }), null)
   t.equal(read({ state: { terminated: { exitCode: 0 } }, lastState: failed }), null)
 })

@@ -270,7 +270,7 @@ t.test('notifies routers when further instances cannot start, and when they can 
   await w.quiesce()
   const trouble = () => w.view(hello.id)?.summary.startTrouble
   t.equal(trouble(), null)
-  w.scheduler.setTrouble(hello.id, 'no port is free')
+  w.scheduler.setTrouble(hello.id, { cause: 'no-ports', message: 'no port is free' })
   await w.quiesce()
   t.equal(trouble(), 'no port is free')
   t.equal(router.startTroubles.get(hello.id), 'no port is free')

@@ -32,8 +32,8 @@ export {
   describeInstances,
   describeStatus,
   detailsOfView,
+  faultOfProblem,
   type LeaderFacts,
-  obstacleOf,
   stateOf,
 } from './link/describe-service.ts'
 export type {
@@ -121,7 +121,7 @@ export {
   serveHistory,
 } from './rpc/history-service.ts'
 export { createKeyValueHandlers } from './rpc/key-value-service.ts'
-export { createNodeAuth, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
+export { createNodeAuth, isWrongSecret, type NodeAuth, type NodeTls } from './rpc/node-auth.ts'
 export { fillPiece, PIECE_SIZE, WHOLE_SIZE } from './rpc/pieces.ts'
 export { ReleaseClients, TRANSFER_MS_MAX } from './rpc/release-client.ts'
 export { type ClusterReleases, createReleaseHandlers, type HeldReleases } from './rpc/release-service.ts'

@@ -1,7 +1,7 @@
-import { Client, credentials, InterceptingCall, type Interceptor, type ServiceError } from '@grpc/grpc-js'
+import { Client, credentials, InterceptingCall, type Interceptor, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t, { type Test } from 'tap'
 import { fromServiceError } from '../src/rpc/call-unary.ts'
-import { createNodeAuth, type NodeAuth, type NodeAuthOptions } from '../src/rpc/node-auth.ts'
+import { createNodeAuth, isWrongSecret, type NodeAuth, type NodeAuthOptions } from '../src/rpc/node-auth.ts'
 import { startRpcServer } from '../src/rpc/rpc-server.ts'
 import { createAuthority } from './support/authority.ts'
 import { proofOf, SECRET, UNAUTHENTICATED } from './support/rpc-world.ts'
@@ -271,4 +271,21 @@ t.test('reports a listen address that is in use', async t => {
     code: 'WTR_LISTEN_FAILED',
     message: new RegExp(`^cannot listen for nodes on 127\\.0\\.0\\.1:${port}: the port is in use: .* --cluster-port`),
   })
+})
+
+t.test('a wrong cluster secret is recognized by its cause, or else by the words of a released node', async t => {
+  const echo = await startEcho(t, auth)
+  const errorOf = (interceptors: readonly Interceptor[]) =>
+    echo.call(interceptors).then(
+      answer => Promise.reject(new Error(`answered ${answer}`)),
+      (error: ServiceError) => error,
+    )
+  const wrong = await errorOf([authOf('node-2', { secrets: [`other-${SECRET}`] }).clientInterceptor])
+  const unproved = await errorOf([])
+  const judge = (error: ServiceError, changes: Partial<ServiceError>) =>
+    isWrongSecret(fromServiceError({ ...error, ...changes }))
+  t.ok(judge(wrong, { details: 'WTR_NODE_REFUSED: other words' }))
+  t.notOk(judge(unproved, { details: wrong.details }))
+  t.ok(judge(wrong, { metadata: new Metadata() }))
+  t.notOk(judge(unproved, { metadata: new Metadata() }))
 })

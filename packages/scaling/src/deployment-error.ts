@@ -38,6 +38,7 @@ export interface DeploymentError {
   readonly cause: string | null
   /** The kind of that cause, if it is known. */
   readonly kind: StartCause['kind'] | undefined
+  readonly symptom: StartCause['symptom']
   /** Advice on how to fix the problem. */
   readonly advice: string
   readonly failedInstances: number
@@ -84,6 +85,7 @@ export function decideDeploymentError(input: DecideDeploymentErrorInput): Deploy
     advice,
     cause: cause?.text ?? null,
     kind: cause?.kind,
+    symptom: cause === undefined && code === 'cannot-connect' ? 'closed-port' : cause?.symptom,
     failedInstances: failed.length,
     failedHosts: countHosts(failed),
     newestFailure: newest === undefined ? null : describeFailure(newest),

@@ -3,6 +3,7 @@ import {
   type HealthCheckFinding,
   type ServiceDefinition,
   type StartFindings,
+  type Symptom,
 } from '@waiter/services'
 import { hasExited, type InstanceFacts, isOverMemory, signalOf } from './instance-facts.ts'
 
@@ -17,7 +18,9 @@ const PATH_CHARS_MAX = 200
 const MAY_REFUSE_HOST: ReadonlySet<number> = new Set([400, 403, 421])
 const CLIENT_ERROR = 400
 const SERVER_ERROR = 500
+const BAD_REQUEST = 400
 const UNAUTHORIZED = 401
+const PAGE_NOT_FOUND = 404
 
 /** The signals with which a program ends itself, or the kernel ends a faulty program. */
 const CRASH_SIGNAL = /^SIG(?:ILL|TRAP|ABRT|BUS|FPE|SEGV|SYS)$/
@@ -41,6 +44,7 @@ export interface StartCause {
     | 'health-check-url'
     | 'health-check'
     | 'launch-failed'
+  readonly symptom?: Symptom | undefined
   /** One sentence with the facts. It contains no output of the service, because every user may read it. */
   readonly text: string
   /** What the user should do. Empty if the user should just wait. */
@@ -63,15 +67,19 @@ export function explainStart(instance: InstanceFacts, definition: ServiceDefinit
 type Description = Omit<StartCause, 'kind'>
 
 /** Explains an instance that was killed for exceeding its memory limit, however long it had run. */
-export function explainMemory(instance: InstanceFacts, { effective }: ServiceDefinition): StartCause | undefined {
+export function explainMemory(
+  instance: InstanceFacts,
+  { effective }: ServiceDefinition,
+  subject = 'It',
+): StartCause | undefined {
   if (!isOverMemory(instance)) return undefined
   const memory = instance.findings?.memory
   return {
     kind: 'memory',
     text:
       memory === undefined
-        ? `It was killed for memory: it used more than mem (${effective.mem} MiB).`
-        : `It was killed for memory: ${Math.round(memory.usedMb)} of ${memory.limitMb} MiB.`,
+        ? `${subject} was killed for memory: it used more than mem (${effective.mem} MiB).`
+        : `${subject} was killed for memory: ${Math.round(memory.usedMb)} of ${memory.limitMb} MiB.`,
     advice: 'Raise mem, or make the service use less (Java: -Xmx).',
     isCertain: true,
   }
@@ -147,6 +155,7 @@ function explainExit(instance: InstanceFacts, { effective }: ServiceDefinition):
     }
   if (PORT_TAKEN.test(output))
     return {
+      symptom: 'closed-port',
       text: `The command exited with code ${exitCode} because a port was in use already (EADDRINUSE).`,
       advice:
         'Instances share the ports of their machine: listen on $PORT0 only, or ask for more with ports ($PORT1 and so on).',
@@ -194,6 +203,7 @@ function explainSilence(instance: InstanceFacts, definition: ServiceDefinition):
   if (!hasPageAnswered) return explainCheck(check, definition)
   return {
     kind: 'port',
+    symptom: 'closed-port',
     text: `The health page answers, but nothing listens on $PORT0 (${check.port}).`,
     advice: 'Make the service listen on the port in PORT0: Waiter sends requests there.',
     isCertain: false,
@@ -214,6 +224,7 @@ function explainContainerPort(
   if (container?.isLoopbackOnly)
     return {
       kind: 'port',
+      symptom: 'closed-port',
       text: `The container listens on port ${container.port} of its own loopback address, which nothing outside it can reach.`,
       advice: 'Make the service listen on 0.0.0.0.',
       isCertain: true,
@@ -222,6 +233,7 @@ function explainContainerPort(
   const choice = otherPorts.length === 1 ? otherPorts[0] : 'the right one'
   return {
     kind: 'port',
+    symptom: 'other-port',
     text: `The container listens on ${listPorts(otherPorts)}, not on ${wanted.variable} (${wanted.port}).`,
     advice: `Set env.PORT to ${choice}, or make the service listen on the port in ${wanted.variable.slice(1)}.`,
     isCertain: true,
@@ -242,6 +254,7 @@ function explainOtherPort(
     variable === '$PORT0' && definition.effective.env['PORT'] === undefined ? ' PORT has the same value.' : ''
   return {
     kind: 'port',
+    symptom: 'other-port',
     text: `The process listens on ${listPorts(ports)}, not on ${variable} (${port}).`,
     advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.${alias}`,
     isCertain: true,
@@ -264,12 +277,14 @@ function explainNothingListens(
   if (endedAtMs === null)
     return {
       kind: 'slow-start',
+      symptom: 'closed-port',
       text: `Nothing listens on ${where} yet.`,
       advice: '',
       isCertain: false,
     }
   return {
     kind: 'grace-period-secs',
+    symptom: 'closed-port',
     text: `The service was still starting when its grace period ended: nothing listened on ${where}.`,
     advice: `If it needs longer to start, raise grace-period-secs (${definition.effective['grace-period-secs']}). Otherwise make it ${listening}.`,
     isCertain: false,
@@ -288,9 +303,11 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
   const request = `GET ${check.path.slice(0, PATH_CHARS_MAX)} on port ${check.port}`
   const grace = `grace-period-secs (${effective['grace-period-secs']})`
   const { status, problem } = check
+  const symptom = status === BAD_REQUEST ? 'bad-request' : undefined
   // The front page of a new release stands in for a missing health page.
   if (status !== null && effective.release !== undefined && check.path !== effective['health-check-url'])
     return {
+      symptom,
       text: `${request} answered ${status}.`,
       advice: `${adviceOnStatus(status, grace)} If that answer is intended, set health-check-url to a path that answers 200.`,
       isCertain: false,
@@ -299,6 +316,7 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
     const isDefault = core['health-check-url'] === undefined
     const origin = isDefault ? `; ${effective['health-check-url']} is the default of health-check-url` : ''
     return {
+      symptom: isDefault && status === PAGE_NOT_FOUND ? 'no-health-page' : symptom,
       text: `${request} answered ${status}${origin}.`,
       advice: adviceOnStatus(status, grace),
       isCertain: status >= CLIENT_ERROR && status < SERVER_ERROR,
@@ -319,6 +337,7 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
       }
     case 'refused':
       return {
+        symptom: 'closed-port',
         text: `The service stopped listening on port ${check.port}.`,
         advice: 'Read what it wrote.',
         isCertain: false,

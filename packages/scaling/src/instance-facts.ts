@@ -1,5 +1,5 @@
 import type { InstanceId } from '@waiter/base'
-import type { StartFindings } from '@waiter/services'
+import type { EndCause, StartFindings } from '@waiter/services'
 
 /** A shell or a container runtime reports a command that was killed by a signal as this number plus the signal's. */
 const SIGNAL_CODE_BASE = 128
@@ -19,8 +19,6 @@ const SIGNALS: Readonly<Record<number, string>> = {
   25: 'SIGXFSZ',
   31: 'SIGSYS',
 }
-/** The message with which every driver reports a signal that it knows by name. */
-const KILLED = /^Killed by signal (SIG[A-Z0-9]{2,9})(?:$|\.)/
 
 /** The part of a scheduler's instance record that the rules about failed starts read. */
 export interface InstanceFacts {
@@ -34,6 +32,7 @@ export interface InstanceFacts {
   readonly exitCode: number | null
   readonly healthCheckStatus: number | null
   readonly message: string | null
+  readonly endCause?: EndCause
   readonly stderrTail: string
   readonly findings?: StartFindings
 }
@@ -51,7 +50,7 @@ export function hasExited(instance: InstanceFacts): boolean {
 /** Returns the name of the signal that ended the instance, unless Waiter sent it. */
 export function signalOf(instance: InstanceFacts): string | undefined {
   if (hasExited(instance)) return SIGNALS[(instance.exitCode ?? 0) - SIGNAL_CODE_BASE]
-  return KILLED.exec(instance.message ?? '')?.[1]
+  return instance.endCause?.kind === 'signal' ? instance.endCause.signal : undefined
 }
 
 /** Returns true if the platform has said why the instance ended, and neither its command nor a health check did it. */

@@ -11,7 +11,6 @@ const FORGOTTEN_AFTER_MS = 300_000
 /** The number of failed starts before they are reported. One may be a fluke while other instances are running. */
 const VAIN_STARTS_MIN = 2
 const LEAK = 'If its use grows for as long as it runs, it has a leak, and more mem only delays the end.'
-const FAILED_CHECKS = /^Failed \d+ health check/
 
 /** A status message about starts, for users. Its text is null if there is nothing to report. */
 export interface StartNews {
@@ -88,13 +87,13 @@ export function describeRecentFailure({ definition, failed, nowMs }: DescribeRec
   const untilMs = Math.min(...alike.map(expiryOf))
   // Schedulers keep only the latest failures, so there may have been more.
   const repeats = alike.length > 1 ? `That has happened at least ${alike.length} times in five minutes.` : ''
-  const memory = explainMemory(failure, definition)
+  const memory = explainMemory(failure, definition, 'An instance')
   if (memory !== undefined) {
-    const text = join(memory.text.replace(/^It/, 'An instance'), repeats)
+    const text = join(memory.text, repeats)
     return { ...newsOf({ ...memory, text, advice: join(memory.advice, repeats && LEAK) }), untilMs }
   }
   const text = join(`An instance has failed: ${describeEnd(failure)}.`, repeats)
-  const isUnhealthy = FAILED_CHECKS.test(failure.message ?? '')
+  const isUnhealthy = failure.endCause?.kind === 'health-checks'
   const kind = isUnhealthy ? 'health-check' : 'crash'
   return { ...newsOf({ kind, text, advice: isUnhealthy ? adviceOnSilence(failure) : '' }), untilMs }
 }

@@ -42,7 +42,13 @@ for (const [sentence, failed, code, message] of [
   ],
   [
     'D2 all by signals',
-    [facts([], { exitCode: 134 }), facts(['has-connected'], { message: 'Killed by signal SIGSEGV' })],
+    [
+      facts([], { exitCode: 134 }),
+      facts(['has-connected'], {
+        message: 'Killed by signal SIGSEGV',
+        endCause: { kind: 'signal', signal: 'SIGSEGV' },
+      }),
+    ],
     'bad-startup-command',
     'Invalid startup command (SIGSEGV)',
   ],

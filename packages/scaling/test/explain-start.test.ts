@@ -1,5 +1,5 @@
 import { explainStart, type InstanceFacts, tellingLineOf } from '@waiter/scaling'
-import type { HealthCheckFinding, ServiceDescription } from '@waiter/services'
+import type { HealthCheckFinding, ServiceDescription, Symptom } from '@waiter/services'
 import t from 'tap'
 import { define, facts } from './instance-facts.ts'
 
@@ -17,6 +17,7 @@ interface Row {
   readonly service?: ServiceDescription
   readonly text: string
   readonly advice: RegExp
+  readonly symptom?: Symptom
   readonly isCertain: boolean
 }
 
@@ -57,6 +58,7 @@ const ROWS: readonly Row[] = [
     service: { image: 'nginx' },
     text: 'The service was still starting when its grace period ended: nothing listened on 10.0.0.7, port 8080 ($PORT0).',
     advice: /env.PORT chooses another port/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -117,7 +119,7 @@ const ROWS: readonly Row[] = [
   },
   {
     story: 'crashes',
-    instance: { message: 'Killed by signal SIGSEGV' },
+    instance: { message: 'Killed by signal SIGSEGV', endCause: { kind: 'signal', signal: 'SIGSEGV' } },
     text: 'The command was killed by signal SIGSEGV.',
     advice: /crashed: read what it wrote/,
     isCertain: false,
@@ -131,14 +133,14 @@ const ROWS: readonly Row[] = [
   },
   {
     story: 'is terminated by somebody else',
-    instance: { message: 'Killed by signal SIGTERM' },
+    instance: { message: 'Killed by signal SIGTERM', endCause: { kind: 'signal', signal: 'SIGTERM' } },
     text: 'The command was killed by signal SIGTERM.',
     advice: /Waiter did not send SIGTERM/,
     isCertain: false,
   },
   {
     story: 'is killed by somebody else',
-    instance: { message: 'Killed by signal SIGKILL' },
+    instance: { message: 'Killed by signal SIGKILL', endCause: { kind: 'signal', signal: 'SIGKILL' } },
     text: 'The command was killed by signal SIGKILL.',
     advice: /out of memory: see its kernel log/,
     isCertain: false,
@@ -148,6 +150,7 @@ const ROWS: readonly Row[] = [
     instance: { exitCode: 1, stderrTail: 'Error: listen EADDRINUSE: address already in use 127.0.0.1:9464' },
     text: 'The command exited with code 1 because a port was in use already (EADDRINUSE).',
     advice: /share the ports.*\$PORT1/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -156,6 +159,7 @@ const ROWS: readonly Row[] = [
     instance: { exitCode: 0, findings: { check: check({ problem: 'refused' }), otherPorts: [3000, 9229] } },
     text: 'The process listens on ports 3000 and 9229, not on $PORT0 (10169).',
     advice: /variable PORT0\. PORT has the same value/,
+    symptom: 'other-port',
     isCertain: true,
   },
   {
@@ -164,6 +168,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { container: { port: 8080 }, otherPorts: [80] } },
     text: 'The container listens on port 80, not on $PORT0 (8080).',
     advice: /^Set env\.PORT to 80,/,
+    symptom: 'other-port',
     isCertain: true,
   },
   {
@@ -172,6 +177,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { container: { port: 8080, isLoopbackOnly: true } } },
     text: 'The container listens on port 8080 of its own loopback address, which nothing outside it can reach.',
     advice: /listen on 0\.0\.0\.0/,
+    symptom: 'closed-port',
     isCertain: true,
   },
   {
@@ -181,6 +187,7 @@ const ROWS: readonly Row[] = [
     service: { image: 'shop' },
     text: 'The service was still starting when its grace period ended: nothing listened on $PORT0 (8080).',
     advice: /listen on 0\.0\.0\.0, port 8080\. In a container, env\.PORT/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -190,6 +197,7 @@ const ROWS: readonly Row[] = [
     service: { ports: 2, 'health-check-port-index': 1 },
     text: 'The process listens on port 8081, not on $PORT1 (10170).',
     advice: /variable PORT1/,
+    symptom: 'other-port',
     isCertain: true,
   },
   {
@@ -199,6 +207,7 @@ const ROWS: readonly Row[] = [
     service: { ports: 2, 'health-check-port-index': 1 },
     text: 'The service was still starting when its grace period ended: nothing listened on $PORT0 (10169).',
     advice: /listen on the port in PORT0/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -208,6 +217,7 @@ const ROWS: readonly Row[] = [
     service: { ports: 2, 'health-check-port-index': 1 },
     text: 'The health page answers, but nothing listens on $PORT0 (10169).',
     advice: /listen on the port in PORT0/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -216,6 +226,7 @@ const ROWS: readonly Row[] = [
     service: { 'grace-period-secs': 45 },
     text: 'The service was still starting when its grace period ended: nothing listened on $PORT0 (10169).',
     advice: /raise grace-period-secs \(45\)\. Otherwise make it listen on the port in PORT0\./,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -224,6 +235,7 @@ const ROWS: readonly Row[] = [
     instance: { host: '10.9.0.1' },
     text: 'The service was still starting when its grace period ended: nothing listened on 10.9.0.1, port 10169 ($PORT0).',
     advice: /at the address in HOST, or at all addresses/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -232,6 +244,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { check: check({ status: 404 }) } },
     text: 'GET /status on port 10169 answered 404; /status is the default of health-check-url.',
     advice: /Set health-check-url to a path/,
+    symptom: 'no-health-page',
     isCertain: true,
   },
   {
@@ -249,6 +262,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { check: check({ status: 400 }) } },
     text: 'GET /status on port 10169 answered 400; /status is the default of health-check-url.',
     advice: /Set health-check-url to a path.*set health-check-host/,
+    symptom: 'bad-request',
     isCertain: true,
   },
   {
@@ -287,6 +301,7 @@ const ROWS: readonly Row[] = [
     instance: { findings: { check: check({ problem: 'refused' }) } },
     text: 'The service stopped listening on port 10169.',
     advice: /Read what it wrote/,
+    symptom: 'closed-port',
     isCertain: false,
   },
   {
@@ -294,15 +309,17 @@ const ROWS: readonly Row[] = [
     instance: { endedAtMs: null },
     text: 'Nothing listens on $PORT0 (10169) yet.',
     advice: /^$/,
+    symptom: 'closed-port',
     isCertain: false,
   },
 ]
 
-for (const { story, flags = [], instance, service, text, advice, isCertain } of ROWS)
+for (const { story, flags = [], instance, service, text, advice, symptom, isCertain } of ROWS)
   t.test(`D12 D13 an instance that ${story}`, async t => {
     const cause = explainStart(facts(flags, instance), define(service))
     t.equal(cause?.text, text)
     t.match(cause?.advice, advice)
+    t.equal(cause?.symptom, symptom)
     t.equal(cause?.isCertain, isCertain)
   })
 

@@ -25,7 +25,10 @@ t.test('D14 reports the health check result with advice after a second', async t
 })
 
 t.test('D14 reports a failure immediately, while the next start runs', async t => {
-  const failed = [facts([], { exitCode: 1 }), facts([], { message: 'Killed by signal SIGSEGV' })]
+  const failed = [
+    facts([], { exitCode: 1 }),
+    facts([], { message: 'Killed by signal SIGSEGV', endCause: { kind: 'signal', signal: 'SIGSEGV' } }),
+  ]
   const input = { definition, starting: [running(0)], nowMs: 0 }
   t.match(
     describeProgress({ ...input, failed }).text,
@@ -64,7 +67,12 @@ t.test('D16 reports the failure of a serving instance for five minutes', async t
   const { text } = describeRecentFailure({ definition, failed: [crash], nowMs: 10_000 })
   t.equal(text, 'An instance has failed: Exited with code 1.')
   const check = { path: '/status', port: 1, status: null, problem: 'timeout' } as const
-  const silent = facts([], { endedAtMs: 9_000, message: 'Failed 5 health checks in a row', findings: { check } })
+  const silent = facts([], {
+    endedAtMs: 9_000,
+    message: 'Failed 5 health checks in a row',
+    endCause: { kind: 'health-checks' },
+    findings: { check },
+  })
   t.match(describeRecentFailure({ definition, failed: [silent], nowMs: 10_000 }).text, /set socket-timeout-ms/)
 })
 

@@ -1,5 +1,6 @@
-import { type Term, WaiterError } from '@waiter/base'
-import type { DataProblem } from '@waiter/services'
+import { type Term, WaiterError, type WaiterErrorOptions } from '@waiter/base'
+import { type DataProblem, describeObstacle, type Obstacle } from '@waiter/services'
+import type { StartError } from './scheduler.ts'
 
 /** The errors that a scheduler reports, each with its HTTP status and whether a retry may help. */
 const ERRORS = {
@@ -27,15 +28,40 @@ const ERRORS = {
 /** Codes of the failures that schedulers report. */
 export type SchedulerErrorCode = keyof typeof ERRORS
 
+/** A failure that keeps instances from starting, and knows its cause. */
+export class ObstacleError extends WaiterError {
+  readonly obstacle: Obstacle
+
+  constructor(obstacle: Obstacle, options: WaiterErrorOptions) {
+    super(describeObstacle(obstacle), options)
+    this.obstacle = obstacle
+  }
+}
+
+/** Returns the obstacle that a failure of a start stands for. */
+export function obstacleOf(error: Error): Obstacle {
+  return error instanceof ObstacleError ? error.obstacle : refusedStart(error.message)
+}
+
+/** Creates an obstacle of which nothing is known but a message. */
+export function refusedStart(message: string): Obstacle {
+  return { cause: 'start-refused', message }
+}
+
 /** Creates the error for a code. `message` tells users what is wrong, where, and how to fix it. */
-export function schedulerError(code: SchedulerErrorCode, message: string, cause?: unknown): WaiterError {
-  return new WaiterError(message, { code, ...ERRORS[code], ...(cause === undefined ? {} : { cause }) })
+export function schedulerError(code: SchedulerErrorCode, message: string | Obstacle, cause?: unknown): WaiterError {
+  const options = { code, ...ERRORS[code], ...(cause === undefined ? {} : { cause }) }
+  return typeof message === 'string' ? new WaiterError(message, options) : new ObstacleError(message, options)
 }
 
 /** Creates the error for a service that cannot get its data directory. Requests for it fail with the same problem. */
 export function dataUnavailable(problem: DataProblem): WaiterError {
   const code = 'WTR_DATA_UNAVAILABLE'
-  return new WaiterError(`${problem.message} ${problem.advice}`, { code, ...ERRORS[code], details: { problem } })
+  return new ObstacleError(obstacleOfProblem(problem), { code, ...ERRORS[code], details: { problem } })
+}
+
+export function obstacleOfProblem({ code, message, advice }: StartError): Obstacle {
+  return { cause: code, message, advice }
 }
 
 export function fencedError(term: Term, highest: Term): WaiterError {

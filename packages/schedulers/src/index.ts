@@ -9,7 +9,14 @@
  */
 
 export { schedulerClock } from './clock.ts'
-export { dataUnavailable, schedulerError } from './errors.ts'
+export {
+  dataUnavailable,
+  ObstacleError,
+  obstacleOf,
+  obstacleOfProblem,
+  refusedStart,
+  schedulerError,
+} from './errors.ts'
 export { EventHub } from './event-hub.ts'
 export type { HostCapacity } from './fleet/choose-hosts.ts'
 export type { DataRecordSource } from './fleet/data-placement.ts'

@@ -1,5 +1,5 @@
 import type { InstanceId, Millis, ServiceId, Term } from '@waiter/base'
-import type { EndCause, ServiceDefinition, StartFindings } from '@waiter/services'
+import type { EndCause, Obstacle, ServiceDefinition, StartFindings } from '@waiter/services'
 import type { OutputAnswer, OutputQuery } from './output/output.ts'
 import type { StandbyNote, StandbyRecord } from './standby.ts'
 import type { ServiceUsage } from './usage.ts'
@@ -258,8 +258,8 @@ export interface ServiceRecord {
   readonly definition: ServiceDefinition
   /** How many instances the scheduler tries to keep running. */
   readonly requested: number
-  /** A human-readable reason why instances cannot start now, if there is one. The scheduler keeps retrying. */
-  readonly startTrouble?: string | null
+  /** The reason why instances cannot start now, if there is one. The scheduler keeps retrying. */
+  readonly startTrouble?: Obstacle | null
   /** Set if waiting will not help. While no instance runs, requests get this deployment error. */
   readonly startError?: StartError | null
   /** Set if stopping other instances may help. The leader then redistributes capacity. Hosts on 0.1.0 never set it. */

@@ -158,7 +158,7 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export { describeObstacle, type EndCause, type Obstacle } from './diagnosis/causes.ts'
+export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './diagnosis/causes.ts'
 export { describeCalm } from './diagnosis/describe-calm.ts'
 export {
   type Fault,
@@ -168,8 +168,16 @@ export {
   type Supply,
   type TroubleFacts,
 } from './diagnosis/facts.ts'
+export { faultOfObstacle } from './diagnosis/faults.ts'
 export { findTroubles } from './diagnosis/find-troubles.ts'
-export { withEndCause } from './diagnosis/released-messages.ts'
+export {
+  recognizeFault,
+  recognizeObstacle,
+  saysUnknownPath,
+  saysWrongSecret,
+  symptomOf,
+  withEndCause,
+} from './diagnosis/released-messages.ts'
 export { doInstancesFail } from './diagnosis/trouble.ts'
 export { PLATFORM_KINDS } from './keys/key-entry.ts'
 export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
@@ -225,6 +233,7 @@ export {
   type NoWakeMatcher,
 } from './request/no-wake.ts'
 export { QUIET_MS, type QuietSender, QuietSenders } from './request/quiet-senders.ts'
+export { REQUEST_MESSAGES } from './request/request-messages.ts'
 export {
   computeRequestTimeouts,
   DEFAULT_REQUEST_TIMEOUT_LIMITS,

@@ -1,9 +1,10 @@
 import t from 'tap'
 import { DATA_PROBLEMS } from '../src/data/data-problems.ts'
 import type { DataRecord } from '../src/data/data-record.ts'
-import { describeOversize } from '../src/description/oversize.ts'
+import { findOversize } from '../src/description/oversize.ts'
 import { describeCalm } from '../src/diagnosis/describe-calm.ts'
 import type { ServiceCondition, Settings, TroubleFacts } from '../src/diagnosis/facts.ts'
+import { faultOfObstacle } from '../src/diagnosis/faults.ts'
 import { findTroubles } from '../src/diagnosis/find-troubles.ts'
 import { commandOn } from '../src/diagnosis/trouble.ts'
 import { describeUnreadable } from '../src/secrets/secrets-record.ts'
@@ -44,9 +45,12 @@ const LATE = failing({ 'queue-timeout': 51 }, 'queue')
 const COLD = { healthy: 0, wanted: 1, running: 0 }
 const SILENT = { kind: 'slow-start', text: 'Nothing listens on $PORT0.', advice: '' }
 const MEMORY = { kind: 'memory', text: 'An instance was killed for memory.', advice: 'Raise mem.' }
-const QUOTA = { text: 'The quota of bob is used up (scaling.quotas): the service gets 2 of 9 instances.' }
+const QUOTA = faultOfObstacle({
+  cause: 'quota',
+  message: 'The quota of bob is used up (scaling.quotas): the service gets 2 of 9 instances.',
+})
 const LOST_DATA = DATA_PROBLEMS.hostUnreachable({ token: 'shop', host: 'h.1' } as DataRecord)
-const OVERSIZE = describeOversize({ mem: 9 }, 'bob', { capacity: { cpus: 1, memMb: 1 }, quotas: new Map() })!
+const OVERSIZE = findOversize({ mem: 9 }, 'bob', { capacity: { cpus: 1, memMb: 1 }, quotas: new Map() })!
 const update = (flag: string): string => `waiter update shop --${flag}`
 
 t.test('each incident has its cause, remedy and command', async t => {
@@ -61,14 +65,14 @@ t.test('each incident has its cause, remedy and command', async t => {
     [failing({ 'client-queue-timeout': 30 }, 'queue'), 'client-timeout', /own time-out header/, /x-waiter-queue-timeout/, null],
     [{ ...LATE, waiting: 4, obstacle: QUOTA }, 'quota', /quota of bob.* 4 requests wait/, /scaling.quotas/, 'waiter status --all'],
     [{ ...LATE, lastRefusal: { healthy: 2, obstacle: QUOTA } }, 'quota', /has passed. The quota/, /scaling.quotas/, 'waiter status --all'],
-    [{ ...COLD, obstacle: { text: OVERSIZE }, isHopeless: true }, 'too-large', /cluster is 1\.$/, /^Lower mem/, null],
-    [{ obstacle: { text: `${LOST_DATA.message} ${LOST_DATA.advice}` } }, 'data-unavailable', /h\.1.*elsewhere\.$/, /^Bring.*data assign/, 'waiter data list'],
-    [{ obstacle: { kind: 'secrets-unavailable', text: describeUnreadable('shop', ['KEY']) } }, 'secrets-unavailable', /KEY\.$/, /secrets set shop/, 'waiter secrets list shop'],
-    [{ obstacle: { text: 'Unschedulable: 1 Insufficient memory.', lacks: ['mem'] } }, 'platform-full', /memory/, /^Lower mem, raise/, 'waiter status --all'],
-    [{ obstacle: { text: 'Any words.', lacks: ['instances'] } }, 'platform-full', /Any/, /^Raise concurrency-level/, 'waiter status --all'],
-    [{ obstacle: { text: 'Marathon finds no matching offer: UnfulfilledRole.' } }, 'unschedulable', /Role/, /^No machine suits/, 'waiter show shop'],
-    [{ obstacle: { text: 'Something new.' } }, 'start-refused', /Something new/, /Correct/, 'waiter cluster logs --level warn'],
-    [{ obstacle: { text: 'Cannot reach the container engine at /a.sock: no socket. Start Docker.' } }, 'engine-unreachable', /no socket\.$/, /^Start Docker/, 'waiter cluster platforms'],
+    [{ ...COLD, obstacle: faultOfObstacle(OVERSIZE), isHopeless: true }, 'too-large', /cluster is 1\.$/, /^Lower mem/, null],
+    [{ obstacle: faultOfObstacle({ ...LOST_DATA, cause: LOST_DATA.code }) }, 'data-unavailable', /h\.1.*elsewhere\.$/, /^Bring.*data assign/, 'waiter data list'],
+    [{ obstacle: faultOfObstacle(describeUnreadable('shop', ['KEY'])) }, 'secrets-unavailable', /KEY\.$/, /secrets set shop/, 'waiter secrets list shop'],
+    [{ obstacle: faultOfObstacle({ cause: 'unschedulable', message: '1 Insufficient memory.' }, ['mem']) }, 'platform-full', /memory/, /^Lower mem, raise/, 'waiter status --all'],
+    [{ obstacle: faultOfObstacle({ cause: 'start-refused', message: 'Any words.' }, ['instances']) }, 'platform-full', /Any/, /^Raise concurrency-level/, 'waiter status --all'],
+    [{ obstacle: { kind: 'unschedulable', text: 'Marathon finds no matching offer: UnfulfilledRole.' } }, 'unschedulable', /Role/, /^No machine suits/, 'waiter show shop'],
+    [{ obstacle: { kind: 'start-refused', text: 'Something new.' } }, 'start-refused', /Something new/, /Correct/, 'waiter cluster logs --level warn'],
+    [{ obstacle: { kind: 'engine-unreachable', text: 'There is no socket.', advice: 'Start Docker.' } }, 'engine-unreachable', /no socket\.$/, /^Start Docker/, 'waiter cluster platforms'],
     [{ lostPlatform: 'east' }, 'platform-unreachable', /east/, /scheduler-config/, 'waiter cluster platforms'],
     [{ lostHosts: ['h1'] }, 'host-unreachable', /h1/, /bring the host back/, 'waiter cluster members'],
     [{ ...COLD, ...LATE, start: SILENT, isStartLong: true, settings: { 'grace-period-secs': 0 } }, 'slow-start', /Nothing listens.*grace-period-secs \(0\).* 51 /, /\$PORT/, LOGS],
@@ -122,5 +126,5 @@ t.test('a command quotes a name that a shell would interpret', async t => {
   // Without quotes, a shell would drop `$old`, and the command would delete the data of another token.
   const { advice } = DATA_PROBLEMS.hostLeft({ token: 'shop$old', host: 'h' } as DataRecord)
   t.match(advice, /assign 'shop\$old' .* remove 'shop\$old' /)
-  t.match(describeUnreadable('shop$old', ['KEY']), /secrets set 'shop\$old' /)
+  t.match(describeUnreadable('shop$old', ['KEY']).advice, /secrets set 'shop\$old' /)
 })

@@ -107,7 +107,7 @@ t.test('a service that cannot start says why', async t => {
   await t.rejects(scheduler.create(define({ cpus: 0.0001 }), 1, FENCE), { message: /422.*\/cpus/, retryable: false })
   await scheduler.create(define({ cpus: 30 }), 1, FENCE)
   const trouble = await view.until('the reason', () => view.services.get('s')?.startTrouble ?? undefined)
-  t.equal(trouble, 'Marathon finds no matching offer: InsufficientCpus')
+  t.strictSame(trouble, { cause: 'unschedulable', message: 'Marathon finds no matching offer: InsufficientCpus' })
   t.strictSame(view.services.get('s')?.noRoom, { place: 'agents', resources: ['cpus'] })
 })
 
@@ -166,7 +166,11 @@ t.test('a crash by a signal is named, and shows its output', async t => {
   const { scheduler, view } = await start(t)
   await scheduler.create(define({}, 'echo heap is too small >&2; ulimit -c 0; kill -ABRT $$'), 1, FENCE)
   const failed = await view.until('a failure', () => view.inState('s', 'failed')[0])
-  t.has(failed, { message: 'Killed by signal SIGABRT', stderrTail: 'heap is too small' })
+  t.has(failed, {
+    message: 'Killed by signal SIGABRT',
+    endCause: { signal: 'SIGABRT' },
+    stderrTail: 'heap is too small',
+  })
 })
 
 t.test('a task gets its ports under their usual names although Marathon adds a prefix', async t => {

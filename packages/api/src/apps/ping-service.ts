@@ -14,7 +14,13 @@ import {
   suspendedError,
   WITHOUT_CLIENT,
 } from '@waiter/router'
-import { computeHealthCheckTarget, computeRequestTimeouts, type Descriptor, healthCheckHost } from '@waiter/services'
+import {
+  computeHealthCheckTarget,
+  computeRequestTimeouts,
+  type Descriptor,
+  healthCheckHost,
+  REQUEST_MESSAGES,
+} from '@waiter/services'
 import type { QueueFailure, ReleaseStatus, Slot } from '@waiter/slots'
 import { type ApiCall, type ApiParts, addHeaders } from '../api-context.ts'
 import { pingHeaders } from './ping-headers.ts'
@@ -161,7 +167,11 @@ async function askInstance(
     const isTimeout = performance.now() >= deadlineMs
     return isTimeout
       ? { result: 'timed-out', error: responseTimeoutError(timeoutMs, runtime.id), instance }
-      : { result: 'received-response', error: { status: 502, message: 'Request to service backend failed' }, instance }
+      : {
+          result: 'received-response',
+          error: { status: 502, message: REQUEST_MESSAGES['backend-request-failed'] },
+          instance,
+        }
   } finally {
     runtime.release(slot, status)
   }

@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { Feed, loadFiles, type PageFiles, parseView, renderLogin, renderPage } from '@waiter/dashboard'
+import { REQUEST_MESSAGES } from '@waiter/services'
 import type { StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import { clusterOf, renderMembers } from '../cluster/cluster-routes.ts'
@@ -48,7 +49,8 @@ export class Dashboard {
     const [version, ...path] = call.req.path.slice('/dashboard/files/'.length).split('/')
     const files = await this.#loadFiles()
     const file = files.byPath.get(path.join('/'))
-    if (file === undefined) throw new WaiterError('Not found', { code: 'WTR_NO_SUCH_PAGE_FILE', status: 404 })
+    if (file === undefined)
+      throw new WaiterError(REQUEST_MESSAGES['not-found'], { code: 'WTR_NO_SUCH_PAGE_FILE', status: 404 })
     const headers = {
       'content-type': file.type,
       // Let the browser cache the file only if the URL asks for the version that this router has. During a rolling

@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { REQUEST_MESSAGES } from '@waiter/services'
 import type { Endpoints } from '../contract/endpoint.ts'
 
 /** The favicon, a tray with a bell. It is small enough to inline. */
@@ -20,7 +21,8 @@ export function addStaticRoutes(endpoints: Endpoints): void {
     { method: 'get', path: '/images/:name', summary: 'Images of pages', tag: 'pages', access: 'public', answers },
     ({ call, param }) => {
       const image = IMAGES.get(param('name'))
-      if (image === undefined) throw new WaiterError('Not found', { code: 'WTR_NO_SUCH_IMAGE', status: 404 })
+      if (image === undefined)
+        throw new WaiterError(REQUEST_MESSAGES['not-found'], { code: 'WTR_NO_SUCH_IMAGE', status: 404 })
       return call.body(image, 200, HEADERS)
     },
   )

@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { REQUEST_MESSAGES } from '@waiter/services'
 import { type ApiCall, type ApiParts, baseUrlOf, mayLookInside } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
@@ -81,7 +82,7 @@ export function addStateRoutes(endpoints: Endpoints, parts: ApiParts, watches: W
       const service = view?.services[0]
       // Return 404 only if the name is not a well-formed service id. A service that is not running has an empty state.
       if (runtime === undefined && service === undefined && !SERVICE_ID.test(id))
-        throw new WaiterError('Not found: neither a part of the state nor a service', {
+        throw new WaiterError(`${REQUEST_MESSAGES['not-found']}: neither a part of the state nor a service`, {
           code: 'WTR_NO_SUCH_STATE',
           status: 404,
           details: { supported: [...sections.keys()] },

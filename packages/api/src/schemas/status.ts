@@ -1,3 +1,4 @@
+import { SYMPTOMS } from '@waiter/services'
 import { z } from 'zod'
 
 // These schemas only describe responses, so they are built when `/openapi.json` is first read.
@@ -120,7 +121,18 @@ export const historySchema: z.ZodType = z.lazy(() =>
 )
 
 export const deploymentSchema: z.ZodType = z.lazy(() =>
-  z.strictObject({ ...deployment(), instances: z.int(), ...failure() }),
+  z.strictObject({
+    ...deployment(),
+    instances: z.int(),
+    symptom: z
+      .enum(SYMPTOMS)
+      .nullable()
+      .optional()
+      .describe(
+        'What Waiter saw of instances that do not become healthy. Absent while the leader runs a release before 0.4.0.',
+      ),
+    ...failure(),
+  }),
 )
 export const writtenSchema: z.ZodType = z.lazy(() => z.strictObject(written()))
 export const restartSchema: z.ZodType = z.lazy(() =>

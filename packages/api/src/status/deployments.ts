@@ -69,7 +69,9 @@ export class Deployments {
     const deployment = deploymentOf(standing)
     if (deployment.state === 'idle') this.#start(standing)
     const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester)
-    return { ...deployment, instances: standing.latest.service?.healthy ?? 0, ...failure }
+    const { service } = standing.latest
+    const symptom = service === undefined || deployment.state === 'blocked' ? null : service.symptom
+    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...failure }
   }
 
   async rollback(to: string | undefined): Promise<VersionWritten> {

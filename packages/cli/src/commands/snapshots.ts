@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path'
 import { countOf, WaiterError } from '@waiter/base'
 import { FileReplacement } from '@waiter/base/node'
-import { describeUnreadable } from '@waiter/services'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
+import { describeObstacle, describeUnreadable } from '@waiter/services'
 import { SnapshotReader } from '@waiter/store/port'
 import type { CommandContext } from '../context.ts'
 import { type Backup, checkBackup, noteReleases, readPart } from '../documents/backup-file.ts'
@@ -70,7 +70,8 @@ export async function restoreSnapshot(
   if (Array.isArray(tokens))
     context.io.err(printable(`The backup lacks the code of these tokens. Deploy them again: ${tokens.join(', ')}`))
   const unreadable = (restored['unreadable-secrets'] ?? {}) as Readonly<Record<string, readonly string[]>>
-  for (const [token, names] of Object.entries(unreadable)) context.io.err(describeUnreadable(token, names))
+  for (const [token, names] of Object.entries(unreadable))
+    context.io.err(describeObstacle(describeUnreadable(token, names)))
   return EXIT.ok
 }
 

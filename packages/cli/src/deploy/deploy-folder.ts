@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
+import type { Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
-import type { Outcome } from '../status/wait.ts'
 import { APP_FILE, renderAppFile } from './app-file.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
@@ -62,7 +62,7 @@ export async function deployFolder(
       ...composeFor(target, body, made.port),
       release: made.release,
     }),
-    listHints: (body, outcome) => (isImage ? listImageHints(body, outcome) : listHints(plan, body, outcome)),
+    listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(plan, body, symptom)),
   }
   return await serve(target, version, options, report)
 }
@@ -89,13 +89,12 @@ function describePlan(
 }
 
 /** Returns advice for failures whose cause lies in the folder. */
-function listHints(plan: Plan, body: JsonObject, { reason, advice }: Outcome): readonly string[] {
-  const text = `${reason} ${advice}`
-  if (plan.checksHostName && /answered 400/.test(text))
+function listHints(plan: Plan, body: JsonObject, symptom: Symptom | null): readonly string[] {
+  if (plan.checksHostName && symptom === 'bad-request')
     return [`Django answers 400 to unknown host names. Add "${body['health-check-host']}" to ALLOWED_HOSTS.`]
-  if (/answered 404.* is the default of health-check-url/.test(text))
+  if (symptom === 'no-health-page')
     return [`An earlier version answered /status, so this one must, too. Or write in ${APP_FILE}: health-check-url: /`]
-  if (/not on \$PORT/.test(text))
+  if (symptom === 'other-port')
     return [
       `In Node: listen(process.env.PORT). For a server with an option, add it to cmd in ${APP_FILE}: --port $PORT`,
     ]

@@ -1,6 +1,6 @@
+import type { Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
-import type { Outcome } from '../status/wait.ts'
 import { checkImage } from './build.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
@@ -41,7 +41,7 @@ export async function deployImage(
 }
 
 /** Returns advice for an image that does not answer at the expected port. */
-export function listImageHints(_: JsonObject, { reason, advice }: Outcome): readonly string[] {
-  const isPortWrong = /\$PORT|env\.PORT|listen|ECONNREFUSED/.test(`${reason} ${advice}`)
+export function listImageHints(_: JsonObject, symptom: Symptom | null): readonly string[] {
+  const isPortWrong = symptom === 'other-port' || symptom === 'closed-port'
   return isPortWrong ? ['If the image listens on another port, deploy it again with --port PORT.'] : []
 }

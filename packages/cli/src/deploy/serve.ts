@@ -1,10 +1,10 @@
 import { WaiterError } from '@waiter/base'
+import { type Symptom, symptomOf } from '@waiter/services'
 import type { FormatOptions } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
-import type { Outcome } from '../status/wait.ts'
 import { APP_FILE } from './app-file.ts'
 import { awaitCertificates } from './await-certificates.ts'
 import type { KeyFlags } from './flag-keys.ts'
@@ -28,7 +28,7 @@ export type Report = Record<string, unknown>
 export interface NewVersion {
   readonly compose: Compose
   /** Returns advice for a failure whose cause lies in the folder or the image. */
-  listHints(body: JsonObject, outcome: Outcome): readonly string[]
+  listHints(body: JsonObject, symptom: Symptom | null): readonly string[]
 }
 
 /** The exit code of a shell command that SIGINT has ended. */
@@ -54,7 +54,7 @@ async function writeAndFollow(
   const outcome = await rollOut(io, { ...options, ...written, hasFolder }, tell)
   report['deployment'] = outcome
   if (outcome.state !== 'serving') {
-    for (const hint of version.listHints(body, outcome)) io.err(hint)
+    for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
     return EXIT.failed
   }
   const certificates = await awaitCertificates(api, token, tell)

@@ -30,7 +30,8 @@ function explain(document: TokenDocument, problem: TokenKeyProblem): DocumentPro
   if (nested.length > 0) return nested
   const value = document.body[key]
   const isUnquoted = typeof value === 'number' || typeof value === 'boolean'
-  const quote = isUnquoted && /string/.test(problem.message) ? ` Put it in quotes: ${quoted(document, [key])}` : ''
+  const isValidAsText = isUnquoted && findTokenKeyProblems({ [key]: String(value) }).length === 0
+  const quote = isValidAsText ? ` Put it in quotes: ${quoted(document, [key])}` : ''
   return problem.message.split('\n').map(message => ({ ...place, message: message + quote }))
 }
 

@@ -1,4 +1,5 @@
 import { WaiterError } from '@waiter/base'
+import { saysUnknownPath } from '@waiter/services'
 import type {
   CertificateStatus,
   DeploymentReport,
@@ -99,7 +100,7 @@ export async function ask<Call extends keyof Answers>(
   try {
     return (await api.call({ method, path: `${path}?${search}`, ...limit, ...body })) as Answers[Call]
   } catch (error) {
-    if (!(error instanceof WaiterError && error.status === 404 && error.message.endsWith(': Not found'))) throw error
+    if (!(error instanceof WaiterError && error.status === 404 && saysUnknownPath(error.message))) throw error
     throw cliError(
       'refused',
       `${labelOf(api.cluster)} runs an earlier release, which lacks ${path}. Upgrade it, or name an upgraded router with --url.`,

@@ -16,7 +16,6 @@ const FINAL: ReadonlySet<string> = new Set([
   'WTR_NAME_TAKEN',
   'WTR_BAD_REQUEST',
 ])
-const WRONG_SECRET = /wrong cluster secret/
 
 /** How a host calls the control nodes before it has nodes of its own. */
 export interface ClusterAccess {
@@ -27,6 +26,7 @@ export interface ClusterAccess {
 
 /** The calls that change which nodes belong to the cluster. Each goes to the control node at `address`. */
 interface MembershipCalls {
+  /** @throws WaiterError with `details.isWrongSecret` if the node has another cluster secret */
   join(address: string, request: JoinRequest): Promise<JoinResponse>
   leave(address: string, nodes: readonly string[]): Promise<void>
   close(): void
@@ -108,7 +108,7 @@ async function askUntilTaken(calls: MembershipCalls, options: JoinOptions): Prom
 
 function throwIfFinal(seed: string, error: unknown): void {
   if (!(error instanceof WaiterError)) throw error
-  if (error.code === 'WTR_NODE_REFUSED' && WRONG_SECRET.test(error.message))
+  if (error.details['isWrongSecret'] === true)
     throw new WaiterError(
       `${seed} refuses this host: ${error.message}. Start it with --secret-file FILE, a copy of the file cluster-secret in ` +
         'the data directory of any host of the cluster (or the same password-store-config)',

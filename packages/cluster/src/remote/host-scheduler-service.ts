@@ -9,6 +9,7 @@ import type {
 } from '@waiter/protocol/messages'
 import type { Fence, HostCapacity, Scheduler, SchedulerEvent } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import { formatEvent } from './event-json.ts'
 
 /**
  * The interval of the heartbeats that a host sends on the leader's event stream. If the leader misses a few, it
@@ -163,7 +164,7 @@ async function answer<T>(callback: sendUnaryData<T>, log: Logger, work: () => Pr
  * into pieces if the leader can join them (`joinsPieces`).
  */
 function* renderEvent(event: SchedulerEvent, joinsPieces: boolean): Iterable<WatchHostResponse> {
-  const json = JSON.stringify(event)
+  const json = formatEvent(event)
   if (!joinsPieces || json.length <= PIECE_SIZE) {
     yield { news: { $case: 'eventJson', value: json } }
     return

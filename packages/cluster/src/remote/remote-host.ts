@@ -39,7 +39,7 @@ import type {
   StandbyNote,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import { parseEvent } from './parse-event.ts'
+import { parseEvent } from './event-json.ts'
 
 /**
  * If the host's event stream is silent for this long (four heartbeats), the leader connects to another control process

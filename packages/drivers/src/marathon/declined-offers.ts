@@ -15,8 +15,9 @@ export function readDeclineReasons(entry: QueueEntry | undefined): readonly stri
 
 export function describeDeclines(reasons: readonly string[]): Pick<ServiceRecord, 'startTrouble' | 'noRoom'> {
   const resources = reasons.flatMap(reason => RESOURCE_OF_REASON.get(reason) ?? [])
+  const message = `Marathon finds no matching offer: ${reasons.join(', ')}`
   return {
-    startTrouble: reasons.length === 0 ? null : `Marathon finds no matching offer: ${reasons.join(', ')}`,
+    startTrouble: reasons.length === 0 ? null : { cause: 'unschedulable', message },
     ...(resources.length > 0 && { noRoom: { place: 'agents', resources } }),
   }
 }

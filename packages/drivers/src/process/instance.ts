@@ -157,8 +157,12 @@ export class Instance {
     graceMs: number = this.#stopGraceMs,
     findings: StartFindings = {},
   ): void {
+    this.#stopAsFailed({ state: 'failed', message, flag, findings }, graceMs)
+  }
+
+  #stopAsFailed(ending: Ending, graceMs: number): void {
     if (this.#ending !== null || this.#context.isClosed()) return
-    this.#stop({ state: 'failed', message, flag, findings }, graceMs)
+    this.#stop(ending, graceMs)
     this.#context.onFailure(this)
   }
 
@@ -216,7 +220,11 @@ export class Instance {
     const { effective } = this.setup.definition
     if (this.record.healthyAtMs !== null) {
       const count = effective['health-check-max-consecutive-failures']
-      this.violate(null, `Failed ${count} health check${count === 1 ? '' : 's'} in a row`)
+      const message = `Failed ${count} health check${count === 1 ? '' : 's'} in a row`
+      this.#stopAsFailed(
+        { state: 'failed', message, endCause: { kind: 'health-checks' }, flag: null },
+        this.#stopGraceMs,
+      )
       return
     }
     const { advertise } = this.#context
@@ -401,7 +409,9 @@ export class Instance {
 }
 
 function describeExit(exit: Exit, wasHealthy: boolean): Ending {
-  if (exit.signal !== null) return { state: 'failed', message: `Killed by signal ${exit.signal}`, flag: null }
+  const { signal } = exit
+  if (signal !== null)
+    return { state: 'failed', message: `Killed by signal ${signal}`, endCause: { kind: 'signal', signal }, flag: null }
   if (exit.code === null)
     return { state: 'failed', message: 'Exited; the exit code went to an earlier Waiter', flag: null }
   // Exit code 0 is not a failure if the instance has been healthy. If it never was, it counts as a failure, so that

@@ -62,11 +62,13 @@ export class PortPool {
     if (reserved.length === count) return reserved
     for (const port of reserved) this.#used.delete(port)
     const { first, last } = this.#options.range
-    throw schedulerError(
-      'WTR_NO_FREE_PORT',
-      `Only ${reserved.length} of ${count} ports are free in ${first}-${last}: ${this.#used.size} are used by instances ` +
-        `and ${this.#restsUntilMs.size} rest after use. Widen the port range or stop instances.`,
-    )
+    throw schedulerError('WTR_NO_FREE_PORT', {
+      cause: 'no-ports',
+      message:
+        `Only ${reserved.length} of ${count} ports are free in ${first}-${last}: ${this.#used.size} are used by instances ` +
+        `and ${this.#restsUntilMs.size} rest after use.`,
+      advice: 'Widen the port range or stop instances.',
+    })
   }
 
   async #tryPort(port: number): Promise<boolean> {

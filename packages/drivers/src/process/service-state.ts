@@ -1,5 +1,6 @@
 import type { CancelTimer, InstanceId, Millis, WaiterError } from '@waiter/base'
 import type { InstanceRecord, NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
+import { obstacleOf } from '@waiter/schedulers'
 import {
   computeBackoffMs,
   countAllowed,
@@ -131,20 +132,22 @@ export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'ins
   const { definition, requested, problem } = service
   const isBlocked = problem !== null && countActive(service) < requested
   const lacksPorts = isBlocked && problem.code === 'WTR_NO_FREE_PORT'
-  const explained = isBlocked ? (problem.details['problem'] as StartError | undefined) : undefined
-  const lacksSecrets = isBlocked && problem.code === 'WTR_SECRETS_UNAVAILABLE'
+  const startError = isBlocked ? startErrorOf(problem) : undefined
   const stopping = countStopping(service)
   return {
     definition,
     requested,
-    startTrouble: problem?.message ?? null,
-    ...(explained && { startError: explained }),
-    ...(lacksSecrets && {
-      startError: { code: 'secrets-unavailable', message: problem.message, advice: SECRETS_ADVICE },
-    }),
+    startTrouble: problem && { ...obstacleOf(problem), ...(startError && { cause: startError.code }) },
+    ...(startError && { startError }),
     ...(lacksPorts && { noRoom: NO_PORTS }),
     ...(stopping > 0 && { stopping }),
   }
+}
+
+/** Returns the deployment error that a failed launch stands for, if waiting will not help. */
+function startErrorOf({ code, message, details }: WaiterError): StartError | undefined {
+  if (code === 'WTR_SECRETS_UNAVAILABLE') return { code: 'secrets-unavailable', message, advice: SECRETS_ADVICE }
+  return details['problem'] as StartError | undefined
 }
 
 /** Adds the record of an ended instance. Returns the records that are evicted to stay within the limit. */

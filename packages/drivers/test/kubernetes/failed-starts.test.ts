@@ -52,8 +52,8 @@ t.test('the advice on a failed pull names its cause', async t => {
     ['failed to resolve reference "r.test/app@sha256:aa": not found', /change version/],
   ]
   for (const [message, advice] of cases) t.match(toStartError({ code: 'image-pull-failed', message })?.advice, advice)
-  const failed = { code: 'image-pull-failed', message: 'ErrImagePull: dial tcp' } as const
-  t.equal(keepPullReason(failed, { ...failed, message: 'ImagePullBackOff: Back-off pulling image' }), failed)
+  const failed = { code: 'image-pull-failed', reason: 'ErrImagePull', message: 'dial tcp' } as const
+  t.equal(keepPullReason(failed, { ...failed, reason: 'ImagePullBackOff', message: 'Back-off pulling image' }), failed)
   t.equal(keepPullReason(failed, null), null)
 })
 

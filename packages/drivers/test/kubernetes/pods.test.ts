@@ -321,6 +321,7 @@ t.test('a crashing init container is an error, and an outdated warning is not', 
   const state = { waiting: { reason: 'CrashLoopBackOff', message: 'back-off 10s' } }
   t.strictSame(readPodTrouble({ initContainerStatuses: [{ name: 'init', state }] }), {
     code: 'init-container-failed',
+    reason: 'Init:CrashLoopBackOff',
     message: 'Init:CrashLoopBackOff: back-off 10s',
   })
   const event = (resourceVersion: string, type: string, reason: string) => ({
@@ -335,7 +336,10 @@ t.test('a service may wait for a new node', async t => {
   const { cluster, lead } = await createWorld(t)
   const { scheduler, view, fence } = await lead({ capacityWaitMs: 600_000 })
   await scheduler.create(web('s', { gpus: 1 }), 1, fence)
-  t.match(await view.until('a reason', () => view.services.get('s')?.startTrouble ?? false), /^Unschedulable/)
+  t.match(await view.until('a reason', () => view.services.get('s')?.startTrouble ?? false), {
+    cause: 'unschedulable',
+    message: /^Unschedulable/,
+  })
   t.equal(view.services.get('s')?.startError, null)
   cluster.addNode({ name: 'gpu', gpus: 1 })
   await view.untilHealthy('s', 1)
@@ -373,7 +377,10 @@ t.test('a crash loop shows its output, and logs belong to one run', async t => {
   await scheduler.readLog(view.inState('s', 'failed')[0]!, 'stdout', { offset: 0, length: 100 })
   writeFileSync(gate, '')
   await view.until('the third run', () => view.instances('s').length === 3)
-  t.match(JSON.stringify(view.history), /"startTrouble":"CrashLoopBackOff: back-off 10s/)
+  t.match(
+    JSON.stringify(view.history),
+    /"startTrouble":{"cause":"start-refused","message":"CrashLoopBackOff: back-off 10s/,
+  )
   const [first, second] = view.inState('s', 'failed')
   t.has(first, { exitCode: 3, stderrTail: 'run 1\n' })
   const { content, size } = await scheduler.readLog(second!, 'stdout', { offset: 2, length: 3 })

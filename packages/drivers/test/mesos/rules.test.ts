@@ -107,7 +107,11 @@ t.test('describes how a task ended', async t => {
     { state: 'TASK_FAILED', message: 'Command terminated with signal Aborted (core dumped)' },
     true,
   )
-  t.strictSame(aborted, { state: 'failed', message: 'Killed by signal SIGABRT' })
+  t.strictSame(aborted, {
+    state: 'failed',
+    message: 'Killed by signal SIGABRT',
+    endCause: { kind: 'signal', signal: 'SIGABRT' },
+  })
   const long = describeEnd({ state: 'TASK_DROPPED', message: `${'/path'.repeat(200)}: the cause\nmore` }, false)
   t.match(long.message, /^.{500,540}the cause$/)
 })

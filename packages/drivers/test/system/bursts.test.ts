@@ -32,7 +32,10 @@ t.test('instances of the fork server report exit codes, signals and output', asy
   const failed = await view.until('it has failed', () => view.inState('s', 'failed')[0])
   t.strictSame([failed.exitCode, Number(failed.stderrTail)], [3, serverPid])
   process.kill(pidOf(last), 'SIGKILL')
-  t.equal((await view.untilEnded('burst', last.instanceId)).message, 'Killed by signal SIGKILL')
+  t.has(await view.untilEnded('burst', last.instanceId), {
+    message: 'Killed by signal SIGKILL',
+    endCause: { kind: 'signal', signal: 'SIGKILL' },
+  })
 
   await view.until('it is replaced', () => view.inState('burst', 'starting').length === BURST)
   const pids = view.inState('burst', 'starting').map(pidOf).sort()

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
+import t from 'tap'
 import type { SchedulerEvent } from '../../../schedulers/src/scheduler.ts'
 import { nodeCommand, SILENT } from '../support/commands.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
@@ -56,7 +56,12 @@ t.test(
     const stop = clock.fastForward(t, 2_000)
     const ended = await view.untilEnded('s', instance.instanceId)
     stop()
-    t.match(ended, { state: 'failed', message: 'Failed 5 health checks in a row', flags: ['has-connected'] })
+    t.match(ended, {
+      state: 'failed',
+      message: 'Failed 5 health checks in a row',
+      endCause: { kind: 'health-checks' },
+      flags: ['has-connected'],
+    })
     t.match(ended.findings?.check, { path: '/status', port: instance.port, status: 503 })
     const [other] = await view.untilHealthy('s', 1)
     t.not(other?.instanceId, instance.instanceId)

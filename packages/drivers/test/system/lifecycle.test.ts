@@ -279,7 +279,7 @@ t.test('a port in use is skipped; a lack of ports is reported and the start is r
   t.match(logs[0], 'Trying again every 1000 ms')
   t.equal(logs.length, 1, 'said once, not at every try')
   await view.until('who watches hears of it', () =>
-    /Only 0 of 1 ports/.test(view.services.get('s')?.startTrouble ?? ''),
+    /Only 0 of 1 ports/.test(view.services.get('s')?.startTrouble?.message ?? ''),
   )
   squatter.close()
   await view.until('a start', () => view.instances('s').length > 0)

@@ -9,7 +9,7 @@ import {
   type StartNews,
 } from '@waiter/scaling'
 import type { InstanceRecord, StartError } from '@waiter/schedulers'
-import { judgeHealthStatus, type ServiceDefinition } from '@waiter/services'
+import { judgeHealthStatus, type ServiceDefinition, type Symptom } from '@waiter/services'
 import { describeProblem } from './service-problem.ts'
 
 export interface ExamineStartsInput {
@@ -43,6 +43,8 @@ export interface StartReview {
   readonly cause?: StartNews['cause']
   /** The kind of the cause behind `problem`, if instances have shown one. */
   readonly problemKind?: string | undefined
+  /** What the instances behind `problem` or `progress` have shown. */
+  readonly symptom?: Symptom | undefined
   /** The cause behind `recentFailure`. */
   readonly crash?: StartNews['cause']
   /** When this diagnosis next changes through the passage of time alone. */
@@ -90,10 +92,11 @@ function examineFirstStarts(input: ExamineStartsInput): StartsReview {
   const blocked = startError !== null && staying.length === 0 ? { schedulerError: startError } : {}
   const found = decideDeploymentError({ definition, healthy, hasServed, failed, unhealthy, config, ...blocked })
   const problem = describeProblem(found, refusal)
-  if (problem !== null) return { problem, problemKind: found?.kind, nextMs: Number.POSITIVE_INFINITY }
+  if (problem !== null)
+    return { problem, problemKind: found?.kind, symptom: found?.symptom, nextMs: Number.POSITIVE_INFINITY }
   const starting = unhealthy.filter(record => record.state === 'starting')
   const { text, cause, output, untilMs } = describeProgress({ definition, failed, starting, nowMs })
-  return { progress: text, cause, output, nextMs: untilMs }
+  return { progress: text, cause, symptom: cause?.symptom, output, nextMs: untilMs }
 }
 
 /** Returns true if the instance's health check status will soon make it healthy. */

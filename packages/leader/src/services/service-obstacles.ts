@@ -1,7 +1,8 @@
 import type { Millis, WaiterError } from '@waiter/base'
-import type { ServiceProblem } from '@waiter/protocol'
-import type { NoRoom, ServiceRecord, StartError } from '@waiter/schedulers'
-import { describeObstacle, type Obstacle } from '@waiter/services'
+import { asSentence, faultOfProblem, type ServiceProblem } from '@waiter/protocol'
+import { type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
+import { describeObstacle, type Fault, faultOfObstacle, type Obstacle } from '@waiter/services'
+import type { StartReview } from './examine-starts.ts'
 
 /** The reason why a service gets fewer instances than it wants. */
 export type Shortage = Obstacle<'quota' | 'cluster-full' | 'platform-full' | 'hosts-full' | 'standby-gives-way'>
@@ -24,6 +25,14 @@ export type RoomGiver = 'standby' | 'services' | null
 /** The reason for refusing a service, such as an unsupported image, and the time of the refusal. */
 export interface Refusal extends ServiceProblem {
   readonly sinceMs: Millis
+  readonly obstacle: Obstacle
+}
+
+/** The obstacle that users are told of. */
+interface StartTrouble {
+  /** The text for the errors of requests. */
+  readonly text: string
+  readonly fault: Fault
 }
 
 const GETTING_ROOM = 'The platform is full. Other services make room when their running requests have ended.'
@@ -35,7 +44,7 @@ export class ServiceObstacles {
   #lockWait: StartWait | null = null
   #roomGiver: RoomGiver = null
   #refusal: Refusal | null = null
-  #startTrouble: string | null = null
+  #startTrouble: Obstacle | null = null
   #startError: StartError | null = null
   #noRoom: NoRoom | undefined
 
@@ -90,14 +99,16 @@ export class ServiceObstacles {
   }
 
   /** Records that the scheduler has refused to create the service. */
-  refuse({ code, message, details }: WaiterError, nowMs: Millis): void {
-    this.#setRefusal({ key: code, message, details, sinceMs: nowMs })
+  refuse(error: WaiterError, nowMs: Millis): void {
+    const { code, message, details } = error
+    const obstacle = code === 'WTR_UNSUPPORTED_SERVICE' ? { cause: 'unsupported', message } : obstacleOf(error)
+    this.#setRefusal({ key: code, message, details, sinceMs: nowMs, obstacle })
   }
 
   /** Records that the leader itself refuses the service. */
   refuseAsUnsupported(obstacle: Obstacle, nowMs: Millis): void {
     const message = describeObstacle(obstacle)
-    this.#setRefusal({ key: 'WTR_UNSUPPORTED_SERVICE', message, details: {}, sinceMs: nowMs })
+    this.#setRefusal({ key: 'WTR_UNSUPPORTED_SERVICE', message, details: {}, sinceMs: nowMs, obstacle })
   }
 
   clearRefusal(): void {
@@ -115,10 +126,6 @@ export class ServiceObstacles {
     this.#startError = startError ?? null
     this.#noRoom = noRoom
     this.#revision += 1
-  }
-
-  get startError(): StartError | null {
-    return this.#startError
   }
 
   /** The scheduler's error, unless others are making room for the service. */
@@ -148,19 +155,48 @@ export class ServiceObstacles {
   }
 
   /**
-   * Chooses the obstacle that users are told of.
+   * Chooses the reason why further instances do not start.
    *
    * @param lacksInstances true if fewer instances run than the scheduler was asked for
-   * @param failing the reason why further instances fail after they have been started
    */
-  describeTrouble(lacksInstances: boolean, failing: string | null): string | null {
-    if (this.#lockWait?.cause === 'single-instance-lock') return describeObstacle(this.#lockWait)
-    const refusal = lacksInstances && this.#roomGiver !== 'standby' ? this.#startTrouble : null
-    if (this.#roomGiver === 'services') return `${GETTING_ROOM} ${refusal ?? ''}`.trim()
-    const shortage = this.#shortage && describeObstacle(this.#shortage)
-    if (this.#noRoom !== undefined && shortage !== null) return shortage
-    return refusal ?? failing ?? (this.hasLastingShortage ? shortage : null)
+  findTrouble(lacksInstances: boolean, { failing, cause }: StartReview): StartTrouble | undefined {
+    if (this.#lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.#lockWait)
+    const reported = lacksInstances && this.#roomGiver !== 'standby' ? this.#startTrouble : null
+    if (this.#roomGiver === 'services') {
+      const message = reported === null ? GETTING_ROOM : `${GETTING_ROOM} ${describeObstacle(reported)}`
+      return this.#troubleOf({ cause: 'platform-full', message })
+    }
+    if (this.#noRoom !== undefined && this.#shortage !== null) return this.#troubleOf(this.#shortage)
+    if (reported !== null) {
+      const error = this.#startError
+      if (error?.code !== reported.cause) return this.#troubleOf(reported)
+      const fault = { kind: error.code, text: reported.message, advice: reported.advice || error.advice }
+      return { text: describeObstacle(reported), fault }
+    }
+    if (failing !== null && cause !== undefined) {
+      const text = `Further instances do not start. ${cause.text}`
+      return { text: failing, fault: { kind: cause.kind, text, advice: cause.advice } }
+    }
+    return this.#shortage !== null && this.hasLastingShortage ? this.#troubleOf(this.#shortage) : undefined
   }
+
+  #troubleOf(obstacle: Obstacle): StartTrouble {
+    return { text: describeObstacle(obstacle), fault: faultOfObstacle(inSentences(obstacle), this.#noRoom?.resources) }
+  }
+
+  /** Describes the reason why no instance can start. @param kind the cause that failed instances have shown */
+  explainProblem(problem: ServiceProblem, kind: string | undefined): Fault {
+    if (problem.key === this.#refusal?.key) return faultOfObstacle(inSentences(this.#refusal.obstacle))
+    const fault = faultOfProblem(problem)
+    if (kind !== undefined) return { ...fault, kind }
+    // The message of an error may end with the advice, which the obstacle keeps apart.
+    const reported = this.#startTrouble
+    return reported?.cause === problem.key && reported.advice ? faultOfObstacle(inSentences(reported)) : fault
+  }
+}
+
+function inSentences({ cause, message, advice }: Obstacle): Obstacle {
+  return { cause, message: asSentence(message), advice: advice && asSentence(advice) }
 }
 
 function isSameObstacle(a: Obstacle | null, b: Obstacle | null): boolean {

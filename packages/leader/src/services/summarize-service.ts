@@ -24,7 +24,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     requested,
     scalingState: service.lastDecision?.label ?? 'stable',
     problem: starts.problem,
-    startTrouble: obstacles.describeTrouble(staying < service.requested, starts.failing),
+    startTrouble: obstacles.findTrouble(staying < service.requested, starts)?.text ?? null,
     startProgress: wait === null ? starts.progress : describeObstacle(wait),
     startOutput: starts.output,
     recentFailure: starts.recentFailure,

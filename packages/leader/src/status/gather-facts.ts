@@ -1,9 +1,8 @@
 import type { Clocks, Millis } from '@waiter/base'
-import { type LeaderFacts, obstacleOf } from '@waiter/protocol'
+import type { LeaderFacts } from '@waiter/protocol'
 import { explainStart, type StartCause } from '@waiter/scaling'
 import { describeObstacle, type Fault, type Supply } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
-import { summarizeService } from '../services/summarize-service.ts'
 import { isEnded } from '../services/tracked-instance.ts'
 
 /** A queue that has not been empty for this long is more than a burst. */
@@ -26,6 +25,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     obstacle: supplyOf(service).obstacle,
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
+    symptom: starts.symptom ?? null,
     startSeconds: service.scaler.lastStartSeconds,
     isStartLong:
       service.healthyCount === 0 && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,
@@ -38,20 +38,12 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
 
 /** Says how many instances serve, and what keeps others from starting. */
 export function supplyOf(service: ManagedService): Supply {
-  const { starts, healthyCount: healthy } = service
-  const { startError } = service.obstacles
-  const summary = summarizeService(service)
-  const { problem, startTrouble } = summary
-  const obstacle = obstacleOf(summary)
-  if (obstacle === undefined) return { healthy }
-  if (problem !== null) return { healthy, obstacle: { ...obstacle, kind: starts.problemKind ?? obstacle.kind } }
-  if (startTrouble === starts.failing && starts.cause !== undefined) {
-    const { kind, text, advice } = starts.cause
-    return { healthy, obstacle: { kind, text: `Further instances do not start. ${text}`, advice } }
-  }
-  if (startError === null || !startTrouble?.startsWith(startError.message))
-    return { healthy, obstacle: { ...obstacle, lacks: service.obstacles.noRoom?.resources } }
-  return { healthy, obstacle: { kind: startError.code, text: startError.message, advice: startError.advice } }
+  const { starts, obstacles, healthyCount: healthy } = service
+  const obstacle =
+    starts.problem === null
+      ? obstacles.findTrouble(service.staying().length < service.requested, starts)?.fault
+      : obstacles.explainProblem(starts.problem, starts.problemKind)
+  return obstacle === undefined ? { healthy } : { healthy, obstacle }
 }
 
 function describeStart({ obstacles: { lockWait }, loads, starts }: ManagedService): Fault | undefined {

@@ -1,6 +1,6 @@
 import type { InstanceId, ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord, InstanceState } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import { MemoryMachine, type MemoryOrder, MemoryScheduler, type MemoryService } from '@waiter/testkit/memory-scheduler'
 
 /** One call of the leader. */
@@ -93,7 +93,7 @@ export class FakeScheduler extends MemoryScheduler {
   }
 
   /** One more instance is wanted than can be started, and this is why; null: that is over. */
-  setTrouble(serviceId: ServiceId, startTrouble: string | null): void {
+  setTrouble(serviceId: ServiceId, startTrouble: Obstacle | null): void {
     const service = this.services.get(serviceId)
     if (service === undefined) return
     const { definition, requested } = service

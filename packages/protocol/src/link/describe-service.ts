@@ -7,6 +7,7 @@ import {
   findTroubles,
   QUOTED_SETTINGS,
   type RecentTraffic,
+  recognizeFault,
   type ServiceDefinition,
   type Settings,
   type TroubleFacts,
@@ -14,12 +15,12 @@ import {
 import type { ServiceDetails, ServiceStatus, StandbyStatus, StatusState } from '@waiter/services/status'
 import { asSentence, ServiceJournal } from '../journal/service-journal.ts'
 import type { ServiceView } from './leader-api.ts'
-import type { ServiceSummary } from './leader-link.ts'
+import type { ServiceProblem, ServiceSummary } from './leader-link.ts'
 
 const OUTPUT_LINES_MAX = 10
 
 /** The facts that a service's definition and summary do not give. */
-export type LeaderFacts = Omit<TroubleFacts, 'settings' | 'isHopeless'>
+export type LeaderFacts = Omit<TroubleFacts, 'hasCauses' | 'settings' | 'isHopeless'> & Pick<ServiceStatus, 'symptom'>
 
 export interface ServiceFacts {
   readonly definition: ServiceDefinition
@@ -56,7 +57,9 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     waiting,
     recent,
   }
-  const condition = { id: definition.id, ...figures, facts: { ...facts.known, settings, isHopeless: problem !== null } }
+  const { symptom, ...given } = facts.known
+  const known: TroubleFacts = { ...given, hasCauses: true, settings, isHopeless: problem !== null }
+  const condition = { id: definition.id, ...figures, facts: known }
   const [trouble] = findTroubles(condition)
   const describeUsual = (): string => {
     if (state === 'idle') return 'It was scaled to zero. The next request starts it.'
@@ -73,6 +76,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     sinceMs: isErring ? facts.errorsSinceMs : facts.sinceMs,
     reason: trouble?.reason ?? describeUsual(),
     needsAttention: trouble?.isUrgent === true,
+    ...(symptom !== undefined && { symptom }),
     ...(trouble && { facts: condition.facts }),
     ...(summary.isStale && !summary.isOnTheFly && { isSuperseded: true }),
     isCrashing: Number(problem?.details['failed-instances']) > 0,
@@ -88,14 +92,18 @@ function waitsForRoom({ summary, waiting }: ServiceFacts): boolean {
   return Boolean(summary.startTrouble) && (waiting > 0 || summary.successions.some(({ kind }) => kind === 'pending'))
 }
 
-/** Returns the reason why the first or further instances do not start, as far as the summary tells it. */
-export function obstacleOf({ problem, startTrouble }: ServiceSummary): Fault | undefined {
-  if (problem === null) return startTrouble ? { text: asSentence(startTrouble) } : undefined
-  const { key, message, details } = problem
+/** Describes the reason why no instance of a service can start. */
+export function faultOfProblem({ key, message, details }: ServiceProblem): Fault {
   // A scheduler's refusal has the code of an error instead of the name of a cause.
-  const named = key.startsWith('WTR_') ? undefined : key
+  const named = key.startsWith('WTR_') ? 'start-refused' : key
   const kind = key === 'WTR_UNSUPPORTED_SERVICE' ? 'unsupported' : named
   return { kind, text: asSentence(String(details.cause ?? message)), advice: String(details.advice ?? '') }
+}
+
+/** Returns the reason why the first or further instances do not start, from the summary of a released leader. */
+function obstacleOf({ problem, startTrouble }: ServiceSummary): Fault | undefined {
+  if (problem !== null) return recognizeFault(faultOfProblem(problem))
+  return startTrouble ? recognizeFault({ text: asSentence(startTrouble) }) : undefined
 }
 
 /** Describes the running instances and the most recent failure. */

@@ -1,6 +1,7 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
+import { withEndCause } from '@waiter/services'
 import type * as proto from '../generated/waiter/v1/coordinator.ts'
 import type { InstancesChange, ServiceView } from './leader-api.ts'
 import type {
@@ -110,7 +111,7 @@ export function toServiceView(message: proto.ServiceView): ServiceView {
   return {
     definition: parseDefinition(message.definitionJson),
     summary: toSummary(message.summary),
-    instances: JSON.parse(message.instancesJson) as InstanceRecord[],
+    instances: (JSON.parse(message.instancesJson) as InstanceRecord[]).map(withEndCause),
     scaling: JSON.parse(message.scalingJson) as Record<string, unknown>,
     ...(message.otherReferencesJson !== '' && {
       otherReferences: JSON.parse(message.otherReferencesJson) as SourceToken[][],

@@ -5,13 +5,17 @@ import {
   credentials,
   InterceptingCall,
   type Interceptor,
+  Metadata,
   ServerCredentials,
   ServerInterceptingCall,
   type ServerInterceptor,
+  type ServiceError,
   status,
 } from '@grpc/grpc-js'
+import type { WaiterError } from '@waiter/base'
 import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
+import { saysWrongSecret } from '@waiter/services'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
 const METADATA_KEY = 'waiter-node-proof'
@@ -56,6 +60,25 @@ export interface NodeAuthOptions {
   readonly clocks?: Clocks
 }
 
+/** The trailer that carries the cause of a refusal. */
+const CAUSE_KEY = 'waiter-cause'
+
+interface Refusal {
+  readonly cause: 'secret' | 'proof'
+  readonly message: string
+}
+
+function badProof(message: string): Refusal {
+  return { cause: 'proof', message }
+}
+
+/** Returns true if another node has refused a call because this node has another cluster secret. */
+export function isWrongSecret({ code, message, cause }: WaiterError): boolean {
+  if (code !== 'WTR_NODE_REFUSED') return false
+  const [given] = (cause as Partial<ServiceError> | undefined)?.metadata?.get(CAUSE_KEY) ?? []
+  return given === undefined ? saysWrongSecret(message) : given === 'secret'
+}
+
 /** Describes a clock skew in an error. This is safe, because the caller has already proved that it has the secret. */
 function describeSkew(skewMs: number): string {
   const MS_PER_S = 1_000
@@ -82,18 +105,20 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
     const claim = `v1 ${nodeId} ${clocks.wallMs()} ${randomBytes(12).toString('hex')}`
     return `${claim} ${sign(newest, claim, method)}`
   }
-  const refusalOf = (proof: unknown, method: string): string | undefined => {
-    if (typeof proof !== 'string') return 'no proof of membership'
+  const refusalOf = (proof: unknown, method: string): Refusal | undefined => {
+    if (typeof proof !== 'string') return badProof('no proof of membership')
     const [version, caller, timeText, nonce, signature, ...rest] = proof.split(' ')
-    if (version !== 'v1' || !caller || !timeText || !nonce || !signature || rest.length > 0) return 'malformed proof'
-    if (!NODE_ID.test(caller)) return 'malformed node id'
+    if (version !== 'v1' || !caller || !timeText || !nonce || !signature || rest.length > 0)
+      return badProof('malformed proof')
+    if (!NODE_ID.test(caller)) return badProof('malformed node id')
     const claim = `v1 ${caller} ${timeText} ${nonce}`
-    if (!keys.some(key => isSignature(signature, sign(key, claim, method)))) return 'wrong cluster secret'
+    if (!keys.some(key => isSignature(signature, sign(key, claim, method))))
+      return { cause: 'secret', message: 'wrong cluster secret' }
     startedAtMs += setClock.takeJumpMs()
     const skewMs = clocks.wallMs() - Number(timeText)
-    if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return describeSkew(skewMs)
-    if (Number(timeText) < startedAtMs) return 'proof from before this process started'
-    if (seenNonces.has(nonce)) return 'replayed proof'
+    if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return badProof(describeSkew(skewMs))
+    if (Number(timeText) < startedAtMs) return badProof('proof from before this process started')
+    if (seenNonces.has(nonce)) return badProof('replayed proof')
     seenNonces.set(nonce, true)
     return undefined
   }
@@ -118,7 +143,13 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
                 nextMetadata(metadata)
                 return
               }
-              call.sendStatus({ code: status.UNAUTHENTICATED, details: `WTR_NODE_REFUSED: ${refusal}` })
+              const trailers = new Metadata()
+              trailers.set(CAUSE_KEY, refusal.cause)
+              call.sendStatus({
+                code: status.UNAUTHENTICATED,
+                details: `WTR_NODE_REFUSED: ${refusal.message}`,
+                metadata: trailers,
+              })
             },
           })
         },

@@ -1,6 +1,7 @@
 import type { RequestError } from '@waiter/auth'
 import type { FailureReason, Outcome } from '@waiter/proxy'
 import type { DescriptorError, Maintenance, SuspensionRecord } from '@waiter/services'
+import { REQUEST_MESSAGES } from '@waiter/services'
 import type { ServiceFailure } from '@waiter/slots'
 import { startFacts } from '../errors/visible-details.ts'
 import type { ServiceRuntime } from './service-runtime.ts'
@@ -69,7 +70,7 @@ export function unsentError(
     return { status: 503, message, details }
   }
   const cause = outcome.code === 'ECONNREFUSED' ? { cause: 'Nothing listens on $PORT0 of the instance.' } : {}
-  return { status: 502, message: 'Request failed to connect to service backend', details: { ...details, ...cause } }
+  return { status: 502, message: REQUEST_MESSAGES['backend-connect-error'], details: { ...details, ...cause } }
 }
 
 /** Builds the error for a request that exceeded its total timeout. */
@@ -85,7 +86,7 @@ export function totalTimeoutError(timeoutMs: number, serviceId: string): Request
 export function responseTimeoutError(timeoutMs: number, serviceId: string): RequestError {
   return {
     status: 504,
-    message: 'Request to service backend timed out',
+    message: REQUEST_MESSAGES['backend-request-timed-out'],
     details: { code: 'WTR_RESPONSE_TIMEOUT', 'timeout-ms': timeoutMs, 'service-id': serviceId },
   }
 }
@@ -113,7 +114,7 @@ export function unansweredError(
   const details = { code, reason: named, 'service-id': serviceId }
   if (reason === 'request-stalled')
     return { status: 503, message: 'unable to stream request bytes', errorClass: 'waiter.StreamTimeout', details }
-  const error = { status: 502, message: 'Request to service backend failed', details }
+  const error = { status: 502, message: REQUEST_MESSAGES['backend-request-failed'], details }
   return recentFailure && isBrokenOff({ reason })
     ? { ...error, explanation: recentFailure, details: { ...details, 'recent-failure': recentFailure } }
     : error

@@ -1,7 +1,7 @@
 import { type Clock, type LeaderStore, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
 import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf, worksOn } from '@waiter/services'
 import { schedulerClock } from '../clock.ts'
-import { fencedError, schedulerError } from '../errors.ts'
+import { fencedError, obstacleOf, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
 import type {
   FailedPlace,
@@ -93,7 +93,7 @@ export class CompositeScheduler implements Scheduler {
     } catch (error) {
       if (error instanceof WaiterError && !error.retryable) this.#view.stopExpecting(definition.id)
       else if (error instanceof WaiterError && link.platform.isRemote)
-        this.#view.explainDelay(definition.id, error.message)
+        this.#view.explainDelay(definition.id, obstacleOf(error))
       throw error
     }
   }

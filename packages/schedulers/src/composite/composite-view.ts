@@ -1,5 +1,5 @@
 import type { Logger, ServiceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import { EventHub } from '../event-hub.ts'
 import type { InstanceRecord, SchedulerEvent, ServiceRecord } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
@@ -59,7 +59,7 @@ export class CompositeView {
   }
 
   /** Tells watchers why the platform has not created a service yet. The leader will try again. */
-  explainDelay(id: ServiceId, startTrouble: string): void {
+  explainDelay(id: ServiceId, startTrouble: Obstacle): void {
     const expected = this.#expected.get(id)
     if (expected !== undefined) this.#publishService(expected.link, { ...expected.state, startTrouble })
   }

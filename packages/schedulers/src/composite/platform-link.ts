@@ -8,6 +8,7 @@ import {
   type ServiceId,
   sleep,
 } from '@waiter/base'
+import type { Obstacle } from '@waiter/services'
 import { schedulerError } from '../errors.ts'
 import { Conditions } from '../platform/conditions.ts'
 import { Inventory } from '../platform/inventory.ts'
@@ -113,8 +114,13 @@ export class PlatformLink {
   }
 
   /** Describes the outage for users. Null if there is no outage. */
-  get trouble(): string | null {
-    return this.#outage && `Platform ${this.platform.name} is unreachable: ${this.#outage.reason}`
+  get trouble(): Obstacle | null {
+    return (
+      this.#outage && {
+        cause: 'platform-unreachable',
+        message: `Platform ${this.platform.name} is unreachable: ${this.#outage.reason}`,
+      }
+    )
   }
 
   /**

@@ -2,11 +2,12 @@ import { BoundedMap, type Logger, type ServiceId } from '@waiter/base'
 import {
   DATA_PROBLEMS,
   type DataClaim,
-  dataClaimOf,
   type DataProblem,
   type DataRecord,
+  dataClaimOf,
   type ServiceDefinition,
 } from '@waiter/services'
+import { obstacleOfProblem } from '../errors.ts'
 import type { Fence, ServiceRecord } from '../scheduler.ts'
 import type { HostFollower } from './host-follower.ts'
 
@@ -106,8 +107,8 @@ export function hasData({ core }: ServiceDefinition): boolean {
   return core['data-directory'] === true
 }
 
-function troubleOf({ message, advice }: DataProblem): Pick<ServiceRecord, 'startTrouble'> {
-  return { startTrouble: `${message} ${advice}` }
+function troubleOf(problem: DataProblem): Pick<ServiceRecord, 'startTrouble'> {
+  return { startTrouble: obstacleOfProblem(problem) }
 }
 
 function errorOf(problem: DataProblem): Pick<ServiceRecord, 'startTrouble' | 'startError'> {

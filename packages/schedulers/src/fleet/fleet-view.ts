@@ -1,5 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
-import type { ServiceDefinition } from '@waiter/services'
+import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import { EventHub } from '../event-hub.ts'
 import type { InstanceRecord, NoRoom, SchedulerEvent, ServiceRecord, StartError } from '../scheduler.ts'
 import { type DataPlacement, hasData } from './data-placement.ts'
@@ -104,7 +104,7 @@ export class FleetView {
     let isKnown = this.#isKept(id)
     let requested = this.postponed(id)
     let stopping = 0
-    let startTrouble: string | null = null
+    let startTrouble: Obstacle | null = null
     let startError: StartError | undefined
     let noRoom: NoRoom | undefined
     const instances: InstanceRecord[] = []

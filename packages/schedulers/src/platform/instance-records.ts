@@ -62,7 +62,8 @@ export function describeExit({ exitCode, output = '', isOutOfMemory, atMs }: Exi
 export function describeGivenUp(effective: EffectiveDescription, wasHealthy: boolean): Ending {
   if (wasHealthy) {
     const count = effective['health-check-max-consecutive-failures']
-    return { state: 'failed', message: `Failed ${count} health check${count === 1 ? '' : 's'} in a row` }
+    const message = `Failed ${count} health check${count === 1 ? '' : 's'} in a row`
+    return { state: 'failed', message, endCause: { kind: 'health-checks' } }
   }
   const message = `Exceeded grace period of ${effective['grace-period-secs']} seconds`
   return { state: 'failed', message, flags: ['never-passed-health-checks'] }

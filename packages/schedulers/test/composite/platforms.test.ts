@@ -98,7 +98,7 @@ t.test('an outage holds back the services of one platform, and says why', async 
   await view.untilHealthy('e', 1)
   t.strictSame(
     ['w', 'new', 'e'].map(id => view.services.get(id)?.startTrouble ?? null),
-    [TROUBLE, TROUBLE, null],
+    [{ cause: 'platform-unreachable', message: TROUBLE }, { cause: 'platform-unreachable', message: TROUBLE }, null],
   )
   await scheduler.delete('new', FENCE)
   await scheduler.update({ ...define('w', 'west'), statusPage: 'missing' }, FENCE)
@@ -117,10 +117,10 @@ t.test('a service that a busy platform has not created yet shows the reason unti
   const create = west.create
   west.create = () => Promise.reject(schedulerError('WTR_MARATHON_BUSY', 'Too many deployments.'))
   await t.rejects(scheduler.create(define('w', 'west'), 1, FENCE), { code: 'WTR_MARATHON_BUSY' })
-  t.equal(
-    await view.until('the reason', () => view.services.get('w')?.startTrouble ?? undefined),
-    'Too many deployments.',
-  )
+  t.strictSame(await view.until('the reason', () => view.services.get('w')?.startTrouble ?? undefined), {
+    cause: 'start-refused',
+    message: 'Too many deployments.',
+  })
   west.create = create
   await scheduler.create(define('w', 'west'), 1, FENCE)
   await view.untilHealthy('w', 1)

@@ -101,7 +101,11 @@ t.test('nothing starts while the host is lost, and its instance is not doubled w
   await fleet.create(version('v1'), 1, FENCE)
   await b.cutOff()
   await clock.advance(3_000)
-  t.match(await look(), { startTrouble: /host b, which is unreachable/, startError: undefined }, 'requests wait')
+  t.match(
+    await look(),
+    { startTrouble: { cause: 'data-unavailable', message: /host b, which is unreachable/ }, startError: undefined },
+    'requests wait',
+  )
   await clock.advance(20_000)
   await fleet.scale('v1', 1, FENCE)
   await fleet.create(version('v2'), 1, FENCE)

@@ -174,7 +174,9 @@ t.test('an instance moves to another host if its host cannot get the release', a
   troubled.machine.program.refuses = () => ({ place: 'hosts', resources: ['ports'] })
   troubled.watch = async function* (signal) {
     for await (const event of MemoryHost.prototype.watch.call(troubled, signal))
-      yield event.kind === 'service' ? { ...event, noRoom: undefined, startTrouble: 'Its disk is full.' } : event
+      yield event.kind === 'service'
+        ? { ...event, noRoom: undefined, startTrouble: { cause: 'start-refused', message: 'Its disk is full.' } }
+        : event
   }
   fleet.setHosts([troubled, ...hosts])
   await view.until('all hosts', () => view.listings > 0)

@@ -5,11 +5,11 @@ import { silentLogger } from '@waiter/base'
 import { WarpClock } from '@waiter/testkit/clock'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
+import { schedulerClock } from '../../src/clock.ts'
 import { describeExit } from '../../src/platform/instance-records.ts'
 import { Inventory } from '../../src/platform/inventory.ts'
 import { Reachability } from '../../src/platform/reachability.ts'
 import { computeRetryDelayMs } from '../../src/platform/retry-delay.ts'
-import { schedulerClock } from '../../src/clock.ts'
 
 const definition = createExampleDefinition('s', 'true')
 const FACTS = {
@@ -60,7 +60,11 @@ t.test('an instance that keeps failing its health checks is handed back to the d
   await view.untilHealthy('s', 1)
   status = 503
   clock.fastForward(t, 60_000)
-  t.match(await view.untilEnded('s', 's.1'), { state: 'failed', message: 'Failed 5 health checks in a row' })
+  t.match(await view.untilEnded('s', 's.1'), {
+    state: 'failed',
+    message: 'Failed 5 health checks in a row',
+    endCause: { kind: 'health-checks' },
+  })
   t.strictSame(calls, ['healthy', 'given up'])
   t.equal(inventory.findRunning(FACTS), undefined)
 })

@@ -1,7 +1,9 @@
 /** The entry point of the assistant that calls control nodes. The launcher needs gRPC only to join and to leave. */
+import { WaiterError } from '@waiter/base'
 import {
   type ClusterCalls,
   createClusterCalls,
+  isWrongSecret,
   type JoinRequest,
   type JoinResponse,
   onlyControl,
@@ -25,6 +27,12 @@ assist({
   open: context => {
     calls = createClusterCalls(openNodeAuth(context))
   },
-  join: ({ address, request }) => calls.join(address, request),
+  join: ({ address, request }) => calls.join(address, request).catch(markWrongSecret),
   leave: ({ address, nodes }) => calls.leave(onlyControl(address), { nodeIds: [...nodes], force: false }),
 } satisfies MembershipFunctions)
+
+/** The cause of a refusal is in the gRPC trailers, which do not reach the launcher. */
+function markWrongSecret(error: unknown): never {
+  if (!(error instanceof WaiterError && isWrongSecret(error))) throw error
+  throw new WaiterError(error.message, { code: error.code, details: { isWrongSecret: true } })
+}

@@ -19,8 +19,9 @@ interface Call {
 interface Failure {
   readonly message: string
   readonly code?: string
+  readonly details?: WaiterError['details']
   /** The `details` of the gRPC error that caused it. */
-  readonly details?: unknown
+  readonly grpcDetails?: unknown
 }
 
 interface Answer {
@@ -90,11 +91,15 @@ function shareDescriptors(paths: readonly string[]): (number | 'ignore')[] {
 
 function toFailure(error: unknown): Failure {
   if (!(error instanceof WaiterError)) return { message: (error instanceof Error && error.stack) || String(error) }
-  const details = (error.cause as { details?: unknown } | undefined)?.details
-  return { message: error.message, code: error.code, details }
+  const grpcDetails = (error.cause as { details?: unknown } | undefined)?.details
+  return { message: error.message, code: error.code, details: error.details, grpcDetails }
 }
 
-function toError({ message, code, details }: Failure): Error {
+function toError({ message, code, details = {}, grpcDetails }: Failure): Error {
   if (code === undefined) return new Error(message)
-  return new WaiterError(message, { code, cause: details === undefined ? undefined : { details } })
+  return new WaiterError(message, {
+    code,
+    details,
+    cause: grpcDetails === undefined ? undefined : { details: grpcDetails },
+  })
 }

@@ -22,3 +22,14 @@ export type EndCause =
   | { readonly kind: 'signal'; readonly signal: string }
   /** The instance had been healthy, and then failed too many health checks. */
   | { readonly kind: 'health-checks' }
+
+/**
+ * What Waiter saw of a service whose instances do not become healthy. `waiter deploy` derives its hints from it.
+ *
+ * - `other-port`: it listens, but not on the port that Waiter connects to.
+ * - `closed-port`: nothing takes connections at that port.
+ * - `bad-request`: it answers the health check with 400.
+ * - `no-health-page`: it answers the default `health-check-url` with 404.
+ */
+export const SYMPTOMS = ['other-port', 'closed-port', 'bad-request', 'no-health-page'] as const
+export type Symptom = (typeof SYMPTOMS)[number]

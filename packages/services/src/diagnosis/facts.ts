@@ -14,12 +14,10 @@ export interface RecentTraffic {
 
 /** A fault of instances or of their platform, as the part that found it describes it. */
 export interface Fault {
-  /** Absent if a host, a platform or a limit has reported only a text. */
-  readonly kind?: string | undefined
+  /** The word by which the status names the cause. */
+  readonly kind: string
   readonly text: string
   readonly advice?: string | undefined
-  /** The resources that the platform has run out of, such as `cpus`. */
-  readonly lacks?: readonly string[] | undefined
 }
 
 /** Says how well a service is supplied with instances at one moment. */
@@ -43,6 +41,8 @@ export const QUOTED_SETTINGS = [
 export type Settings = Pick<EffectiveDescription, (typeof QUOTED_SETTINGS)[number]>
 
 export interface TroubleFacts {
+  /** Absent if the leader runs a released version, whose faults may have only a text (see `withCauses`). */
+  readonly hasCauses?: true
   readonly settings: Settings
   /** The names of the parameters that an override sets. */
   readonly overridden: readonly string[]

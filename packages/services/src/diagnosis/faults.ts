@@ -1,3 +1,4 @@
+import type { Obstacle } from './causes.ts'
 import type { Fault } from './facts.ts'
 import { changing, commandOn, type Finding, logsCommand, type Patient } from './trouble.ts'
 
@@ -6,40 +7,6 @@ const GRACE_SECS_MAX = 3_600
 
 const SHRINK = 'Lower cpus or mem, raise concurrency-level to need fewer instances, or stop other services.'
 const ENLARGE = "An administrator can add machines, or raise the platform's quota."
-/** Matches a platform's report that no machine takes the instance, whether or not a resource is lacking. */
-const NO_MATCH = /^Unschedulable|^Marathon finds no/
-
-/**
- * Hosts, platforms and released leaders report some obstacles only as text, so these patterns recognize them. The first
- * match wins. A group captures the advice that the text ends with.
- */
-const REPORTS: readonly (readonly [pattern: RegExp, cause: string, remedy?: string])[] = [
-  [/^The single instance may still run .*?\. (If .*)/s, 'single-instance-lock'],
-  [/^The data directory of .*?\. ([A-Z].*)/s, 'data-unavailable'],
-  [/^These secrets of .*?\. (Add .*)/s, 'secrets-unavailable'],
-  [/^The service can never fit: .*?\. (Lower .*)/s, 'too-large'],
-  [/^No host has memory .*?\. (To allow .*)/s, 'hosts-full'],
-  [/^Only \d+ of \d+ ports are free .*?\. (Widen .*)/s, 'no-ports'],
-  [/^Cannot reach the container engine at .*?\. (Start .*)/s, 'engine-unreachable'],
-  [/^The quota of /, 'quota', `${SHRINK} An administrator can raise the user's entry in scaling.quotas.`],
-  [
-    /^The cluster is full /,
-    'cluster-full',
-    `${SHRINK} An administrator can raise scaling.capacity, if the machines have room.`,
-  ],
-  [
-    /container engine at /,
-    'engine-unreachable',
-    'An administrator must start Docker or Podman on that host, or correct the path of its socket. Waiter reconnects by itself.',
-  ],
-  [
-    /^Platform \S+ is unreachable/,
-    'platform-unreachable',
-    "An administrator must bring the platform's API back, or correct its address or credentials in scheduler-config. Waiter reconnects by itself.",
-  ],
-  [/^The platform (?:is full|has run out)/, 'platform-full', `${SHRINK} ${ENLARGE}`],
-  [/^(?:ErrImage|ImagePull|InvalidImage)/, 'image-pull-failed', 'Check the name and tag in image, and the login.'],
-]
 
 /** The remedies for faults that come without advice. */
 const USUAL_REMEDIES: Readonly<Record<string, string>> = {
@@ -50,11 +17,34 @@ const USUAL_REMEDIES: Readonly<Record<string, string>> = {
   unschedulable: 'No machine suits the service. Change the token or the machines, as the message says.',
   unsupported: 'Change the token, or the configuration of Waiter, as the message says.',
   'start-refused': "Correct what the message names. Waiter's own log may say more.",
+  quota: `${SHRINK} An administrator can raise the user's entry in scaling.quotas.`,
+  'cluster-full': `${SHRINK} An administrator can raise scaling.capacity, if the machines have room.`,
+  'platform-full': `${SHRINK} ${ENLARGE}`,
+  'engine-unreachable':
+    'An administrator must start Docker or Podman on that host, or correct the path of its socket. Waiter reconnects by itself.',
+  'platform-unreachable':
+    "An administrator must bring the platform's API back, or correct its address or credentials in scheduler-config. Waiter reconnects by itself.",
+  'image-pull-failed': 'Check the name and tag in image, and the login.',
+}
+
+/** These causes say only that no instance starts. If the platform lacks resources as well, that is the reason. */
+const VAGUE_CAUSES: ReadonlySet<string> = new Set(['start-refused', 'unschedulable', 'standby-gives-way'])
+
+/**
+ * Turns an obstacle into a fault. The fault includes its remedy, because a router of an earlier release may not know
+ * the cause.
+ *
+ * @param lacks the resources that the platform has run out of, such as `cpus`
+ */
+export function faultOfObstacle({ cause, message, advice }: Obstacle, lacks?: readonly string[]): Fault {
+  if (lacks !== undefined && VAGUE_CAUSES.has(cause))
+    return { kind: 'platform-full', text: message, advice: adviseOnLack(lacks) }
+  return { kind: cause, text: message, advice: advice || USUAL_REMEDIES[cause] }
 }
 
 /** Turns a fault of instances or of their platform into a finding. */
 export function explainFault(fault: Fault, patient: Patient): Finding {
-  const { kind: cause = 'start-refused', text: reason, advice } = recognize(fault)
+  const { kind: cause, text: reason, advice } = fault
   const remedy = advice || USUAL_REMEDIES[cause] || null
   const { settings } = patient.facts
   if (remedy === null) return { cause, reason, remedy, command: null }
@@ -70,19 +60,6 @@ export function explainFault(fault: Fault, patient: Patient): Finding {
     default:
       return { cause, reason, remedy, command: commandFor(cause, patient) }
   }
-}
-
-function recognize(fault: Fault): Fault {
-  for (const [pattern, kind, remedy] of REPORTS) {
-    const match = pattern.exec(fault.text)
-    if (match === null) continue
-    const [, ownAdvice] = match
-    if (ownAdvice !== undefined) return { kind, text: fault.text.slice(0, -ownAdvice.length - 1), advice: ownAdvice }
-    if (fault.kind === undefined) return { kind, text: fault.text, advice: fault.advice || remedy }
-  }
-  if (fault.kind !== undefined) return fault
-  if (fault.lacks !== undefined) return { ...fault, kind: 'platform-full', advice: adviseOnLack(fault.lacks) }
-  return NO_MATCH.test(fault.text) ? { ...fault, kind: 'unschedulable' } : fault
 }
 
 /** Each resource but `instances` has a parameter of the same name. */

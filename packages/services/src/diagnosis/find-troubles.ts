@@ -104,5 +104,9 @@ function explainLostPlatform(patient: Patient): Trouble | undefined {
   const { lostPlatform, obstacle } = patient.facts
   if (lostPlatform === undefined || obstacle !== undefined) return undefined
   const text = `Platform ${lostPlatform} is unreachable. Running instances serve, but none can start or stop.`
-  return { ...explainFault({ text }, patient), isUrgent: true, weight: patient.waiting + 1 }
+  return {
+    ...explainFault({ kind: 'platform-unreachable', text }, patient),
+    isUrgent: true,
+    weight: patient.waiting + 1,
+  }
 }

@@ -19,6 +19,7 @@ import type { SourceToken } from '../tokens/token.ts'
 import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
 import { type HeaderParameters, readHeaderParameters } from './header-parameters.ts'
+import { REQUEST_MESSAGES } from './request-messages.ts'
 
 const EVERYBODY_HIS_OWN = createSimpleEntitlements()
 
@@ -299,7 +300,7 @@ function unknownService(discovery: Discovery): DescriptorError {
   return {
     kind: 'unknown-service',
     status: 400,
-    message: 'Unable to identify service using waiter headers/token',
+    message: REQUEST_MESSAGES['cannot-identify-service'],
     errorClass: 'waiter.ServiceUnknown',
     details: discovery.names.length === 0 ? {} : { token: discovery.names.join(',') },
   }
@@ -317,7 +318,7 @@ function invalidDescription(
   return {
     kind,
     status: 400,
-    message: `Service description using waiter headers/token improperly configured\n${problems.friendlyMessage}`,
+    message: `${REQUEST_MESSAGES['invalid-service-description']}\n${problems.friendlyMessage}`,
     errorClass: 'waiter.ServiceMisconfigured',
     details: {
       'friendly-error-message': problems.friendlyMessage,

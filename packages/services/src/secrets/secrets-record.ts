@@ -1,9 +1,11 @@
 // The secrets of a token are stored outside its versions, in one record. The token has only the record's random id
 // (`secrets-id`), and its services carry that id in a reserved variable. The values are not part of the service id, so
 // every start gets the current ones.
+
 import { type Millis, quoteWord } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
 import { privateIdentityOf, SECRETS_ID_VARIABLE } from '../description/private-service.ts'
+import type { Obstacle } from '../diagnosis/causes.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 
 /** The field of an instance's `extra` that holds the revision of the secrets with which it started. */
@@ -89,9 +91,10 @@ export function renewSecrets(token: string, record: SecretsRecord, sealer: Secre
 }
 
 /** Tells the user which secrets cannot be decrypted, and what to do. */
-export function describeUnreadable(token: string, names: readonly string[]): string {
-  return (
-    `These secrets of ${token} were encrypted with a cluster secret that this Waiter does not have: ${names.join(', ')}. ` +
-    `Add that cluster secret to password-store-config.configured.passwords, or set them again: waiter secrets set ${quoteWord(token)} NAME`
-  )
+export function describeUnreadable(token: string, names: readonly string[]): Obstacle {
+  return {
+    cause: 'secrets-unavailable',
+    message: `These secrets of ${token} were encrypted with a cluster secret that this Waiter does not have: ${names.join(', ')}.`,
+    advice: `Add that cluster secret to password-store-config.configured.passwords, or set them again: waiter secrets set ${quoteWord(token)} NAME`,
+  }
 }

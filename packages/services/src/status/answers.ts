@@ -1,4 +1,5 @@
 // The response bodies of `/overview`, `/explain` and `/token-versions`. Keys are wire names, and times are ISO 8601.
+import type { Symptom } from '../diagnosis/causes.ts'
 import type { Finding } from '../diagnosis/trouble.ts'
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
@@ -175,6 +176,8 @@ export interface HistoryEntry {
 export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice' | 'output'> {
   /** Healthy instances of the version. */
   readonly instances: number
+  /** Absent if the leader runs a release before 0.4.0. */
+  readonly symptom?: Symptom | null | undefined
 }
 
 export type VersionWritten = Pick<Deployment, 'etag' | 'version'>

@@ -1,5 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
+import type { Symptom } from '../diagnosis/causes.ts'
 import type { RecentTraffic, TroubleFacts } from '../diagnosis/facts.ts'
 import type { SourceToken } from '../tokens/token.ts'
 import type {
@@ -34,6 +35,8 @@ export interface ServiceStatus {
   /** The reason of the most important trouble, or a plain sentence if there is none. */
   readonly reason: string
   readonly needsAttention: boolean
+  /** Absent if the leader runs a release before 0.4.0. */
+  readonly symptom?: Symptom | null | undefined
   /** Present while the service has trouble. Leaders of earlier releases omit it. */
   readonly facts?: TroubleFacts | undefined
   /** True if only tokens have led to the service, and none does any more. */

@@ -1,5 +1,6 @@
 import type { TokenContext } from '../diagnosis/facts.ts'
 import { findTroubles } from '../diagnosis/find-troubles.ts'
+import { withCauses } from '../diagnosis/released-messages.ts'
 import type { Trouble } from '../diagnosis/trouble.ts'
 import type { ServiceStatus } from './service-status.ts'
 import type { TokenStanding, VersionStanding } from './token-standing.ts'
@@ -9,7 +10,7 @@ export function troublesOf(service: ServiceStatus, context?: TokenContext): read
   const { facts, needsAttention, reason, state } = service
   if (facts === undefined)
     return needsAttention ? [{ cause: 'unknown', reason, remedy: null, command: null, isUrgent: true, weight: 0 }] : []
-  const troubles = findTroubles({ ...service, facts }, context)
+  const troubles = findTroubles({ ...service, facts: withCauses(facts) }, context)
   // The sentence of a stopped service also says that the trouble belongs to its last start.
   return state === 'idle' && facts.isHopeless ? troubles.slice(0, 1).map(one => ({ ...one, reason })) : troubles
 }

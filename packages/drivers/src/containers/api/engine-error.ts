@@ -1,18 +1,19 @@
-import { WaiterError } from '@waiter/base'
+import { ObstacleError, refusedStart } from '@waiter/schedulers'
+import type { Obstacle } from '@waiter/services'
 
 const MESSAGE_CHARS_MAX = 2_000
 
 /** A call that the container engine refused, or did not answer. */
-export class EngineError extends WaiterError {
+export class EngineError extends ObstacleError {
   override readonly name: string = 'EngineError'
   /** The HTTP status of the response, or 0 if there was none. Without a response, the call may still take effect. */
   readonly httpStatus: number
   /** The engine's own words, or the reason why it did not answer. */
   readonly reason: string
 
-  constructor(message: string, facts: { httpStatus: number; reason: string; cause?: unknown }) {
+  constructor(message: string | Obstacle, facts: { httpStatus: number; reason: string; cause?: unknown }) {
     const { httpStatus, cause } = facts
-    super(message, {
+    super(typeof message === 'string' ? refusedStart(message) : message, {
       code: httpStatus === 0 ? 'WTR_PLATFORM_UNREACHABLE' : 'WTR_ENGINE_REFUSED',
       status: 503,
       retryable: httpStatus === 0,
@@ -29,19 +30,29 @@ export function readEngineError(call: string, httpStatus: number, body: string):
   return new EngineError(`The container engine answered ${call} with ${httpStatus}: ${reason}`, { httpStatus, reason })
 }
 
-const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
-  ENOENT: 'the socket does not exist. Start Docker or Podman, or correct scheduler-config.containers.socket',
-  ECONNREFUSED: 'nothing listens on the socket. Start Docker or Podman',
-  EACCES: "Waiter's account may not open the socket. Add the account to the socket's group",
-  ECONNRESET: 'it closed the connection',
-  EPIPE: 'it closed the connection',
+const SILENCE_BY_CODE: Readonly<Record<string, { readonly why: string; readonly advice?: string }>> = {
+  ENOENT: {
+    why: 'the socket does not exist',
+    advice: 'Start Docker or Podman, or correct scheduler-config.containers.socket',
+  },
+  ECONNREFUSED: { why: 'nothing listens on the socket', advice: 'Start Docker or Podman' },
+  EACCES: { why: "Waiter's account may not open the socket. Add the account to the socket's group" },
+  ECONNRESET: { why: 'it closed the connection' },
+  EPIPE: { why: 'it closed the connection' },
 }
 
 /** Creates the error for a call without a complete response. */
 export function describeSilence(socket: string, cause: unknown): EngineError {
   const { code = '', message } = cause as NodeJS.ErrnoException
-  const reason = ADVICE_BY_CODE[code] ?? message
-  return new EngineError(`Cannot reach the container engine at ${socket}: ${reason}.`, { httpStatus: 0, reason, cause })
+  const { why, advice } = SILENCE_BY_CODE[code] ?? { why: message }
+  return new EngineError(
+    {
+      cause: 'engine-unreachable',
+      message: `Cannot reach the container engine at ${socket}: ${why}.`,
+      advice: advice && `${advice}.`,
+    },
+    { httpStatus: 0, reason: advice ? `${why}. ${advice}` : why, cause },
+  )
 }
 
 function parseMessage(body: string): string | undefined {

@@ -1,5 +1,5 @@
-import { WaiterError } from '@waiter/base'
-import type { StartError } from '@waiter/schedulers'
+import type { WaiterError } from '@waiter/base'
+import { ObstacleError, obstacleOfProblem, type StartError } from '@waiter/schedulers'
 import type { RegistryLogin } from '@waiter/services/images'
 import { adviseOnRegistry } from '../../images/pull-advice.ts'
 
@@ -13,7 +13,11 @@ const MISSING = /manifest unknown|name unknown|not found|does not exist/i
 /** Creates the error with which a service's requests fail while its image is unavailable. */
 export function pullFailed(message: string, advice: string): WaiterError {
   const problem: StartError = { code: 'image-pull-failed', message, advice }
-  return new WaiterError(`${message} ${advice}`, { code: 'WTR_IMAGE_PULL_FAILED', status: 503, details: { problem } })
+  return new ObstacleError(obstacleOfProblem(problem), {
+    code: 'WTR_IMAGE_PULL_FAILED',
+    status: 503,
+    details: { problem },
+  })
 }
 
 export interface FailedPull {

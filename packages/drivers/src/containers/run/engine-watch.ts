@@ -1,6 +1,7 @@
 import { sleep } from '@waiter/base'
-import { schedulerError } from '@waiter/schedulers'
+import { obstacleOf, schedulerError } from '@waiter/schedulers'
 import { computeRetryDelayMs, type PlatformOutage, Reachability, waitAtMost } from '@waiter/schedulers/driver'
+import type { Obstacle } from '@waiter/services'
 import type { InstanceContext } from '../../process/instance.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { describeSilence } from '../api/engine-error.ts'
@@ -42,13 +43,16 @@ export class EngineWatch {
   readonly #reachability: Reachability
   readonly #firstContact = Promise.withResolvers<void>()
   #facts: EngineFacts | undefined
-  #problem: string
+  #problem: Obstacle
 
   constructor(options: EngineWatchOptions) {
     const { clock, log } = options.context
     this.#options = options
     this.#reachability = new Reachability({ platform: 'containers', clock, log })
-    this.#problem = `The container engine at ${options.client.socket} has not answered yet.`
+    this.#problem = {
+      cause: 'engine-unreachable',
+      message: `The container engine at ${options.client.socket} has not answered yet.`,
+    }
   }
 
   start(): void {
@@ -108,9 +112,9 @@ export class EngineWatch {
     }
   }
 
-  #noteFailure({ message }: Error): void {
-    this.#problem = message
-    this.#reachability.failed(message)
+  #noteFailure(error: Error): void {
+    this.#problem = obstacleOf(error)
+    this.#reachability.failed(error.message)
     this.#options.onFailure()
     this.#publish()
     // A failure counts as an outage only after a moment, and the next attempt on an engine that hangs takes long.

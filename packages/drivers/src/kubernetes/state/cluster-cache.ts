@@ -17,7 +17,7 @@ import {
 import { type PodFacts, readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
-import { isLackOfRoom, keepPullReason, toStartError } from './trouble.ts'
+import { isLackOfRoom, keepPullReason, toObstacle, toStartError } from './trouble.ts'
 
 /**
  * How many deleted ReplicaSets are remembered, so that late events about them can be ignored. Such events arrive within
@@ -200,13 +200,14 @@ export class ClusterCache {
       service.lacksRoomSinceMs = isBlocked && isLackOfRoom(trouble) ? (service.lacksRoomSinceMs ?? nowMs) : undefined
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
+      const startError = trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null
       service.stopping = this.countStopping(service)
       inventory.setService({
         definition,
         requested: countRequested(service),
         placed: stayingPods(service).filter(isPlaced).length,
-        startTrouble: trouble?.message ?? null,
-        startError: trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null,
+        startTrouble: trouble && toObstacle(trouble, startError),
+        startError,
         ...(noRoom && { noRoom }),
         ...(service.stopping > 0 && { stopping: service.stopping }),
       })

@@ -1,4 +1,5 @@
 import type { StartError } from '@waiter/schedulers'
+import type { Obstacle } from '@waiter/services'
 import { adviseOnRegistry } from '../../images/pull-advice.ts'
 import type { ContainerStatus, KubeEvent, Pod } from '../api/objects.ts'
 import { RELEASE_CONTAINER } from '../spec/release-fields.ts'
@@ -24,6 +25,8 @@ const ADVICE = {
 export interface Trouble {
   /** The message from Kubernetes, as `kubectl describe` shows it. */
   readonly message: string
+  /** The word with which Kubernetes names the trouble, such as `ErrImagePull`. */
+  readonly reason?: string
   /** The deployment error code. Null if the problem may be transient, in which case requests keep waiting. */
   readonly code: keyof typeof ADVICE | null
 }
@@ -104,9 +107,16 @@ export function toStartError({ code, message }: Trouble): StartError | null {
   return { code, message, advice: advice ?? ADVICE[code] }
 }
 
+/** Describes a trouble for the status. Until it is an error, only a failed pull and a pod without a node have a name. */
+export function toObstacle({ reason = '', message }: Trouble, error: StartError | null): Obstacle {
+  const code = CODE_OF_REASON.get(reason)
+  const passing = code === 'image-pull-failed' || code === 'unschedulable' ? code : 'start-refused'
+  return { cause: error?.code ?? passing, message }
+}
+
 /** Keeps the reason of a failed pull during the back-off, in which older kubelets name only the image. */
 export function keepPullReason(before: Trouble | null | undefined, after: Trouble | null): Trouble | null {
-  return after?.message.startsWith('ImagePullBackOff') && before?.message.startsWith('ErrImagePull') ? before : after
+  return after?.reason === 'ImagePullBackOff' && before?.reason === 'ErrImagePull' ? before : after
 }
 
 function findWaiting(containers: readonly ContainerStatus[] = []) {
@@ -117,7 +127,7 @@ function findWaiting(containers: readonly ContainerStatus[] = []) {
 
 function describe(reason: string, text = ''): Trouble {
   const message = text === '' ? reason : `${reason}: ${text.slice(0, MESSAGE_CHARS_MAX)}`
-  return { message, code: CODE_OF_REASON.get(reason) ?? null }
+  return { message, reason, code: CODE_OF_REASON.get(reason) ?? null }
 }
 
 /** Returns advice on a failed pull whose cause is not the image's name or tag. Returns undefined for any other. */

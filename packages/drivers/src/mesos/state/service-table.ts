@@ -1,7 +1,8 @@
 import type { CancelTimer, Clock, Millis, ServiceId } from '@waiter/base'
 import type { PlatformResource, ServiceRecord } from '@waiter/schedulers'
+import { refusedStart } from '@waiter/schedulers'
 import { countAllowed, type Inventory, type RemoteInstance } from '@waiter/schedulers/driver'
-import type { ServiceDefinition } from '@waiter/services'
+import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import type { StoredService, StoredTask } from './framework-store.ts'
 
 /** Users are told about a resource shortage if no offer fits for this long. A master allocates once per second. */
@@ -118,7 +119,7 @@ export class ServiceTable {
 
   /** Must be called after each change of a service or its tasks. */
   refresh(service: Service): void {
-    const { definition, requested, startsFromMs, startError, lossTrouble } = service
+    const { definition, requested, startsFromMs, startError } = service
     if (this.#services.get(definition.id) !== service) return
     const nowMs = this.#clock.nowMs()
     const isShort = this.countMissing(service) > 0
@@ -134,10 +135,7 @@ export class ServiceTable {
         service,
         this.#clock.schedule(dueInMs, () => this.refresh(service)),
       )
-    const trouble =
-      isWaiting && dueInMs <= 0
-        ? describeShortage(service)
-        : { startTrouble: startError?.message ?? lossTrouble ?? null }
+    const trouble = isWaiting && dueInMs <= 0 ? describeShortage(service) : { startTrouble: describeFailure(service) }
     const stopping = this.#countStopping(service)
     const counts = { requested, placed: countActive(service), ...(stopping > 0 && { stopping }) }
     this.#inventory.setService({ definition, ...counts, ...trouble, startError })
@@ -156,12 +154,17 @@ export class ServiceTable {
   }
 }
 
+function describeFailure({ startError, lossTrouble }: Service): Obstacle | null {
+  if (startError !== null) return { cause: startError.code, message: startError.message }
+  return lossTrouble === undefined ? null : refusedStart(lossTrouble)
+}
+
 /** Describes a resource shortage. A full agent sends no offers, in which case the exhausted resource is unknown. */
 function describeShortage({ definition, lacks }: Service): Pick<ServiceRecord, 'startTrouble' | 'noRoom'> {
   const { cpus, mem, gpus, ports } = definition.effective
   const needs = `cpus ${cpus}, mem ${mem}, ${gpus ? `gpus ${gpus}, ` : ''}ports ${ports}`
   return {
-    startTrouble: `Mesos offers no agent with enough free resources (${needs}).`,
+    startTrouble: { cause: 'unschedulable', message: `Mesos offers no agent with enough free resources (${needs}).` },
     noRoom: { place: 'agents', resources: lacks ?? (gpus ? ['gpus'] : ['cpus']) },
   }
 }

@@ -45,7 +45,8 @@ export function describeEnd(
   if (state === 'TASK_KILLED' || state === 'TASK_KILLING')
     return { state: healthy === false ? 'failed' : 'killed', message: report }
   const signal = SIGNAL_NAMES.get(SIGNAL.exec(message)?.[1] ?? '')
-  if (signal !== undefined) return { state: 'failed', message: `Killed by signal ${signal}` }
+  if (signal !== undefined)
+    return { state: 'failed', message: `Killed by signal ${signal}`, endCause: { kind: 'signal', signal } }
   const exitCode = state === 'TASK_FINISHED' ? '0' : EXIT.exec(message)?.[1]
   return exitCode === undefined
     ? { state: 'failed', message: report }

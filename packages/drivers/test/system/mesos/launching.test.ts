@@ -68,7 +68,10 @@ t.test('a service that fits on no agent reports it, blocks no other, and starts 
   await scheduler.create(define({ cpus: 4 }, 'large'), 1, FENCE)
   await until('a declined offer', () => callsOf('DECLINE').length)
   await skipUntil('a reason', () => view.services.get('large')?.startTrouble)
-  t.match(view.services.get('large')?.startTrouble, 'no agent with enough free resources (cpus 4, mem 256, ports 1)')
+  t.match(view.services.get('large')?.startTrouble, {
+    cause: 'unschedulable',
+    message: 'no agent with enough free resources (cpus 4, mem 256, ports 1)',
+  })
   t.strictSame(view.services.get('large')?.noRoom, { place: 'agents', resources: ['cpus'] })
   await scheduler.create(define(), 1, FENCE)
   await view.untilHealthy('s', 1)

@@ -27,7 +27,8 @@ export function createCheckedProgram(
     started: instance => {
       const service = machine.services.get(instance.serviceId)
       const { exitCode, answer } = service === undefined ? {} : scriptOf(service.definition)
-      if (exitCode !== undefined) machine.fail(instance, { exitCode, message: `Exited with code ${exitCode}` })
+      if (exitCode !== undefined)
+        machine.fail(instance, { exitCode, message: `Exited with code ${exitCode}`, endCause: { kind: 'exit' } })
       else if (answer !== undefined) follow(machine, clock, instance, answer)
     },
     stopMs: (service, graceMs) => (scriptOf(service).ignoresSigterm === true ? graceMs : 0),
@@ -53,7 +54,10 @@ function follow(
     judge.observe({ result, beganAtMs: atMs, endedAtMs: atMs, isBusy: false }, definition)
     if (judge.isGivenUp) {
       const failures = definition.effective['health-check-max-consecutive-failures']
-      machine.fail(before, { message: `Failed ${failures} health checks in a row` })
+      machine.fail(before, {
+        message: `Failed ${failures} health checks in a row`,
+        endCause: { kind: 'health-checks' },
+      })
       return
     }
     if (judge.state !== before.state || status !== before.healthCheckStatus)
