@@ -91,3 +91,13 @@ t.test('a deposed leader cannot remove the record that its successor has written
   await w.pass(10 * SECOND, 5 * SECOND)
   t.strictSame([await w.store.get(key), outcome], [written, []])
 })
+
+for (const [name, keys] of Object.entries({ 'may stop': {}, 'keeps running': KEPT })) {
+  t.test(`a reboot leaves no record of a service that ${name}, once its token is deleted`, async t => {
+    const w = await beginRunning(t, keys)
+    const key = STORE_PREFIXES.services + w.resolve().serviceId
+    t.ok(await w.store.get(key))
+    await w.reboot(() => w.write('2', { ...keys, deleted: true }))
+    t.equal(await w.store.get(key), undefined)
+  })
+}

@@ -14,6 +14,7 @@ import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import { type ArchivedService, archivedOf, type ServiceArchive } from './service-archive.ts'
+import type { DeletedServices } from './deleted-services.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
@@ -27,6 +28,7 @@ export interface AlwaysOnParts {
   readonly knowledge: TokenKnowledge
   readonly tracker: StalenessTracker
   readonly archive: ServiceArchive
+  readonly deleted: DeletedServices
   readonly findOverrides: VersionLookup['findOverrides']
 }
 
@@ -95,9 +97,8 @@ export class AlwaysOnServices {
 
   /** Takes the stored record of a service that does not run. */
   addAbsent(id: ServiceId, record: ArchivedService): void {
-    if (record['is-replaced']) return
     const names = record['source-tokens'].flat().map(({ token }) => token)
-    for (const name of record['on-the-fly'] ? [NO_TOKEN, ...names] : names) {
+    for (const name of record['on-the-fly'] || names.length === 0 ? [NO_TOKEN, ...names] : names) {
       this.#absent.set(name, (this.#absent.get(name) ?? new Map()).set(id, record))
       this.tokenChanged(name)
     }
@@ -133,8 +134,12 @@ export class AlwaysOnServices {
       this.#need(planKeptService(service.definition, service.references.all(), this.#input).wanted, name)
     }
     const absent = this.#absent.get(name) ?? new Map<ServiceId, ArchivedService>()
-    for (const [id, record] of [...absent])
-      if (this.#state.services.has(id) || this.#settle(id, record, name)) absent.delete(id)
+    for (const [id, record] of [...absent]) {
+      if (!this.#state.services.has(id) && !this.#settle(id, record, name)) continue
+      absent.delete(id)
+      // A record that no service needs would keep its release from being collected.
+      if (!this.#state.services.has(id)) this.#parts.deleted.removeLater(id)
+    }
     if (absent.size === 0) this.#absent.delete(name)
   }
 
@@ -155,7 +160,7 @@ export class AlwaysOnServices {
     const { wanted, isPaused } = planKeptService({ id, core, effective }, references, this.#input)
     this.#need(wanted, name)
     if (this.#state.services.has(id)) return true
-    // Keep the record instead of removing it, because the service may still run on a host that cannot be reached.
+    // The record stays for as long as the service may run on a host that cannot be reached.
     if (!isPaused) void archive.put(id, { ...record, 'is-replaced': true })
     return !isPaused
   }

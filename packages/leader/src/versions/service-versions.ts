@@ -72,6 +72,7 @@ export class ServiceVersions {
       knowledge: this.#knowledge,
       tracker: this.#tracker,
       archive: this.#archive,
+      deleted: this.#deleted,
       findOverrides: serviceId => overrides.find(serviceId)?.overrides,
     })
     void Promise.all([this.#knowledge.ready, overrides.ready, this.#restored.promise]).then(() =>
@@ -223,7 +224,7 @@ export class ServiceVersions {
   #addAbsent(id: ServiceId, record: ArchivedService): void {
     const tokens = record['source-tokens'].flat().map(({ token }) => token)
     this.onAbsent(id, [...new Set(tokens)])
-    if (record['is-deleted']) this.#deleted.removeLater(id)
+    if (record['is-replaced']) this.#deleted.removeLater(id)
     else this.#alwaysOn.addAbsent(id, record)
   }
 
