@@ -5,7 +5,14 @@ import { type Shortage, STANDBY_GIVES_WAY } from '../services/service-obstacles.
 import type { LeaderState } from '../state/leader-state.ts'
 import { CallFinder } from './call-finder.ts'
 import { ShareAccount } from './share-account.ts'
-import { countRunning, type Grant, rebalanceMsFor, urgentRebalanceMsFor } from './share-inputs.ts'
+import {
+  countClaimed,
+  countDraining,
+  countStopping,
+  type Grant,
+  rebalanceMsFor,
+  urgentRebalanceMsFor,
+} from './share-inputs.ts'
 import type { StandbyKeeper } from './standby-keeper.ts'
 import { takeCapacityFromStandby } from './standby-room.ts'
 
@@ -49,15 +56,21 @@ export class FairShares {
     const countBefore = this.#usage.countOf(account)
     account.wanted = wanted
     account.observe(this.#state.clock.nowMs())
-    const count = Math.max(service.requested, countRunning(service))
+    const count = countClaimed(service)
     this.#usage.set(account, count)
     const { inCluster, inQuota } = this.#usage.roomFor(account)
     const room = Math.min(inCluster, inQuota)
-    const isSurge =
-      isReplacing && share > 0 && service.healthyCount <= share && service.requested - service.pendingRemovals >= share
-    const fitting = Math.max(service.requested + Math.max(0, room), account.borrows ? 1 : 0)
-    const granted = Math.min(wanted, isSurge ? share + 1 : Math.min(share, fitting))
-    this.#usage.set(account, Math.max(count, granted))
+    const draining = countDraining(service)
+    const leaving = draining + countStopping(service)
+    const held = service.requested - service.pendingRemovals
+    const fitting = Math.max(service.requested - draining + Math.max(0, room), account.borrows ? 1 : 0)
+    const isSurge = isReplacing && share > 0 && service.healthyCount <= share && held >= share
+    // Only one instance may start without room, so the next one waits until an old instance has ended.
+    if (room >= 0 || count < account.countAtSurge) account.countAtSurge = 0
+    const mayExceed = isSurge && account.countAtSurge === 0 && leaving === 0
+    const granted = Math.min(wanted, isSurge ? share + 1 : share, mayExceed ? fitting + 1 : fitting)
+    if (granted > fitting) account.countAtSurge = granted
+    this.#usage.set(account, Math.max(count, granted + leaving))
     const missing = Math.min(wanted, share) - Math.max(count, granted)
     const isRoomComing = this.#takeFromStandby(account, missing) && wanted <= share
     const isNews = waitingSinceMs === undefined || (wantedBefore === 0 && wanted > 0)
@@ -116,11 +129,13 @@ export class FairShares {
       // A single-instance service asks for nothing until its old instance has ended. Without a share of 0, it would then
       // take back the room that it has just made for a waiting service.
       const isHeldBack = isRoomAwaited && account.wanted === 0 && service.obstacles.lockWait !== null
-      account.share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
+      const share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
+      // A service that keeps its number must decide again too, because a share lets it start a replacement.
+      if (count !== account.held || share !== account.share) this.#state.touch(service)
+      account.share = share
       // Count a borrowed instance at once, so that no other service starts in the room that was found for it.
       this.#usage.set(account, Math.max(this.#usage.countOf(account), borrows ? 1 : 0))
       this.#hurryRemovals(service, count, nowMs)
-      if (count !== account.held) this.#state.touch(service)
       const { inCluster, inQuota } = this.#usage.roomFor(account)
       const isOverLimit = account.running > 0 && Math.min(inCluster, inQuota) < 0
       if (service.obstacles.shortage !== null || account.hasSurge || isOverLimit)

@@ -1,7 +1,7 @@
 import type { Millis } from '@waiter/base'
 import { Budget, type CapacityConfig, quotaOf, ServiceActivity, type TurnClaim } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
-import { countRunning, priorityOf } from './share-inputs.ts'
+import { countClaimed, countRunning, priorityOf } from './share-inputs.ts'
 
 const MS_PER_SECOND = 1_000
 
@@ -28,6 +28,8 @@ export class ShareAccount implements TurnClaim {
   isCallRecent = false
   /** The service's instance limit, or `Infinity` if the last computation granted all requested instances. */
   share: number = Number.POSITIVE_INFINITY
+  /** The number of instances with the replacement that started without room. It is 0 once that excess is over. */
+  countAtSurge = 0
   /** True if the service may start one instance although a limit is reached. */
   borrows = false
   /** True while a newer version gets all of the token's requests. */
@@ -117,7 +119,7 @@ export class ShareAccount implements TurnClaim {
     if (waiting > 0) this.replaces = undefined
     const needsFreeRoom = service.needs.isTakingOver && waiting === 0 && this.replaces === undefined
     this.priority = priorityOf(service)
-    this.running = Math.max(service.requested, countRunning(service))
+    this.running = countClaimed(service)
     this.working = isRetired ? 0 : Math.max(needed, Math.ceil(outstanding / slots))
     this.busy = Math.max(this.working, Math.ceil(activity.peak / slots))
     this.isIdle = isRetired || activity.isIdle(nowMs)

@@ -44,6 +44,30 @@ export function countRunning({ instances }: ManagedService): number {
   return count
 }
 
+/** Counts the instances that no longer count as requested, but whose processes still use capacity. */
+export function countStopping({ removals, instances, stopping }: ManagedService): number {
+  let ordered = 0
+  for (const [instanceId, { isStopping }] of removals)
+    if (isStopping && instances.get(instanceId)?.hostContact !== 'given-up') ordered += 1
+  // The scheduler also knows of the stops that an earlier leader has ordered.
+  return Math.max(ordered, stopping)
+}
+
+/** Counts the instances that are sure to stop once their requests have ended. A rise of the load starts others beside them. */
+export function countDraining({ removals, instances, lingering }: ManagedService): number {
+  let count = 0
+  for (const [instanceId, removal] of removals) {
+    if (!removal.isFinal || removal.isStopping || instances.get(instanceId)?.hostContact === 'given-up') continue
+    if (!lingering.some(one => one.removal === removal)) count += 1
+  }
+  return count
+}
+
+/** Counts the instances that use capacity, or will do so without another order. A failed one is replaced, for example. */
+export function countClaimed(service: ManagedService): number {
+  return Math.max(service.requested + countStopping(service), countRunning(service))
+}
+
 /** Counts the instances that use platform capacity, including pods that are still pulling their image. */
 export function countPlaced(service: ManagedService): number {
   return Math.max(countRunning(service), service.placed)

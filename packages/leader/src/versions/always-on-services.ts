@@ -13,8 +13,8 @@ import {
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
-import { type ArchivedService, archivedOf, type ServiceArchive } from './service-archive.ts'
 import type { DeletedServices } from './deleted-services.ts'
+import { type ArchivedService, archivedOf, type ServiceArchive } from './service-archive.ts'
 import type { StalenessTracker } from './staleness-tracker.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
 
