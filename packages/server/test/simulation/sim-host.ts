@@ -9,6 +9,7 @@ export class SimHost implements Clocks {
   readonly name: string
   readonly #time: SimTime
   #wallShiftMs = 0
+  #wallShiftMsMax = 0
   #sleptMs = 0
   #asleepSinceMs = 0
   #asleepUntilMs = 0
@@ -28,6 +29,12 @@ export class SimHost implements Clocks {
 
   setWallClock(byMs: number): void {
     this.#wallShiftMs += byMs
+    this.#wallShiftMsMax = Math.max(this.#wallShiftMsMax, this.#wallShiftMs)
+  }
+
+  /** The time that the wall clock would show if it had not gone back from its most advanced setting. */
+  get wallMsMax(): number {
+    return EPOCH_MS + this.#time.nowMs + this.#wallShiftMsMax
   }
 
   sleep(ms: number): void {

@@ -63,7 +63,10 @@ export function requireAnswers(world: TokenWorld): Promise<void> {
 
 /** T14 */
 export function requireChangesEnded(world: TokenWorld): Promise<void> {
+  const sinceMs = world.time.nowMs
   return waitFor(world, CHANGE_MS_MAX, () => {
+    const stalled = world.checks.changes.findStalled(sinceMs)
+    if (stalled !== undefined) throw new Violation('change ends', stalled)
     const open = world.checks.changes.findOpen()
     return open === undefined ? undefined : new Violation('change ends', open)
   })
@@ -73,6 +76,9 @@ export function requireChangesEnded(world: TokenWorld): Promise<void> {
 export function requireSchedules(world: TokenWorld): Promise<void> {
   const sinceMs = world.time.nowMs
   const filled = new Set<string>()
+  // No time is called twice, so calls pause after a clock has gone back. Skip that pause.
+  const wallMs = Math.max(...world.hosts.map(({ wallMsMax }) => wallMsMax))
+  for (const host of world.hosts) host.setWallClock(wallMs - host.wallMs())
   return waitForTokens(world, SCHEDULE_MS_MAX, ({ name }) => {
     for (const entry of findStartable(world, name)?.schedule ?? []) {
       if ('call' in entry) {
@@ -90,7 +96,7 @@ export function requireSchedules(world: TokenWorld): Promise<void> {
   })
 }
 
-/** T6, T10 and T13 */
+/** T6 and T10 */
 export async function requireRest(world: TokenWorld): Promise<void> {
   await waitForTokens(world, REST_MS_MAX, token => findUnrest(world, token) ?? findStandbySurplus(world))
 }

@@ -103,6 +103,7 @@ export class HostLink implements FleetHost {
       isUnheard: ({ instanceId }: InstanceRef) => this.#firstIds?.has(instanceId) === false,
       logs: async () => [],
       readLog: async () => ({ content: new Uint8Array(), size: 0 }),
+      ...world.mutant?.hostCalls,
     }
   }
 

@@ -75,11 +75,11 @@ export class Operator {
     const request = await this.#requestOf(action)
     const router = world.pick(world.readyRouters())
     if (router === undefined || request === undefined) return
-    world.checks.calling(this.token, 1)
+    world.checks.calling(this.token, action, 1)
     const { status, text = '' } = await new Promise<Answer>(resolve =>
       router.send({ ...request, query: `token=${this.token}&${request.query ?? ''}` }, resolve),
     )
-    world.checks.calling(this.token, -1)
+    world.checks.calling(this.token, action, -1)
     world.note(`${action} of ${this.token} at ${router.id}: ${status} ${status === 200 ? '' : text}`)
     if (status === 400 || status === 500) world.checks.refusedCall(`${action} of ${this.token}`, status, text)
   }
@@ -127,7 +127,12 @@ export class Operator {
   async #nextVersion(behaviour: Behaviour): Promise<Keys> {
     this.#versions += 1
     const version = `v${this.#versions}`
-    const body: Keys = { ...this.#mix.keys, version, cmd: commandOf({ token: this.token, version, behaviour }) }
+    const body: Keys = {
+      ...this.#mix.keys,
+      ...this.#world.mutant?.storedKeys,
+      version,
+      cmd: commandOf({ token: this.token, version, behaviour }),
+    }
     if (this.#mix.features.includes('releases'))
       body['release'] = await upload(this.#world.store, this.#world.host('client'), `${this.token} ${version}`, USER)
     // The limit must also hold while the flag is added or removed.

@@ -40,7 +40,7 @@ const RECOVERY_MS = 15_000
 export async function simulateTokens(options: TokenSimulationOptions): Promise<TokenSimulationResult> {
   const { seed, mutant, trace, hasDigest = false } = options
   const draw = createPrng(seed * 7 + 2)
-  const mix = drawMix(draw, mutant === undefined ? options : { tokens: [mutant.token], features: [] })
+  const mix = drawMix(draw, mutant === undefined ? options : { features: [], ...mutant, tokens: [mutant.token] })
   const faults = mutant?.faults ?? TOKEN_FAULT_KINDS.filter(() => draw.below(3) === 0)
   const world = new TokenWorld({ seed, mix, routers: 2 + draw.below(2), isFleet: draw.below(4) > 0, mutant, trace })
   const injector = new TokenFaults(world, faults, 2_000 + draw.below(10_000))

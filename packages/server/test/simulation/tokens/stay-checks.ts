@@ -1,6 +1,7 @@
 import type { ServiceId } from '@waiter/base'
 import { secretsRefOf } from '@waiter/services'
 import { BUSY_SECS_MAX } from './mix.ts'
+import type { Program } from './programs.ts'
 import type { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
 import type { WholeRouter } from './whole-router.ts'
@@ -39,10 +40,10 @@ export class StayChecks {
   }
 
   /** An instance has answered an ordinary request. */
-  used({ definition }: SimInstance, router: WholeRouter): void {
+  used({ definition, program }: SimInstance, router: WholeRouter): void {
     const { time } = this.#world
     const atMs = time.nowMs
-    if (definition.effective['keep-warm-secs'] === undefined) return
+    if (this.#keepWarmMsOf(program) === 0) return
     time.after(REPORT_MS, () => {
       if (router.hasReachedLeaderFor(REPORT_MS)) this.#usedAtMs.set(definition.id, atMs)
     })
@@ -56,15 +57,20 @@ export class StayChecks {
     if (instance.isBusy && time.nowMs < instance.askedAtMs + BUSY_SECS_MAX * 1_000)
       checks.fail('busy', `${instance} is stopped during a job; its last request came at ${instance.askedAtMs}`)
     if (this.#mayBeReplaced(instance) || this.#mayLoseRoom(instance)) return
-    const { id, effective } = instance.definition
+    const { id } = instance.definition
     const others = [...this.#world.instances.values()].filter(
       other => other !== instance && other.definition.id === id && other.isActive,
     )
     if (others.length > 0) return
     const usedAtMs = this.#usedAtMs.get(id) ?? Number.NEGATIVE_INFINITY
-    if (time.nowMs < usedAtMs + (effective['keep-warm-secs'] ?? 0) * 1_000)
+    if (time.nowMs < usedAtMs + this.#keepWarmMsOf(instance.program))
       checks.fail('keep-warm', `${instance} is the last instance, and is stopped after a request at ${usedAtMs}`)
     if (this.#isOwedStandby(instance)) checks.fail('standby', `${instance} is stopped instead of going on standby`)
+  }
+
+  /** Returns the time that the operator has asked for, whatever Waiter has made of it. */
+  #keepWarmMsOf({ token }: Program): number {
+    return Number(this.#world.mix.tokens.find(({ name }) => name === token)?.keys['keep-warm-secs'] ?? 0) * 1_000
   }
 
   /** Whether anything that the operator has done, or a withdrawal, may be the reason for a stop. */
@@ -76,9 +82,11 @@ export class StayChecks {
     return checks.wasCalled(program.token, startedAtMs)
   }
 
-  #mayLoseRoom({ program }: SimInstance): boolean {
-    const { mix, checks } = this.#world
-    return mix.settings.capacity !== undefined && (mix.tokens.length > 1 || checks.tokens.isSplit(program.token))
+  /** Whether another service may need the room. That can be another version of the same token. */
+  #mayLoseRoom({ definition }: SimInstance): boolean {
+    const { mix, machines } = this.#world
+    const hasRival = machines.some(({ services }) => services.keys().some(id => id !== definition.id))
+    return mix.settings.capacity !== undefined && hasRival
   }
 
   #isOwedStandby({ definition, startedAtMs, healthyAtMs, wasOfferedStandby }: SimInstance): boolean {

@@ -3,6 +3,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import { type Finding, Violation } from '@waiter/testkit/simulation'
 import type { SimProcess } from '../sim-time.ts'
 import { checkCapacity } from './capacity-check.ts'
+import type { Action } from './operator.ts'
 import { programOf } from './programs.ts'
 import type { Answer } from './sim-exchange.ts'
 import type { SimInstance } from './sim-instance.ts'
@@ -39,7 +40,7 @@ export class TokenChecks {
   readonly #exempt = new Map<ServiceId, Set<SimMachine>>()
   /** When each node was last paused, or unable to read the store. */
   readonly #laggedAtMs = new Map<SimProcess, number>()
-  /** When the last API call for each token ended. */
+  /** When the last API call for each token ended, of those that may stop an instance. */
   readonly #calledAtMs = new Map<string, number>()
   /** When each scheduled call reached an instance, by token and by the time that the schedule names. */
   readonly #scheduledCalls = new Map<string, Map<string, number>>()
@@ -80,9 +81,9 @@ export class TokenChecks {
   }
 
   /** Counts an API call that begins (1) or ends (-1). */
-  calling(token: string, change: 1 | -1): void {
+  calling(token: string, action: Action, change: 1 | -1): void {
     if (change === 1) this.calls += 1
-    this.#calledAtMs.set(token, this.#world.time.nowMs)
+    if (action !== 'deploy') this.#calledAtMs.set(token, this.#world.time.nowMs)
     this.#calling.set(token, this.openCalls(token) + change)
   }
 
@@ -174,6 +175,7 @@ export class TokenChecks {
     const { definition, program, machine } = instance
     const ofToken = [...this.#world.instances.values()].filter(other => other.program.token === program.token)
     this.starts += 1
+    this.changes.moved(instance)
     checkCapacity(this.#world, instance)
     const { release } = definition.core
     if (release !== undefined && !this.tokens.hasRelease(release))

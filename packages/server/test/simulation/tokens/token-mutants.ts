@@ -1,5 +1,7 @@
+import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
+import type { Feature, Keys } from './mix.ts'
 import type { Action } from './operator.ts'
 import type { TokenFaultKind } from './token-faults.ts'
 
@@ -11,11 +13,22 @@ export interface TokenMutant {
   readonly shownBy: string
   /** The token of `TOKENS` that shows it. The search simulates only this one. */
   readonly token: string
+  /** The only features of a run with this bug, and how many instances fit if `capacity` is one of them. */
+  readonly features?: readonly Feature[]
+  readonly room?: number
   /** The only faults and actions of a run with this bug. A bug needs them if few seeds would show it otherwise. */
   readonly faults?: readonly TokenFaultKind[]
   readonly actions?: readonly Action[]
   /** Changes what leaders read from the store and write to it. */
   readonly leaderStore?: (store: KeyValueStore) => KeyValueStore
+  /** Changes what routers read from the store and write to it. */
+  readonly routerStore?: (store: KeyValueStore) => KeyValueStore
+  /** These keys replace the operator's on their way to the store. */
+  readonly storedKeys?: Keys
+  /** These calls replace those of a leader's connection to a host. */
+  readonly hostCalls?: Partial<Scheduler>
+  /** Replaces the port through which leaders send busy checks. */
+  readonly callInstance?: CallInstance
   /** Hosts report the end of an instance as soon as they have signalled it. */
   readonly confirmsEndAtSignal?: boolean
 }
@@ -26,7 +39,7 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     shownBy: 'good version',
     token: 'plain',
     faults: [],
-    actions: ['good', 'many broken'],
+    actions: ['deploy', 'many broken'],
     story: 'The leader does not store rollout records, so only the history remembers the last good version.',
     leaderStore: store => withoutWrites(store, STORE_PREFIXES.rollouts),
   },
@@ -85,14 +98,114 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     story: 'The leader reads always-on as false.',
     leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, 'always-on': false })),
   },
+  {
+    name: 'session-header-unseen',
+    shownBy: 'session',
+    token: 'always',
+    features: ['sessions'],
+    faults: [],
+    actions: ['retry'],
+    story: 'Routers look for the session in another header.',
+    storedKeys: { affinity: 'header:x-other', 'min-instances': 2 },
+  },
+  {
+    name: 'busy-unheard',
+    shownBy: 'busy',
+    token: 'plain',
+    features: ['busy-check'],
+    faults: [],
+    story: 'Busy checks go to a port on which nothing listens.',
+    callInstance: async () => ({ kind: 'refused' }),
+  },
+  {
+    name: 'keep-warm-cut-short',
+    shownBy: 'keep-warm',
+    token: 'plain',
+    features: ['keep-warm'],
+    faults: [],
+    actions: ['deploy'],
+    story: 'The token is stored with keep-warm-secs: 1.',
+    storedKeys: { 'keep-warm-secs': 1 },
+  },
+  {
+    name: 'standby-never-ordered',
+    shownBy: 'standby',
+    token: 'plain',
+    features: ['standby'],
+    faults: [],
+    actions: ['deploy'],
+    story: 'The order for standby does not reach the host.',
+    hostCalls: { setStandby: async () => false },
+  },
+  {
+    name: 'room-freed-early',
+    shownBy: 'capacity',
+    token: 'plain',
+    features: ['capacity'],
+    room: 1,
+    faults: [],
+    actions: ['good'],
+    story: 'Instances that are stopping do not count towards the capacity.',
+    confirmsEndAtSignal: true,
+  },
+  {
+    name: 'window-unseen',
+    shownBy: 'window',
+    token: 'plain',
+    features: ['window'],
+    faults: [],
+    actions: ['good'],
+    story: 'The leader reads tokens without their schedule.',
+    leaderStore: store => withWatchChanged(store, STORE_PREFIXES.tokens, token => ({ ...token, schedule: undefined })),
+  },
+  {
+    name: 'call-not-recorded',
+    shownBy: 'call once',
+    token: 'plain',
+    features: ['call'],
+    faults: [],
+    actions: ['good'],
+    story: 'A router does not store that it has begun a scheduled call.',
+    routerStore: store => withoutWrites(store, STORE_PREFIXES.schedules),
+  },
+  {
+    name: 'monitor-wakes',
+    shownBy: 'no-wake',
+    token: 'plain',
+    features: ['no-wake'],
+    faults: [],
+    actions: ['good'],
+    story: "The rule of no-wake does not match the monitor's requests.",
+    storedKeys: { 'no-wake': [{ path: '/other' }] },
+  },
+  {
+    name: 'secrets-unseen',
+    shownBy: 'change ends',
+    token: 'always',
+    features: ['secrets'],
+    faults: [],
+    actions: ['secret'],
+    story: "The leader takes a token's secrets for those of an earlier token with the same name.",
+    leaderStore: store => withWatchChanged(store, STORE_PREFIXES.secrets, record => ({ ...record, id: 'earlier' })),
+  },
+  {
+    name: 'service-record-stays',
+    shownBy: 'nothing left',
+    token: 'plain',
+    features: ['releases'],
+    faults: [],
+    actions: ['good'],
+    story: 'The leader does not remove the records of services, so their releases are never collected.',
+    leaderStore: store => withoutWrites(store, STORE_PREFIXES.services, value => value === undefined),
+  },
 ]
 
-/** Acknowledges the writes below a prefix without storing them. */
-function withoutWrites(store: KeyValueStore, prefix: string): KeyValueStore {
+/** Acknowledges the writes below a prefix without storing them: all, or those that `isLost` picks. */
+function withoutWrites(store: KeyValueStore, prefix: string, isLost = (_value?: string) => true): KeyValueStore {
   return {
     ...store,
     compareAndSet: async (key, expected, value) =>
-      key.startsWith(prefix)
+      key.startsWith(prefix) && isLost(value)
         ? { kind: 'written', version: expected + 1 }
         : await store.compareAndSet(key, expected, value),
   }

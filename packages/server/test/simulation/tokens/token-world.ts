@@ -91,7 +91,7 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     const stopCollecting = collectReleases(connectStore(this, store, access), clock, log)
     return {
       scheduler: fleet,
-      callInstance: connectBusyChecks(this, process),
+      callInstance: this.mutant?.callInstance ?? connectBusyChecks(this, process),
       store,
       services: this.services,
       settings: { ...LEADER_SETTINGS, ...this.mix.settings },
@@ -155,6 +155,7 @@ export class TokenWorld extends SimCluster<WholeRouter> {
   ended(instance: SimInstance): void {
     this.note(`end ${instance}, ${instance.ending}`)
     this.instances.delete(instance.record.port)
+    this.checks.changes.moved(instance)
     for (const breakOff of instance.requests) breakOff()
   }
 

@@ -1,10 +1,22 @@
+import type { ServiceId } from '@waiter/base'
 import { SECRETS_REVISION_FIELD, secretsRefOf } from '@waiter/services'
+import { BUSY_SECS_MAX } from './mix.ts'
 import type { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
+
+/** A replacement takes its next step within this time. That allows for the longest request, and for a turn. */
+const STEP_MS_MAX = 25_000
+/** The last session of an instance has been used and has then been idle within this time. */
+const SESSIONS_MS_MAX = 65_000
+/** A host restarts an instance that fails during its replacement. The leader has stopped the surplus after this time. */
+const RESTARTED_MS = 12_000
 
 /** The rule T14 of README.md. Knows which instances must end because of something that an operator has done. */
 export class WantedChanges {
   readonly #world: TokenWorld
+  /** When an instance of each token last started or ended. */
+  readonly #movedAtMs = new Map<string, number>()
+  readonly #expiredFailedAtMs = new Map<ServiceId, number>()
 
   constructor(world: TokenWorld) {
     this.#world = world
@@ -19,8 +31,38 @@ export class WantedChanges {
     return undefined
   }
 
+  /** An instance has started or ended. */
+  moved(instance: SimInstance): void {
+    const { nowMs } = this.#world.time
+    this.#movedAtMs.set(instance.program.token, nowMs)
+    if (instance.isFailing && this.#mayBeExpired(instance)) this.#expiredFailedAtMs.set(instance.definition.id, nowMs)
+  }
+
+  /**
+   * Describes a replacement that has stalled, although nothing has disturbed it since `calmSinceMs`. It may still end
+   * later by chance, for example when the instance has been idle for long enough.
+   */
+  findStalled(calmSinceMs: number): string | undefined {
+    const { instances, time, newest } = this.#world
+    for (const instance of instances.values()) {
+      const isDue = instance.restartedInTerm === newest?.term || this.#hasOldSecrets(instance)
+      if (!isDue || !instance.isListening) continue
+      const { affinity, 'busy-check': busyCheck } = instance.definition.effective
+      const limitMs = STEP_MS_MAX + (affinity ? SESSIONS_MS_MAX : 0) + (busyCheck ? BUSY_SECS_MAX * 1_000 : 0)
+      const sinceMs = Math.max(calmSinceMs, this.#movedAtMs.get(instance.program.token) ?? 0)
+      if (time.nowMs > sinceMs + limitMs) return `the replacement of ${instance} has taken no step since ${sinceMs}`
+    }
+    return undefined
+  }
+
+  /** Whether the service of an instance may have one more instance, because it replaces an expired one. */
+  isReplacing(instance: SimInstance): boolean {
+    const failedAtMs = this.#expiredFailedAtMs.get(instance.definition.id) ?? Number.NEGATIVE_INFINITY
+    return this.#mayBeExpired(instance) || this.#world.time.nowMs < failedAtMs + RESTARTED_MS
+  }
+
   /** Whether an instance has old secrets, or a user has asked to replace it. */
-  mayBeExpired(instance: SimInstance): boolean {
+  #mayBeExpired(instance: SimInstance): boolean {
     return instance.restartedInTerm !== undefined || this.#hasOldSecrets(instance)
   }
 

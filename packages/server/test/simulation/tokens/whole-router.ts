@@ -107,7 +107,10 @@ export class WholeRouter implements RouterProcess {
     const log = world.logOf(routerId)
     const clients = createSimClients(network, process)
     const ignore = (): void => undefined
-    const store = connectStore(world, world.store, { process, canCommit: () => this.reachesStore })
+    const store = connectStore(world, world.mutant?.routerStore?.(world.store) ?? world.store, {
+      process,
+      canCommit: () => this.reachesStore,
+    })
     const router = await startRouter({
       ...FIXED_OPTIONS,
       routerId,
