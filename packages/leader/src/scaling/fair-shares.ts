@@ -55,6 +55,7 @@ export class FairShares {
     const { waitingSinceMs, hasWork: hadWork } = activity
     const countBefore = this.#usage.countOf(account)
     account.wanted = wanted
+    account.isReplacing = isReplacing
     account.observe(this.#state.clock.nowMs())
     const count = countClaimed(service)
     this.#usage.set(account, count)
@@ -65,11 +66,9 @@ export class FairShares {
     const held = service.requested - service.pendingRemovals
     const fitting = Math.max(service.requested - draining + Math.max(0, room), account.borrows ? 1 : 0)
     const isSurge = isReplacing && share > 0 && service.healthyCount <= share && held >= share
-    // Only one instance may start without room, so the next one waits until an old instance has ended.
-    if (room >= 0 || count < account.countAtSurge) account.countAtSurge = 0
-    const mayExceed = isSurge && account.countAtSurge === 0 && leaving === 0
+    // Only one instance may start without room, so the next one waits until those that must give way have ended.
+    const mayExceed = isSurge && (room >= 0 || (count <= share && !this.#isAnyGivingWay(account, inCluster < 0)))
     const granted = Math.min(wanted, isSurge ? share + 1 : share, mayExceed ? fitting + 1 : fitting)
-    if (granted > fitting) account.countAtSurge = granted
     this.#usage.set(account, Math.max(count, granted + leaving))
     const missing = Math.min(wanted, share) - Math.max(count, granted)
     const isRoomComing = this.#takeFromStandby(account, missing) && wanted <= share
@@ -81,6 +80,14 @@ export class FairShares {
     if (granted >= wanted) return { count: granted, shortage: null }
     const shortage = isRoomComing ? STANDBY_GIVES_WAY : describeShortage(account, granted, inQuota <= inCluster)
     return { count: granted, shortage }
+  }
+
+  /** Returns true if a service has instances that it must give up: any service of the cluster, or one of the same user. */
+  #isAnyGivingWay({ user }: ShareAccount, isAnyUser: boolean): boolean {
+    return [...this.#accounts.values()].some(other => {
+      const allowed = Math.min(other.wanted, other.share + Number(other.isReplacing && other.share > 0))
+      return (isAnyUser || other.user === user) && this.#usage.countOf(other) > allowed
+    })
   }
 
   /** Returns true if instances that leave standby will free the missing room. The service's own may be one of them. */
@@ -129,13 +136,12 @@ export class FairShares {
       // A single-instance service asks for nothing until its old instance has ended. Without a share of 0, it would then
       // take back the room that it has just made for a waiting service.
       const isHeldBack = isRoomAwaited && account.wanted === 0 && service.obstacles.lockWait !== null
-      const share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
-      // A service that keeps its number must decide again too, because a share lets it start a replacement.
-      if (count !== account.held || share !== account.share) this.#state.touch(service)
-      account.share = share
+      account.share = count < account.wanted || isHeldBack ? count : Number.POSITIVE_INFINITY
       // Count a borrowed instance at once, so that no other service starts in the room that was found for it.
       this.#usage.set(account, Math.max(this.#usage.countOf(account), borrows ? 1 : 0))
       this.#hurryRemovals(service, count, nowMs)
+      // A service that keeps its number must decide again if it may now start a replacement above its share.
+      if (count !== account.held || account.isReplacing) this.#state.touch(service)
       const { inCluster, inQuota } = this.#usage.roomFor(account)
       const isOverLimit = account.running > 0 && Math.min(inCluster, inQuota) < 0
       if (service.obstacles.shortage !== null || account.hasSurge || isOverLimit)

@@ -28,8 +28,8 @@ export class ShareAccount implements TurnClaim {
   isCallRecent = false
   /** The service's instance limit, or `Infinity` if the last computation granted all requested instances. */
   share: number = Number.POSITIVE_INFINITY
-  /** The number of instances with the replacement that started without room. It is 0 once that excess is over. */
-  countAtSurge = 0
+  /** True if the service has expired instances. */
+  isReplacing = false
   /** True if the service may start one instance although a limit is reached. */
   borrows = false
   /** True while a newer version gets all of the token's requests. */

@@ -38,7 +38,9 @@ export class Shares {
     if (!grant?.shortage) return undefined
     const { count, shortage } = grant
     for (const { removal } of lingering.slice(0, wanted - count)) service.changeRemoval(removal, { isHurried: true })
-    return count < to ? { count, shortage } : undefined
+    // Their room is free only when they have ended.
+    const most = Math.min(count, Math.max(from, count - lingering.length))
+    return most < to ? { count: most, shortage } : undefined
   }
 
   forget(service: ManagedService): void {
