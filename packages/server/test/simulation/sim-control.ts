@@ -56,6 +56,11 @@ export class SimControl {
     return this.isAlive && this.raft.leads && this.#leadership.current !== undefined
   }
 
+  /** The reason of the leader's last scaling decision for a service. */
+  explain(id: ServiceId): unknown {
+    return this.#leadership.current?.leader.view(id).services[0]?.scaling['reason']
+  }
+
   /** The requests that the leader counts for a service. */
   outstanding(id: ServiceId): number {
     return this.#leadership.current?.leader.view(id).services[0]?.summary.outstanding ?? 0

@@ -119,7 +119,8 @@ function findUnrest(world: TokenWorld, { name, keys, features }: TokenMix): Viol
   // The service itself stays for the default idle timeout, and so do a start that keeps failing and both sides of a split.
   const awake = running.filter(one => one.program.behaviour !== 'broken' && one.record.standby === undefined)
   if (awake.length === 0 || checks.tokens.isSplit(name)) return undefined
-  return new Violation(check, `unused instances still run: ${awake.join(', ')}`)
+  const explained = awake.map(one => `${one} (${world.newest?.control.explain(one.definition.id)})`)
+  return new Violation(check, `unused instances still run: ${explained.join(', ')}`)
 }
 
 function findStandbySurplus({ machines, instances, mix, checks }: TokenWorld): Violation | undefined {

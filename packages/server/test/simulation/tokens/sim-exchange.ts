@@ -56,7 +56,7 @@ export class SimExchange {
   }
 
   respond({ status, body = '' }: OwnResponse): void {
-    const text = status < 400 ? '' : JSON.parse(Buffer.from(body).toString())['waiter-error'].message
+    const text = status < 400 ? '' : JSON.parse(Buffer.from(body).toString())['waiter-error']?.message
     this.finish({ status, text })
   }
 

@@ -1,4 +1,4 @@
-import type { ServiceId } from '@waiter/base'
+import type { ServiceId, Term } from '@waiter/base'
 import { secretsRefOf } from '@waiter/services'
 import { BUSY_SECS_MAX } from './mix.ts'
 import type { Program } from './programs.ts'
@@ -16,7 +16,7 @@ const QUICK_START_MS = 250
 /** The rules T7 to T10 of README.md: the reasons for which an instance stays. */
 export class StayChecks {
   readonly #world: TokenWorld
-  readonly #sessions = new Map<string, SimInstance>()
+  readonly #sessions = new Map<string, { readonly instance: SimInstance; readonly term: Term | undefined }>()
   /** When the last request of each service ended, of those that the leader has had time to learn of. */
   readonly #usedAtMs = new Map<ServiceId, number>()
 
@@ -27,13 +27,15 @@ export class StayChecks {
   /** A request of a session has reached an instance. */
   reached(session: string, instance: SimInstance): void {
     const { time, checks } = this.#world
-    const before = this.#sessions.get(session)
-    if (before === instance) return
-    this.#sessions.set(session, instance)
-    if (before === undefined || checks.wasAway(before.machine, before.startedAtMs)) return
-    if (!checks.tokens.isInHistory(before.program) || checks.tokens.wasWithdrawn(before.program)) return
+    const { instance: before, term } = this.#sessions.get(session) ?? {}
+    this.#sessions.set(session, { instance, term: this.#world.newest?.term })
+    if (before === undefined || before === instance || checks.wasAway(before.machine, before.startedAtMs)) return
+    if (!checks.tokens.isInHistory(before) || checks.tokens.wasWithdrawn(before.program)) return
     const atMs = time.nowMs
+    const mayBeHurried = this.#mayLoseRoom(before) || checks.changes.isReplacing(before)
     time.after(STOPPED_MS, () => {
+      // A leader may end the sessions of such an instance at once. The next leader does not know that it was to stop.
+      if (mayBeHurried && term !== this.#world.newest?.term) return
       if (before.isActive && !checks.wasAway(before.machine, atMs))
         checks.fail('session', `${session} moved at ${atMs} from ${before}, which stays, to ${instance}`)
     })
@@ -85,7 +87,7 @@ export class StayChecks {
   /** Whether another service may need the room. That can be another version of the same token. */
   #mayLoseRoom({ definition }: SimInstance): boolean {
     const { mix, machines } = this.#world
-    const hasRival = machines.some(({ services }) => services.keys().some(id => id !== definition.id))
+    const hasRival = machines.some(({ services }) => [...services.keys()].some(id => id !== definition.id))
     return mix.settings.capacity !== undefined && hasRival
   }
 

@@ -161,6 +161,9 @@ export class TokenChecks {
   orderedStart(definition: ServiceDefinition, leader: SimProcess, term: Term, by: 'leader' | 'fleet'): void {
     const { token } = programOf(definition)
     const life = this.tokens.find(token)
+    // A kill does not reach a silent host. If the service starts again before that host returns, its instances stay.
+    for (const one of this.#world.instances.values())
+      if (one.definition.id === definition.id && this.#isAway(one.machine)) one.killedInTerm = undefined
     if (life === undefined || life.record !== undefined || term !== this.#world.newest?.term) return
     if (!this.#knows(leader, life.sinceMs) || (by === 'fleet' && this.openRequests(token) > 0)) return
     this.fail(

@@ -3,11 +3,13 @@ import {
   type SecretsRecord,
   type SecretsRef,
   STORE_PREFIXES,
+  secretsRefOf,
   type TokenRecord,
   writesOf,
 } from '@waiter/services'
 import { editableOf } from '@waiter/services/status'
 import type { Program } from './programs.ts'
+import type { SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
 
 /** The state of a token since it was last created or deleted. */
@@ -61,10 +63,13 @@ export class TokenLog {
     return record?.id === id ? record.revision : undefined
   }
 
-  /** Whether the token's history still has a write of this version. */
-  isInHistory({ token, version }: Program): boolean {
+  /** Whether the token's history still has a write of the instance's version. The first secret makes a new version. */
+  isInHistory({ program: { token, version }, definition }: SimInstance): boolean {
     const record = this.find(token)?.record
-    return record !== undefined && writesOf(record).some(write => write.version === version)
+    const id = secretsRefOf(definition.core)?.id
+    return (
+      record !== undefined && writesOf(record).some(write => write.version === version && write['secrets-id'] === id)
+    )
   }
 
   wasWithdrawn({ token, version }: Pick<Program, 'token' | 'version'>): boolean {

@@ -168,7 +168,9 @@ export class TokenWorld extends SimCluster<WholeRouter> {
   logOf(name: string): Logger {
     if (this.#trace === undefined) return silentLogger
     const write: Logger['info'] = ({ err, ...fields }, message) =>
-      this.#trace?.(`${this.time.nowMs}   ${name}: ${message} ${JSON.stringify(fields)} ${err ?? ''}`)
+      this.#trace?.(
+        `${this.time.nowMs}   ${name}: ${message} ${JSON.stringify(fields)} ${err instanceof TypeError ? err.stack : (err ?? '')}`,
+      )
     return { ...silentLogger, info: write, warn: write, error: write }
   }
 }
