@@ -65,6 +65,23 @@ for (const [sentence, byMs] of [
       t.equal(w.scheduler.count('delete'), 0)
     })
 
+    await t.test('a start that is under way keeps its measured length', async t => {
+      const { w, router } = await serving(t)
+      const slow = service('slow', { 'scaling-policy': 'adaptive' })
+      w.scheduler.isHealthyAtOnce = false
+      router.request(slow)
+      await w.pass(3_000)
+      w.clock.setWallClock(byMs)
+      const { instanceId } = w.scheduler.running(slow.id)[0]!
+      w.scheduler.setState(instanceId, 'healthy')
+      await w.pass(1_000)
+      router.finish(slow.id, instanceId)
+      await w.pass(20_000, 1_000)
+      t.equal(w.scheduler.running(slow.id).length, 1)
+      await w.pass(5 * MINUTE, 5_000)
+      t.equal(w.scheduler.running(slow.id).length, 0)
+    })
+
     await t.test('displayed times use the wall clock', async t => {
       const { w } = await serving(t)
       const startedAtMs = w.scheduler.running(hello.id)[0]?.startedAtMs

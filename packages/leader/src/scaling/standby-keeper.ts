@@ -13,7 +13,7 @@ import type { StandbyNote, StandbyRecord } from '@waiter/schedulers'
 import { LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Standby } from '../services/standby.ts'
-import { isEnded, isOutOfReach, type TrackedInstance } from '../services/tracked-instance.ts'
+import { isEnded, isOutOfReach, startSecondsOf, type TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 import { RETRY_MS } from './scale-actions.ts'
 import { SleepLog } from './sleep-log.ts'
@@ -238,8 +238,4 @@ export class StandbyKeeper {
     this.#calls.set(service, call)
     return call
   }
-}
-
-function startSecondsOf({ reported: { startedAtMs, healthyAtMs } }: TrackedInstance): number {
-  return ((healthyAtMs ?? startedAtMs) - startedAtMs) / MS_PER_SECOND
 }

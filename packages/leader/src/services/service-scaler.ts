@@ -9,10 +9,7 @@ import {
   type Traffic,
 } from '@waiter/scaling'
 import { type ScalingChoice, WAITER_SCALING } from '@waiter/services'
-import type { TrackedInstance } from './tracked-instance.ts'
-
-/** The tolerated clock skew between a host and the leader. */
-const CLOCK_SKEW_MS = 1_000
+import { CLOCK_SKEW_MS, startSecondsOf, type TrackedInstance } from './tracked-instance.ts'
 
 export type Restored = PolicyInput<unknown>['restored']
 
@@ -88,9 +85,9 @@ export class ServiceScaler {
    * Records how long an instance took to become healthy. Instances that started before this leader began to manage the
    * service are ignored.
    */
-  noteStarted({ startedAtMs, reported }: TrackedInstance): void {
-    if (reported.healthyAtMs === null || startedAtMs < this.#createdAtMs - CLOCK_SKEW_MS) return
-    this.lastStartSeconds = Math.max(0, reported.healthyAtMs - reported.startedAtMs) / 1_000
+  noteStarted(record: TrackedInstance): void {
+    if (record.healthyAtMs === null || record.startedAtMs < this.#createdAtMs - CLOCK_SKEW_MS) return
+    this.lastStartSeconds = startSecondsOf(record)
     this.#startSecondsSum += this.lastStartSeconds
     this.#starts += 1
   }

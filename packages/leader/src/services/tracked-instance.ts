@@ -2,6 +2,9 @@ import type { Clocks, InstanceId, Millis } from '@waiter/base'
 import { momentOf } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 
+/** The tolerated clock skew between a host and the leader. */
+export const CLOCK_SKEW_MS = 1_000
+
 type Times = Pick<InstanceRecord, 'startedAtMs' | 'healthyAtMs' | 'endedAtMs'>
 
 /**
@@ -28,6 +31,15 @@ export function trackInstance(record: InstanceRecord, clocks: Clocks, known?: Tr
     endedAtMs: endedAtMs === null ? null : moment(endedAtMs, 'endedAtMs'),
     reported: record,
   }
+}
+
+/** Returns how long an instance took to become healthy. The host's times count unless its clock was set in between. */
+export function startSecondsOf({ startedAtMs, healthyAtMs, reported }: TrackedInstance): number {
+  if (healthyAtMs === null || reported.healthyAtMs === null) return 0
+  const [seenMs, reportedMs] = [healthyAtMs - startedAtMs, reported.healthyAtMs - reported.startedAtMs]
+  const isPlausible = reportedMs >= 0 && reportedMs <= seenMs + CLOCK_SKEW_MS
+  // A leader that has not seen the start cannot tell its length if the host's clock is ahead.
+  return Math.max(0, isPlausible || seenMs === 0 ? reportedMs : seenMs) / 1_000
 }
 
 /** Returns the instance's original record, for display. */
