@@ -1,3 +1,4 @@
+import type { InstanceRecord } from '@waiter/schedulers'
 import { eventually } from '@waiter/testkit'
 import type { FakeCluster } from '@waiter/testkit/kubernetes'
 import t from 'tap'
@@ -147,8 +148,17 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     await retry(() => scheduler.scale('s', 6, fence))
     const all = await view.untilHealthy('s', 6)
     await cluster.until(() => cluster.replicaSets()[0]?.status.readyReplicas === 6, 'the pods to be Ready')
-    await retry(() => kill(all[0]!))
-    await Promise.all(all.slice(1, 3).map(victim => retry(() => kill(victim))))
+    const stop = (victim: InstanceRecord) => eventually(() => kill(victim), 'a kill to succeed')
+    const results = [await stop(all[0]!), ...(await Promise.all(all.slice(1, 3).map(stop)))]
+    // A kill that fails after it has deleted its pod leaves the count as it was. The leader then scales down again.
+    const removeReplacements = async () => {
+      await scheduler.lower?.('s', 3, fence)
+      const isNew = ({ instanceId }: InstanceRecord) => all.every(one => one.instanceId !== instanceId)
+      await Promise.all(view.instances('s').filter(isNew).map(kill))
+      return (replicas('s') ?? 0) <= 3 || undefined
+    }
+    if (results.some(({ kind }) => kind === 'no-such-instance'))
+      await eventually(removeReplacements, 'a count of three')
     await cluster.until(() => podNames('s').length <= 3, 'three pods')
     t.strictSame([replicas('s'), podNames('s')], [3, podNamesOf(all.slice(3))])
     await retry(() => scheduler.delete('s', fence))
