@@ -1,4 +1,4 @@
-/** Runs `.ci/run` with stand-ins for the installers and for npm. Its PATH has no real installer. */
+/** Runs `.ci/run` and `npm run check` with stand-ins for the installers and for npm. Its PATH has no real installer. */
 import { spawnSync } from 'node:child_process'
 import { chmodSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -78,5 +78,35 @@ t.test('a failed test, a missing result and an exit code each fail the gate', as
     'FAILED test:containers: it printed no result',
     'FAILED test:cluster: it ended with 3',
     '10 passed, 3 failed, 0 skipped',
+  ])
+})
+
+/** Runs a script of package.json as npm would, and returns the exit code and the output. */
+function runScript(t: Test, name: string, npm: string, ...options: string[]) {
+  const bin = t.testdir({ npm: `#!/bin/sh\n${npm}\n` })
+  chmodSync(join(bin, 'npm'), 0o755)
+  symlinkSync(process.execPath, join(bin, 'node'))
+  const command = [JSON.parse(readFileSync('package.json', 'utf8')).scripts[name], ...options].join(' ')
+  const { status, stdout } = spawnSync('/bin/sh', ['-c', command], { env: { PATH: bin }, encoding: 'utf8' })
+  return [status, ...stdout.trimEnd().split('\n')]
+}
+
+t.test('npm run check passes --allow-skips to each test suite, and adds up the results', async t => {
+  const npm = `echo "skipped a test ($*)"; echo '2 passed, 0 failed, 1 skipped'`
+  t.strictSame(runScript(t, 'check', npm, '--allow-skips'), [
+    0,
+    'skipped a test (run check:static --)',
+    'skipped a test (run test -- --allow-skips)',
+    'skipped a test (run test:e2e -- --allow-skips)',
+    '6 passed, 0 failed, 3 skipped',
+  ])
+})
+
+t.test('npm run test:deployment goes on after a suite without a result, and fails', async t => {
+  const npm = `case "$*" in 'run test:containers -- --long') ${PASSES} ;; esac`
+  t.strictSame(runScript(t, 'test:deployment', npm), [
+    1,
+    'FAILED test:e2e: it ended with 0 and printed no result',
+    '2 passed, 1 failed, 0 skipped',
   ])
 })

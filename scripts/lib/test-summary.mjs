@@ -1,4 +1,6 @@
 // Runs on the machine's own Node (20 or newer): plain JavaScript, no dependencies.
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
 
 /** A test begins its reason with this if no installation would let it run, as on a kernel without IPv6. */
 export const OPTIONAL = 'optional: '
@@ -66,6 +68,21 @@ export class TestSummary {
       else if (!/^\d+ s, \d+ s of CPU$/.test(line)) this.#print(labelled)
     }
     return failed
+  }
+
+  /**
+   * Includes a test command that has just started. It counts as one failure if it ends badly without reporting one.
+   *
+   * @param {string} name
+   * @param {import('node:child_process').ChildProcess} child its standard output must be a pipe
+   * @param {string} [label]
+   */
+  async includeProcess(name, child, label = '') {
+    const ended = once(child, 'exit')
+    const failed = await this.include(createInterface({ input: child.stdout }), label)
+    const [code, signal] = await ended
+    if (failed === undefined) this.fail(label + name, `it ended with ${code ?? signal} and printed no result`)
+    else if (code !== 0 && failed === 0) this.fail(label + name, `it ended with ${code ?? signal}`)
   }
 
   /** Prints the summary, and returns the exit code. */

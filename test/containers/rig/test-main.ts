@@ -1,7 +1,4 @@
 // `npm run test:containers`; ../README.md describes it.
-import { once } from 'node:events'
-import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../../../scripts/lib/install.mjs'
 import { ensureBuilt } from '../../../scripts/lib/programs.mjs'
@@ -73,10 +70,6 @@ async function testAndCompareMachine(): Promise<void> {
 /** Runs one file with an engine of its own, and returns the name of the cgroup that it had. */
 async function runFile(kind: EngineKind, file: string): Promise<string> {
   const keeper = runWithEngine(kind, [process.execPath, 'scripts/test.mjs', ...summary.options, file], 'pipe')
-  const ended = once(keeper, 'exit')
-  const failed = await summary.include(createInterface({ input: keeper.stdout as Readable }), `on ${kind}: `)
-  const [code, signal] = await ended
-  if (failed === undefined || (code !== 0 && failed === 0))
-    summary.fail(`on ${kind}: ${file}`, `it ended with ${code ?? signal}`)
+  await summary.includeProcess(file, keeper, `on ${kind}: `)
   return cgroupOf(keeper)
 }
