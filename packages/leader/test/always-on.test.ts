@@ -1,4 +1,5 @@
 import t from 'tap'
+import { cpus } from './support/scaling-world.ts'
 import { beginWithToken, type TokenWorld } from './support/token-world.ts'
 
 const SECOND = 1_000
@@ -141,5 +142,13 @@ t.test('an always-on service is not given up while its instances fail', async t 
   w.scheduler.startFailure = {}
   await w.write('1', ALWAYS)
   await w.pass(60 * MINUTE, 10 * MINUTE)
+  t.equal(w.scheduler.count('delete'), 0)
+})
+
+t.test('an always-on service that is too large for the cluster is not deleted for being idle', async t => {
+  const w = await beginWithToken(t, { capacity: { capacity: cpus(1), quotas: new Map() } })
+  await w.write('1', { ...ALWAYS, cpus: 4 })
+  await w.pass(40 * MINUTE, 5 * MINUTE)
+  t.equal(w.view(w.resolve().serviceId)?.summary.status, 'Failing')
   t.equal(w.scheduler.count('delete'), 0)
 })

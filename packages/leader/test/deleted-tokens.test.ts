@@ -42,6 +42,7 @@ t.test('a service of a deleted token works off its queue before it makes room in
   for (let left = 3; left > 0; left--) {
     await w.pass(20 * SECOND, SECOND)
     t.strictSame([w.count(definition), w.count(other)], [1, 0], `${left} requests are left`)
+    t.equal(w.view(definition.id)?.summary.startTrouble, null)
     await w.answer(definition)
   }
   await w.pass(5 * SECOND, SECOND)

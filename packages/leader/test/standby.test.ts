@@ -372,3 +372,17 @@ for (const changes of [{ deleted: true }, { maintenance: { message: 'Backing up'
     await w.pass(3_000)
     t.strictSame(w.versions(), [])
   })
+
+t.test(
+  'nothing starts if the platform lowers its count before it reports the end of an instance on standby',
+  async t => {
+    const app = slow('app')
+    const w = await beginIdle(t, [app])
+    const { machine } = w.scheduler
+    const scalings = w.scheduler.count('scale')
+    machine.services.get(app.id)!.requested = 0
+    machine.publish({ kind: 'service', definition: app, requested: 0 })
+    await w.pass(2_000)
+    t.equal(w.scheduler.count('scale'), scalings)
+  },
+)

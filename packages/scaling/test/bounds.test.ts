@@ -78,6 +78,14 @@ const rows: readonly (readonly [string, Changes, wanted: number, to: number, win
   ['a fallback', { superseded: { ...OLD, fallbackEndsAtMs: LATER } }, 5, 1, 'superseded', LATER],
   ['a fallback does not start', { ...STOPPED, superseded: { ...OLD, fallbackEndsAtMs: LATER } }, 1, 0, 'superseded'],
   ['a fallback stays on standby', { isOnStandby: true, superseded: { ...OLD, quietAtMs: LATER } }, 1, 0, 'superseded'],
+  [
+    'its minimum does not explain a fallback',
+    { superseded: { ...OLD, fallbackEndsAtMs: LATER }, scalesToZero: false },
+    0,
+    1,
+    'superseded',
+    LATER,
+  ],
   ['an old version ignores its minimum', { superseded: OLD, scalesToZero: false }, 5, 0, 'superseded'],
   [
     'an old version ignores windows',
@@ -101,7 +109,7 @@ const rows: readonly (readonly [string, Changes, wanted: number, to: number, win
   ['a window', { scheduledInstances: 1, isAlwaysOn: true }, 0, 1, 'schedule'],
   ['always-on', { ...STOPPED, isAlwaysOn: true }, 0, 1, 'always-on'],
   ['the minimum', { scalesToZero: false, keys: { 'min-instances': 2 }, isAlwaysOn: true }, 0, 2, 'min-instances'],
-  ['unknown tokens keep what runs', { scalesToZero: undefined }, 0, 1, 'min-instances'],
+  ['unknown tokens keep what runs', { scalesToZero: undefined }, 0, 1, 'unknown-tokens'],
   ['unknown tokens start nothing', { ...STOPPED, scalesToZero: undefined }, 0, 0],
   ['a rollout keeps what runs', { rolloutEndsAtMs: LATER }, 0, 1, 'rollout', LATER],
   ['a rollout starts nothing', { ...STOPPED, rolloutEndsAtMs: NEVER }, 0, 0],
@@ -197,14 +205,10 @@ t.test('R6 the status gets the reason of a rule that keeps instances, even if th
   t.equal(resolve({ isAlwaysOn: true }, 1).hold, 'The service is always on, so one instance stays.')
   t.equal(resolve({ isAlwaysOn: true }, 2).hold, undefined)
   t.equal(resolve({ scalesToZero: false }, 0).hold, undefined, 'the minimum is evident')
+  const smoothed = { ...decisionOf(1, 1, ''), wanted: 0, target: 1.3 }
+  const bounds = findBounds(factsOf({ isAlwaysOn: true }))
+  t.match(resolveBounds({ wish: smoothed, wishUntilMs: NEVER, bounds, from: 1 }).hold, 'always on')
   t.equal(resolve({}, 11).hold, undefined, 'a maximum keeps nothing')
-})
-
-t.test('R7 always-on and standby outlast the idle time-out, even if another rule wins', async t => {
-  const standby = boundOf('standby', { atLeast: 1, reason: '' })
-  t.equal(resolve({ isAlwaysOn: true, takeoverSize: 3 }, 0).outlastsIdleTimeout, true)
-  t.equal(resolve({}, 0, [standby]).outlastsIdleTimeout, true)
-  t.equal(resolve({ scalesToZero: false }, 0).outlastsIdleTimeout, false)
 })
 
 t.test('a lock allows no start while more instances are being removed than the scheduler was asked for', async t => {

@@ -284,7 +284,8 @@ export class ServiceReviewer {
     const { effective } = service.definition
     const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
-    const outlastsTimeout = service.scaler.hasPlan || service.scaler.outlastsIdleTimeout
+    const { scaler, needs, standby } = service
+    const outlastsTimeout = scaler.hasPlan || needs.hasAlwaysOnToken || standby !== undefined
     const verdicts = [
       decideIdle({
         usage: { outstanding, lastUsedMs: service.lastModifiedMs },

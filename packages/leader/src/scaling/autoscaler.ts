@@ -19,7 +19,7 @@ import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { carryOut } from './scale-actions.ts'
-import { ServiceFacts } from './service-facts.ts'
+import { RuleFacts } from './rule-facts.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
@@ -115,7 +115,7 @@ export class Autoscaler {
     if (nowMs < notBeforeMs) return notBeforeMs
 
     const traffic = this.#policies.measure(service, nowMs)
-    const facts = new ServiceFacts(this.#state, service, nowMs)
+    const facts = new RuleFacts(this.#state, service, nowMs)
     const snapshot = snapshotOf(service, expired)
     const bounds = findBounds(facts)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
@@ -128,14 +128,13 @@ export class Autoscaler {
     // The remaining rules act when they are asked. Each is asked about the number that the weaker rules give.
     const draft = { wish, wishUntilMs, bounds, from: facts.requested }
     const losesLast = snapshot.requested > 0 && countBelow('instance-limit', draft) === 0
-    if (losesLast) bounds.push(...this.#stays.keepLast(service, facts))
+    if (losesLast) bounds.push(...this.#stays.holdLast(service, facts))
     scaler.instanceLimit = this.#limit.limitOf(service)
     this.#askForRoom(service, draft, expired.size > 0)
     const standby = this.standby.offer(service, draft.from, countBelow('standby', draft), wish, nowMs)
     if (standby !== undefined) bounds.push(standby)
 
-    const { decision, hold, nextMs, outlastsIdleTimeout } = resolveBounds(draft)
-    scaler.outlastsIdleTimeout = outlastsIdleTimeout
+    const { decision, hold, nextMs } = resolveBounds(draft)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
     const limit = scaler.instanceLimit
     const lacking = countBelow('instance-limit', draft) - limit
@@ -146,9 +145,9 @@ export class Autoscaler {
     return Math.max(nowMs + decisionFloorMs, Math.min(nextMs, retryMs))
   }
 
-  /** Returns true if a service that is unused or superseded may not be deleted yet. */
+  /** Returns true if a service that is unused or superseded may not be deleted yet. It may send busy checks. */
   postponesDeletion(service: ManagedService, nowMs: Millis): boolean {
-    return this.#stays.postponesDeletion(service, new ServiceFacts(this.#state, service, nowMs))
+    return this.#stays.postponesDeletion(service, new RuleFacts(this.#state, service, nowMs))
   }
 
   #begin({ scaler, decisions }: ManagedService, decision: ScaleDecision): void {
@@ -174,7 +173,8 @@ export class Autoscaler {
 
     const cut = this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
-    this.#report(service, cut?.shortage ?? limit?.shortage ?? null)
+    // A service of deleted tokens keeps what it has and wants no more, so it lacks nothing.
+    this.#report(service, service.hasOnlyDeletedTokens ? null : (cut?.shortage ?? limit?.shortage ?? null))
   }
 
   #report(service: ManagedService, shortage: Shortage | null): void {

@@ -12,7 +12,7 @@ const NEVER = Number.POSITIVE_INFINITY
 /**
  * Postpones stops for `keep-warm-secs`, sessions and `busy-check`. A stop passes up to three points, in this order:
  *
- * 1. The last instance goes on serving as usual (`keepLast`, `postponesDeletion`).
+ * 1. The last instance goes on serving as usual (`holdLast`, `postponesDeletion`).
  * 2. An instance that is being removed serves only its own sessions (`endIdleSessions`).
  * 3. When every router has released it, the instance is asked whether it is busy (`permitStop`, `permitDeletion`).
  */
@@ -41,7 +41,7 @@ export class StayKeeper {
   }
 
   /** Returns the bounds that keep the last instance. The instances are asked whether they are busy if there is no other. */
-  keepLast(service: ManagedService, facts: BoundFacts): readonly Bound[] {
+  holdLast(service: ManagedService, facts: BoundFacts): readonly Bound[] {
     const bounds = findLastInstanceBounds(facts)
     const longest = findLongest(bounds)
     if (longest !== undefined) {
@@ -55,7 +55,7 @@ export class StayKeeper {
   /** Returns true if a service that is unused or superseded may not be deleted yet. */
   postponesDeletion(service: ManagedService, facts: BoundFacts): boolean {
     if (facts.nowMs >= (facts.superseded?.endsAtMs ?? NEVER)) return false
-    return this.keepLast(service, facts).length > 0 || service.lingering.length > 0
+    return this.holdLast(service, facts).length > 0 || service.lingering.length > 0
   }
 
   endIdleSessions(service: ManagedService, nowMs: Millis): void {

@@ -1,4 +1,4 @@
-/** Resolves the wish of a scaling policy and the bounds of all rules into one number of instances (rules R1 to R7). */
+/** Resolves the wish of a scaling policy and the bounds of all rules into one number of instances (rules R1 to R6). */
 import type { Millis } from '@waiter/base'
 import { Decision, decisionOf } from '../policies/decision.ts'
 import type { ScaleDecision, ScaleSpec } from '../scaling-policy.ts'
@@ -27,8 +27,6 @@ export interface Resolution {
   readonly hold: string | undefined
   /** When the result may change if no fact does. */
   readonly nextMs: Millis
-  /** True if a rule keeps the service although its `idle-timeout-mins` have passed. */
-  readonly outlastsIdleTimeout: boolean
 }
 
 /** Returns the fewest and the most instances that the policy may choose as its target. */
@@ -52,48 +50,47 @@ export function resolveBounds({ wish, wishUntilMs, bounds, from }: ResolveBounds
   const total = fold(wish.scaleTo, weakestFirst(bounds, 0, POLICY_RANK))
   // The policy may plan by its range, so every bound that it was told counts, even one that changes nothing now.
   const nextMs = told.reduce((soonest, { untilMs }) => Math.min(soonest, untilMs), Math.min(wishUntilMs, total.untilMs))
-  const outlastsIdleTimeout = bounds.some(({ rank }) => RULES[rank]?.outlastsIdleTimeout)
   if (total.winner !== undefined) {
     const { lead, reason } = total.winner
     const decision = decisionOf(from, total.count, lead === undefined ? reason : `${lead} ${reason}`)
-    return { decision, winner: total.winner, hold: holdOf(total.winner, total.count), nextMs, outlastsIdleTimeout }
+    return { decision, winner: total.winner, hold: holdOf(total.winner, total.count), nextMs }
   }
   // A smoothed target may still be on its way to the bound.
   const isReached = planned.count === wish.target
-  const winner = isReached ? (planned.winner ?? findLongest(told, planned.count)) : undefined
-  const isOverruled = winner !== undefined && planned.count !== wish.wanted
-  const decision = isOverruled ? withReasonOf(winner, wish) : wish
-  return { decision, winner, hold: holdOf(winner, planned.count), nextMs, outlastsIdleTimeout }
+  const winner =
+    isReached || planned.count === wish.scaleTo ? (planned.winner ?? findKeeper(told, planned.count)) : undefined
+  const decision = isReached && planned.winner !== undefined ? withReasonOf(planned.winner, wish) : wish
+  return { decision, winner, hold: holdOf(winner, planned.count), nextMs }
 }
 
 function holdOf(winner: Bound | undefined, count: number): string | undefined {
   return count > 0 && winner?.atLeast === count && !RULES[winner.rank]?.isEvident ? winner.reason : undefined
 }
 
-/** Applies the bounds in turn. Returns the last that changed the count, and when the first of those that did ends. */
+/** Applies the bounds in turn. Returns the bound that explains a change of the count, and when the first change ends. */
 function fold(start: number, bounds: readonly Bound[]): { count: number; winner: Bound | undefined; untilMs: Millis } {
   const result = { count: start, winner: undefined as Bound | undefined, untilMs: Number.POSITIVE_INFINITY }
-  let isRaised = false
   for (const bound of bounds) {
     const count = limit(result.count, bound)
-    const outlasts = isRaised && bound.atLeast === count && bound.untilMs >= (result.winner?.untilMs ?? 0)
-    if (count === result.count && !outlasts) continue
-    isRaised = count >= result.count
+    if (count === result.count) continue
+    result.winner = count > result.count ? findKeeper(bounds, count) : bound
     result.count = count
-    result.winner = bound
     result.untilMs = Math.min(result.untilMs, bound.untilMs)
   }
   return result
 }
 
-/** Returns the bound that keeps `count` instances for the longest time. Of equal ones it returns the strongest. */
-export function findLongest(bounds: readonly Bound[], count?: number): Bound | undefined {
-  let longest: Bound | undefined
-  for (const bound of bounds) {
-    if (count !== undefined && (count === 0 || bound.atLeast !== count)) continue
-    const isTie = bound.untilMs === longest?.untilMs
-    if (longest === undefined || (isTie ? bound.rank < longest.rank : bound.untilMs > longest.untilMs)) longest = bound
-  }
+/** Returns the bound that keeps exactly this many instances for the longest time. */
+function findKeeper(bounds: readonly Bound[], count: number): Bound | undefined {
+  return count === 0 ? undefined : findLongest(bounds.filter(({ atLeast }) => atLeast === count))
+}
+
+/** Returns the bound that lasts longest. Of equally long ones it returns the strongest. */
+export function findLongest(bounds: readonly Bound[]): Bound | undefined {
+  let longest = bounds[0]
+  for (const bound of bounds)
+    if (bound.untilMs === longest?.untilMs ? bound.rank < longest.rank : bound.untilMs > (longest?.untilMs ?? 0))
+      longest = bound
   return longest
 }
 

@@ -17,8 +17,6 @@ export interface Rule {
   readonly name: string
   /** The rule's row in the manual. */
   readonly summary: string
-  /** True if `idle-timeout-mins` does not delete the service while the rule applies. */
-  readonly outlastsIdleTimeout?: boolean
   /** True if the status of a service shows without the rule's reason why its instances stay. */
   readonly isEvident?: boolean
   /** @param isKept true if a stronger rule for the policy keeps an instance */
@@ -30,8 +28,7 @@ export const TOTAL_RULES: readonly Rule[] = [
   {
     name: 'standby',
     summary:
-      'At least 1, if the last instance would stop and may stay on standby. It claims no room in a full cluster.',
-    outlastsIdleTimeout: true,
+      'At least 1, if the last instance would stop and may stay on standby. It gives way when its room is needed.',
   },
   {
     name: 'new-leader',
@@ -43,6 +40,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     },
   },
   {
+    // This rule stands above `share`, so that no other service takes the room of requests that are still queued.
     name: 'last-requests',
     summary:
       'At least the present number, if all tokens of the service are deleted. It is deleted after its last request.',
@@ -64,6 +62,7 @@ export const TOTAL_RULES: readonly Rule[] = [
     summary: 'At most `max-instances`. If that is not set, at most as many as the hosts have memory for.',
   },
   {
+    // This rule stands below `lock` and `share`, so that they are asked only about the present number.
     name: 'deleted-token',
     summary: 'Exactly the present number, if all tokens of the service are deleted. It asks for no further room.',
     find({ hasOnlyDeletedTokens, requested }) {
@@ -141,7 +140,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'failing-starts',
     summary:
-      'At most one more than the healthy instances while further ones fail to start, but at least `min-instances`.',
+      'While further instances fail to start: at most the healthy ones, and one more if the load needs it, or `min-instances`.',
     find(facts) {
       if (!facts.hasFailingStarts) return undefined
       const atMost = limitFailingStarts(facts.spec, facts).maxInstances
@@ -158,7 +157,8 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'rollback',
-    summary: 'At least its former size, for a while after another version has taken over.',
+    summary:
+      'At least its former size, for a while after another version has taken over, unless that version has stopped.',
     find({ hold, nowMs, superseded }) {
       if (nowMs >= hold.untilMs || superseded?.isOutlived) return undefined
       return { atLeast: hold.size, untilMs: hold.untilMs, reason: 'The version keeps its size in case of a rollback.' }
@@ -174,21 +174,28 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'always-on',
-    summary: 'At least 1 with `always-on`.',
-    outlastsIdleTimeout: true,
+    summary: 'At least 1 with `always-on`, and in an open window of `schedule`.',
     find: ({ isAlwaysOn }) =>
       isAlwaysOn ? { atLeast: 1, reason: 'The service is always on, so one instance stays.' } : undefined,
   },
   {
     name: 'min-instances',
-    summary:
-      'At least `min-instances`, and at least 1, if the service does not scale to zero, or its tokens are not known yet.',
+    summary: 'At least `min-instances`, and at least 1, for a current version that does not scale to zero.',
+    isEvident: true,
+    find({ scalesToZero, superseded, spec: { minInstances } }) {
+      if (scalesToZero !== false || superseded !== undefined) return undefined
+      if (minInstances > 1) return { atLeast: minInstances, reason: 'The minimum comes from min-instances.' }
+      return { atLeast: 1, reason: 'The service does not scale to zero.' }
+    },
+  },
+  {
+    name: 'unknown-tokens',
+    summary: 'The same for a service that runs or is asked for, until the leader knows its tokens.',
     isEvident: true,
     find(facts) {
-      const { scalesToZero, spec } = facts
-      if (scalesToZero ?? !(isRunning(facts) || isAskedFor(facts))) return undefined
-      if (spec.minInstances > 1) return { atLeast: spec.minInstances, reason: 'The minimum comes from min-instances.' }
-      return { atLeast: 1, reason: 'The service does not scale to zero.' }
+      if (facts.scalesToZero !== undefined || !(isRunning(facts) || isAskedFor(facts))) return undefined
+      const reason = 'The leader does not know yet whether the service scales to zero.'
+      return { atLeast: Math.max(1, facts.spec.minInstances), reason }
     },
   },
   {

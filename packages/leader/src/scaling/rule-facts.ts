@@ -5,7 +5,7 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
 /** Shows one service to the rules for the number of instances. A fact that takes a loop is computed only if it is read. */
-export class ServiceFacts implements BoundFacts {
+export class RuleFacts implements BoundFacts {
   readonly nowMs: Millis
   readonly settledAtMs: Millis
   readonly effective: EffectiveDescription
