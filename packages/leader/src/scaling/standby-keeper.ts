@@ -80,7 +80,8 @@ export class StandbyKeeper {
    */
   offer(service: ManagedService, from: number, to: number, wish: ScaleDecision, nowMs: Millis): Bound | undefined {
     const { settings, scheduler, clock } = this.#state
-    if (service.standby !== undefined) return STAYS
+    // A platform may lower its count before it reports that the instance has ended. Nothing replaces that instance.
+    if (service.standby !== undefined) return from > 0 ? STAYS : undefined
     if (!settings.standbyMemMb || scheduler.setStandby === undefined) return undefined
     if (to > 0) this.sleeps.wake(service.id, nowMs)
     const record = from === 1 && to === 0 ? this.#findLast(service, nowMs) : undefined
