@@ -50,7 +50,10 @@ export class LockStore {
     if (text === JSON.stringify(known?.record)) return true
     // A conflict means that an administrator has released the lock, so the caller must decide again.
     this.#writer.replace(token, known?.version ?? 0, text).then(
-      () => this.#onChange(token),
+      version => {
+        // After a conflict with a deleted record, the copy is outdated until the watch reports the deletion.
+        if (version !== undefined || this.#mirror.find(token)?.version !== known?.version) this.#onChange(token)
+      },
       // The writer has logged why it gave up. The next review of a service tries again.
       () => undefined,
     )
