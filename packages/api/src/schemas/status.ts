@@ -129,7 +129,7 @@ export const deploymentSchema: z.ZodType = z.lazy(() =>
       .nullable()
       .optional()
       .describe(
-        'What Waiter saw of instances that do not become healthy. Absent while the leader runs a release before 0.4.0.',
+        'What Waiter saw of instances that do not become healthy. Absent if the leader does not know the service, or runs a release before 0.4.0.',
       ),
     ...failure(),
   }),

@@ -70,7 +70,8 @@ export class Deployments {
     if (deployment.state === 'idle') this.#start(standing)
     const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester)
     const { service } = standing.latest
-    const symptom = service === undefined || deployment.state === 'blocked' ? null : service.symptom
+    // Without the service, only the stored reason of a withdrawal knows the symptom.
+    const symptom = deployment.state === 'blocked' ? null : service?.symptom
     return { ...deployment, instances: service?.healthy ?? 0, symptom, ...failure }
   }
 
