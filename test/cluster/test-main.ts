@@ -77,18 +77,21 @@ async function runTests(chosen: readonly string[]): Promise<void> {
   if (chosen.length === 0) return
   const failedBefore = summary.failed
   const options = ['--jobs=3', '--timeout=600', ...summary.options]
-  await runInside([process.execPath, 'scripts/test.mjs', ...options, ...chosen]).catch(error => {
-    if (summary.failed === failedBefore) summary.fail(chosen.join(' '), error.message)
-  })
+  try {
+    const hasResult = await runInside([process.execPath, 'scripts/test.mjs', ...options, ...chosen])
+    if (!hasResult) throw new Error('it printed no result')
+  } catch (error) {
+    if (summary.failed === failedBefore) summary.fail(chosen.join(' '), (error as Error).message)
+  }
 }
 
-/** Passes the output on, but adds its counts to those of the whole run. */
-async function runInside(command: readonly string[]): Promise<void> {
+/** Passes the output on, but adds its counts to those of the whole run. @returns false if it had no counts */
+async function runInside(command: readonly string[]): Promise<boolean> {
   const child = enterCluster(CLUSTER, command, ['ignore', 'pipe', 'inherit'])
   const ended = once(child, 'exit')
-  await summary.include(createInterface({ input: child.stdout as Readable }))
+  const failed = await summary.include(createInterface({ input: child.stdout as Readable }))
   const [code, signal] = await ended
-  if (code === 0) return
+  if (code === 0) return failed !== undefined
   await diagnose()
   throw new Error(`it ended with ${code ?? signal}`)
 }
