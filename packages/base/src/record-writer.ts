@@ -14,7 +14,7 @@ const RECORDS_AT_ONCE = 32
 /** After this many conflicts in a row, a write backs off as after a failure. */
 const CONFLICTS_MAX = 5
 const RETRY: BackoffLimits = { firstMs: 100, maxMs: 2_000 }
-/** An outage fails all records alike, so a writer logs one failure in this time. */
+/** An outage fails all records alike, so a writer logs each of its messages once in this time. */
 const WARN_EVERY_MS = 10_000
 
 /** The text of a record, or undefined if there is no record. */
@@ -30,6 +30,8 @@ export interface RecordWriterOptions {
   /** Aborts when this node stops leading. */
   readonly signal: Signal
   readonly log: Logger
+  /** Returns the fields by which operators find a record in the log, such as its `token`. */
+  readonly logFieldsOf?: (name: string) => Readonly<Record<string, string>>
 }
 
 interface Write extends PromiseWithResolvers<unknown> {
@@ -59,7 +61,7 @@ export class RecordWriter {
   readonly #backlogs = new Map<string, Backlog>()
   readonly #queue: WorkQueue
   #unfinished = 0
-  #warnedAtMs: Millis = Number.NEGATIVE_INFINITY
+  readonly #warnedAtMs = new Map<string, Millis>()
 
   constructor(options: RecordWriterOptions) {
     const { clock, signal } = options
@@ -177,10 +179,11 @@ export class RecordWriter {
   }
 
   #warn(error: unknown, name: string, message: string): void {
-    const { prefix, clock, signal, log } = this.#options
-    if (signal.aborted || clock.nowMs() < this.#warnedAtMs + WARN_EVERY_MS) return
-    this.#warnedAtMs = clock.nowMs()
-    log.warn({ err: error, key: prefix + name }, message)
+    const { prefix, clock, signal, log, logFieldsOf } = this.#options
+    const warnedAtMs = this.#warnedAtMs.get(message) ?? Number.NEGATIVE_INFINITY
+    if (signal.aborted || clock.nowMs() < warnedAtMs + WARN_EVERY_MS) return
+    this.#warnedAtMs.set(message, clock.nowMs())
+    log.warn({ err: error, key: prefix + name, ...logFieldsOf?.(name) }, message)
   }
 }
 

@@ -17,6 +17,7 @@ class World {
   readonly sent: (string | undefined)[] = []
   readonly learnt: (string | undefined)[] = []
   readonly warnings: string[] = []
+  readonly tokens: unknown[] = []
   readonly writer = new RecordWriter({
     store: {
       get: this.store.get,
@@ -30,7 +31,14 @@ class World {
     mirror: { learn: (_name, text) => this.learnt.push(text) },
     clock: this.clock,
     signal: this.term.signal,
-    log: { ...silentLogger, warn: (_fields, message) => void this.warnings.push(message) },
+    log: {
+      ...silentLogger,
+      warn: (fields, message) => {
+        this.warnings.push(message)
+        this.tokens.push((fields as { token: unknown }).token)
+      },
+    },
+    logFieldsOf: token => ({ token }),
   })
 
   /** Lets time pass, and returns what has become of the promise. */
@@ -111,6 +119,15 @@ t.test('a write that cannot succeed is rejected, and the next one goes on', asyn
   t.equal(await w.after(0, tooLarge), 'rejected: WTR_STORE_LIMIT')
   t.equal(await w.after(0, unreadable), 'rejected: unreadable')
   t.strictSame([await w.read(), w.warnings], ['1', ['could not store a record']])
+})
+
+t.test('an outage does not keep a lost write out of the log, which names both records', async t => {
+  const w = new World()
+  w.faults.push(refuse)
+  await w.after(1_000, w.writer.put('a', '1'))
+  await w.after(0, w.writer.put('b', 'x'.repeat(VALUE_BYTES_MAX + 1)))
+  t.strictSame(w.warnings, ['could not store a record; retrying', 'could not store a record'])
+  t.strictSame(w.tokens, ['a', 'b'])
 })
 
 t.test('when the term ends, all unfinished writes are rejected, and none is sent', async t => {

@@ -40,7 +40,8 @@ export class CertificateKeeper {
     this.#options = options
     this.#wanted = new WantedNames(options.rules)
     this.#parts = { options, accounts: new AccountKeeper(options), admit: (name, owner) => this.#admit(name, owner) }
-    this.#read = openRecords(options, STORE_PREFIXES.certificates, text => (text ? parseRecord(text) : EMPTY_RECORD))
+    const parse = (text: string | undefined) => (text ? parseRecord(text) : EMPTY_RECORD)
+    this.#read = openRecords(options, STORE_PREFIXES.certificates, parse, host => ({ host }))
     const { clock, signal, log } = options
     const onError = (err: unknown, host: string): void =>
       log.warn({ err, host }, 'could not update the record of a certificate; retrying')

@@ -1,4 +1,4 @@
-import { RecordWriter } from '@waiter/base'
+import { RecordWriter, type RecordWriterOptions } from '@waiter/base'
 import type { KeeperOptions } from './keeper-options.ts'
 
 /** A record that the leader has read and may replace. A write fails if another one came between. */
@@ -17,8 +17,9 @@ export function openRecords<Value>(
   { ownStore: store, clock, signal, log }: KeeperOptions,
   prefix: string,
   parse: (text: string | undefined) => Value,
+  logFieldsOf: RecordWriterOptions['logFieldsOf'] = () => ({}),
 ): ReadRecord<Value> {
-  const writer = new RecordWriter({ store, prefix, clock, signal, log })
+  const writer = new RecordWriter({ store, prefix, clock, signal, log, logFieldsOf })
   return async name => {
     const entry = await store.get(prefix + name)
     let version = entry?.version ?? 0

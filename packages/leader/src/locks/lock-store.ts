@@ -19,7 +19,7 @@ export class LockStore {
       onChange,
       log: state.log,
     })
-    this.#writer = state.openWriter(STORE_PREFIXES.locks, this.#mirror)
+    this.#writer = state.openWriter(STORE_PREFIXES.locks, 'token', this.#mirror)
   }
 
   get ready(): Promise<void> {

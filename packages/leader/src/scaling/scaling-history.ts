@@ -30,7 +30,7 @@ export class ScalingHistory {
 
   constructor(state: LeaderState) {
     this.#state = state
-    this.#writer = state.openWriter(PREFIX)
+    this.#writer = state.openWriter(PREFIX, 'serviceId')
     this.#unsaved = state.openQueue({ work: service => this.#save(service), atOnce: 1, isPaused: true })
   }
 

@@ -37,7 +37,7 @@ export class TokenSchedules {
   constructor(state: LeaderState, parts: TokenSchedulesParts) {
     this.#state = state
     this.#parts = parts
-    this.#writer = state.openWriter(STORE_PREFIXES.schedules)
+    this.#writer = state.openWriter(STORE_PREFIXES.schedules, 'token')
     this.#wallClock = new SetClock(state.clock)
     const onError = (err: unknown, token: string): void =>
       state.log.warn({ err, token }, 'could not carry out a schedule; retrying')

@@ -35,7 +35,7 @@ export class SecretsKeeper {
       onChange: (token, _before, after) => this.#changed(token, after),
       log: state.log,
     })
-    this.#writer = state.openWriter(STORE_PREFIXES.secrets)
+    this.#writer = state.openWriter(STORE_PREFIXES.secrets, 'token')
     const onError = (err: unknown, { id }: ManagedService): void =>
       state.log.warn({ err, serviceId: id }, 'could not pass the secrets of a service to its platform; retrying')
     const retry = { ...RETRY, onError }

@@ -138,9 +138,10 @@ export class LeaderState {
   }
 
   /** Opens the writer of the records below a prefix of `STORE_PREFIXES`. It ends with the term. */
-  openWriter(prefix: string, mirror?: RecordWriterOptions['mirror']): RecordWriter {
+  openWriter(prefix: string, namedBy: 'token' | 'serviceId', mirror?: RecordWriterOptions['mirror']): RecordWriter {
     const { store, ownStore = store, clock, log } = this.options
-    return new RecordWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log })
+    const logFieldsOf = (name: string) => ({ [namedBy]: name })
+    return new RecordWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })
   }
 
   /** Opens a work queue that ends with the term. */

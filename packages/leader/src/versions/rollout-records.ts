@@ -66,7 +66,7 @@ export class RolloutRecords {
         if (this.#entries.has(name) && !writer.isWriting(name)) onForeignChange(name)
       }
       const mirror = new StoreMirror({ store, prefix, parse: text => JSON.parse(text) as Stored, onChange, log })
-      const writer = state.openWriter(prefix, mirror)
+      const writer = state.openWriter(prefix, 'token', mirror)
       return { mirror, writer }
     }
     this.#stored = open(STORE_PREFIXES.rollouts, name => this.#adoptRecord(name))

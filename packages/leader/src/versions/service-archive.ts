@@ -37,7 +37,7 @@ export class ServiceArchive {
 
   constructor(state: LeaderState) {
     this.#state = state
-    this.#writer = state.openWriter(STORE_PREFIXES.services)
+    this.#writer = state.openWriter(STORE_PREFIXES.services, 'serviceId')
   }
 
   save(service: ManagedService): void {

@@ -52,7 +52,7 @@ export class StatusPages {
       },
       log,
     })
-    this.#writer = state.openWriter(STORE_PREFIXES.statusPages, this.#mirror)
+    this.#writer = state.openWriter(STORE_PREFIXES.statusPages, 'token', this.#mirror)
   }
 
   /** Resolves when all stored records have been loaded. */

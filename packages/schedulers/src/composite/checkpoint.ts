@@ -59,7 +59,8 @@ export class Checkpoint {
   constructor(options: CheckpointOptions) {
     this.#options = options
     this.#prefix = `${STORE_PREFIXES.checkpoints}${options.platform}/`
-    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix })
+    const logFieldsOf = () => ({ platform: options.platform })
+    this.#writer = new RecordWriter({ ...options, prefix: this.#prefix, logFieldsOf })
     const work = (key: string) => (key === CONFIRMED_KEY ? this.#confirm() : this.#saveService(key))
     this.#unsaved = new WorkQueue({ ...options, work, atOnce: 1, isPaused: true })
   }
