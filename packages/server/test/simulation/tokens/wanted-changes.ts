@@ -43,14 +43,18 @@ export class WantedChanges {
    * later by chance, for example when the instance has been idle for long enough.
    */
   findStalled(calmSinceMs: number): string | undefined {
-    const { instances, time, newest } = this.#world
+    const { instances, time, newest, checks } = this.#world
     for (const instance of instances.values()) {
       const isDue = instance.restartedInTerm === newest?.term || this.#hasOldSecrets(instance)
-      if (!isDue || !instance.isListening) continue
+      const ref = secretsRefOf(instance.definition.core)
+      // No instance can start with the secrets of a deleted token. Such an instance stops as an old version does.
+      const isReplaceable = ref === undefined || checks.tokens.revisionOf(ref) !== undefined
+      if (!isDue || !isReplaceable || !instance.isListening) continue
       const { affinity, 'busy-check': busyCheck } = instance.definition.effective
       const limitMs = STEP_MS_MAX + (affinity ? SESSIONS_MS_MAX : 0) + (busyCheck ? BUSY_SECS_MAX * 1_000 : 0)
       const sinceMs = Math.max(calmSinceMs, this.#movedAtMs.get(instance.program.token) ?? 0)
-      if (time.nowMs > sinceMs + limitMs) return `the replacement of ${instance} has taken no step since ${sinceMs}`
+      if (time.nowMs <= sinceMs + limitMs) continue
+      return `the replacement of ${instance} has taken no step since ${sinceMs} (${newest?.control.explain(instance.definition.id)})`
     }
     return undefined
   }
