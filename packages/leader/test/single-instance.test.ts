@@ -121,6 +121,20 @@ t.test('a version that can never fit is withdrawn, and the old one keeps running
   t.strictSame(world.running, ['1'])
 })
 
+t.test('a fallback from before single-instance is replaced one after the other, too', async t => {
+  const world = await LockWorld.open(t, { capacity: { capacity: { cpus: 8, memMb: 100 }, quotas: new Map() } })
+  const { serviceId } = await world.deploy('1', { 'min-instances': 1 })
+  await world.deploy('2', { ...SINGLE, mem: 200 })
+  await world.pass(10_000)
+  const { instanceId } = world.scheduler.running(serviceId)[0]!
+  world.leader.signal({ serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
+  await world.pass(5_000)
+  t.strictSame(
+    world.scheduler.running(serviceId).map(one => one.instanceId === instanceId),
+    [false],
+  )
+})
+
 t.test('an instance on an unreachable host is replaced only after a release, and stopped if it returns', async t => {
   const world = await LockWorld.open(t)
   const { serviceId } = await world.deploy('1', SINGLE)

@@ -122,8 +122,13 @@ export class InstanceLocks {
     // A service that is being deleted gets no `lockWait`, so it is refused here.
     if (service.obstacles.lockWait !== null || (locks.length > 0 && !this.#wantsInstance(service))) return from
     this.#admitted.add(service)
-    const isSingle = locks.some(token => this.#modeOf(token) === 'single-instance' && this.#isMember(service, token))
-    return isSingle ? Math.max(from, 1) : to
+    return this.allowsOne(service) ? Math.max(from, 1) : to
+  }
+
+  /** Returns true if a token limits the service to one instance. That includes versions from before `single-instance`. */
+  allowsOne(service: ManagedService): boolean {
+    const names = this.#names.get(service) ?? []
+    return names.some(token => this.#modeOf(token) === 'single-instance' && this.#isMember(service, token))
   }
 
   /** Reconciles the locks of a service's tokens. @returns when the service's next review is due */

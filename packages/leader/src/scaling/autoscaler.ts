@@ -18,8 +18,8 @@ import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
-import { carryOut } from './scale-actions.ts'
 import { RuleFacts } from './rule-facts.ts'
+import { carryOut } from './scale-actions.ts'
 import { Shares } from './shares.ts'
 import { snapshotOf } from './snapshot-of.ts'
 import { StandbyKeeper } from './standby-keeper.ts'
@@ -136,7 +136,8 @@ export class Autoscaler {
 
     const { decision, hold, nextMs } = resolveBounds(draft)
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
-    const limit = scaler.instanceLimit
+    // A lock leaves no room for a replacement either.
+    const limit = expired.size > 0 && this.#locks.allowsOne(service) ? 1 : scaler.instanceLimit
     const lacking = countBelow('instance-limit', draft) - limit
     const isReplacingAtLimit = expired.size > 0 && lacking > 0 && decision.scaleTo === limit
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
