@@ -23,3 +23,29 @@ for (const [story, key, queueTimeoutMs, totalTimeoutMs, wantedMs] of [
     router.ask(sought as Sought, { serviceIds: ['s'], key, proposal: undefined }, () => t.fail('answered'))
     t.strictSame(delays, [wantedMs])
   })
+
+t.test('a new session begins on the fallback if its version is withdrawn during the look-up', async t => {
+  const descriptor = { serviceId: 'bad', effective: { affinity: 'header:x-session' } }
+  const started = Promise.withResolvers<unknown>()
+  let answer = (_place: undefined): void => undefined
+  let replacement: object | undefined
+  const cancel = (): void => undefined
+  const ask = (_question: unknown, onAnswer: typeof answer): (() => void) => {
+    answer = onAnswer
+    return cancel
+  }
+  const options = {
+    table: { sessions: { locate: () => undefined, ask } },
+    versions: { findSessionVersions: () => [descriptor], isOutdated: () => false, findReplacement: () => replacement },
+    finder: { refresh: async () => undefined },
+    schedule: () => cancel,
+    hold: () => cancel,
+    start: (_parts: unknown, to: unknown) => started.resolve(to),
+  }
+  const timeouts = { queueTimeoutMs: 300_000, totalTimeoutMs: NO_LIMIT }
+  const parts = { descriptor, timeouts, exchange: { head: { get: () => 'new' } } }
+  new SessionRouter(options as unknown as SessionRouterOptions).route(parts as unknown as Sought['parts'])
+  replacement = { serviceId: 'good' }
+  answer(undefined)
+  t.equal(await started.promise, replacement)
+})

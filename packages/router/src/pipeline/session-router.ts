@@ -25,7 +25,7 @@ const RESTARTS_MAX = 10
 
 export interface SessionRouterOptions {
   readonly table: Pick<ServiceTable, 'get' | 'sessions'>
-  readonly versions: Pick<VersionChooser, 'findSessionVersions' | 'isOutdated'>
+  readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions' | 'isOutdated'>
   readonly finder: Pick<ServiceFinder, 'refresh'>
   readonly cookies: SessionCookies
   readonly clientFacts: Pick<ClientFacts, 'isHttps'>
@@ -140,8 +140,11 @@ export class SessionRouter implements SessionSteps {
     void finder.refresh(parts.descriptor.tokens).then(() => {
       if (parts.exchange.isFinished) return
       release()
-      if (versions.isOutdated(parts.descriptor)) admitAgain(parts)
-      else this.#start(sought, [], undefined)
+      if (versions.isOutdated(parts.descriptor)) return admitAgain(parts)
+      // The version may have been withdrawn during the look-up, when the request was in no queue that could move it.
+      const replacement = versions.findReplacement(parts.descriptor)
+      const to = typeof replacement === 'object' ? replacement : parts.descriptor
+      this.#options.start(parts, to, runtime => new RoutedSession(sought, runtime, undefined, this))
     })
   }
 
