@@ -28,6 +28,9 @@ for (const mutant of TOKEN_MUTANTS) {
 }
 
 t.test('the same seed reproduces every event and message', async t => {
-  const options = { seed: 1, tokens: ['single'], hasDigest: true }
-  t.strictSame(await simulate(options), await simulate(options))
+  // In seed 51 the cluster is full, so routers look for the callers of waiting requests.
+  for (const choice of [{ seed: 1, tokens: ['single'] }, { seed: 51 }]) {
+    const options = { ...choice, hasDigest: true }
+    t.strictSame(await simulate(options), await simulate(options))
+  }
 })

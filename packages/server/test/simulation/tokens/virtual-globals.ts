@@ -1,4 +1,5 @@
 import crypto from 'node:crypto'
+import fs from 'node:fs/promises'
 import http from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers/promises'
@@ -17,7 +18,7 @@ class VirtualTimer {
 }
 
 /**
- * Replaces the clocks, timers, random numbers and HTTP client of this thread with those of the simulated process that
+ * Replaces the clocks, timers, random numbers, files and HTTP client of this thread with those of the simulated process that
  * is running. A whole router can then run unchanged, although it calls `Date.now` and `setTimeout` directly.
  */
 export function virtualizeGlobals(world: TokenWorld): Disposable {
@@ -64,6 +65,8 @@ export function virtualizeGlobals(world: TokenWorld): Disposable {
         return controller.signal
       },
     }),
+    // Routers look for callers in /proc. Reading the real one would take real time, and so change the order of events.
+    replace(fs, { open: () => Promise.reject(new Error('simulated hosts have no files')) }),
     replace(http, { request: requestFromInstance.bind(undefined, world) }),
   ]
   syncBuiltinESMExports()
