@@ -101,3 +101,16 @@ for (const [name, keys] of Object.entries({ 'may stop': {}, 'keeps running': KEP
     t.equal(await w.store.get(key), undefined)
   })
 }
+
+for (const [name, change] of Object.entries({ updated: {}, deleted: { deleted: true } })) {
+  t.test(`the record of a service that ended with a reboot stays until its token is ${name}`, async t => {
+    const w = await beginRunning(t, {})
+    const key = STORE_PREFIXES.services + w.resolve().serviceId
+    await w.reboot()
+    await w.pass(60 * SECOND, 5 * SECOND)
+    t.ok(await w.store.get(key))
+    await w.write('2', change)
+    await w.pass(10 * SECOND, 5 * SECOND)
+    t.equal(await w.store.get(key), undefined)
+  })
+}

@@ -145,7 +145,7 @@ export class AlwaysOnServices {
 
   /** Starts a service that does not run, or its successor. @returns false if its record is still needed */
   #settle(id: ServiceId, record: ArchivedService, name: string): boolean {
-    const { archive, findOverrides } = this.#parts
+    const { archive, knowledge, findOverrides } = this.#parts
     const { core, 'killed-at': killedAt } = record
     if (killedAt !== undefined) {
       // A kill ends with the window of a schedule, so that the next window starts the service again.
@@ -155,8 +155,9 @@ export class AlwaysOnServices {
       return true
     }
     const effective = computeEffectiveDescription(core, this.#input.config, findOverrides(id))
-    if (!keepsRunning(effective)) return true
     const references = [...(record['on-the-fly'] ? [[]] : []), ...record['source-tokens']].map(sources => ({ sources }))
+    // While requests can still reach the service, its record lets the API find it by its id, to resume it for example.
+    if (!keepsRunning(effective)) return references.length === 0 || knowledge.stalenessOf(id, references) !== undefined
     const { wanted, isPaused } = planKeptService({ id, core, effective }, references, this.#input)
     this.#need(wanted, name)
     if (this.#state.services.has(id)) return true

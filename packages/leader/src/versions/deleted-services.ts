@@ -9,7 +9,7 @@ const CHECK_EVERY_MS = 5_000
 const SERVICES_PER_TURN = 100
 
 /**
- * Removes the stored records of services that were deleted, or that ended with a reboot and do not start again. It keeps
+ * Removes the stored records of services that were deleted, or that ended with a reboot and are superseded. It keeps
  * each one while an unreachable host may run its service. If that host returns under a later leader, only the record
  * tells which tokens the service belongs to.
  */

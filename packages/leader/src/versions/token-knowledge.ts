@@ -1,4 +1,4 @@
-import { BoundedMap } from '@waiter/base'
+import { BoundedMap, type ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   computeStaleness,
@@ -9,6 +9,7 @@ import {
   type RolloutRecord,
   resolveDescriptor,
   STORE_PREFIXES,
+  type ServiceReference,
   type Staleness,
   type TokenRecord,
   tokenVersion,
@@ -127,13 +128,17 @@ export class TokenKnowledge {
    * are loaded, so that no service is wrongly treated as superseded.
    */
   staleness(service: ManagedService): Staleness | undefined {
+    return this.stalenessOf(service.id, service.references.all())
+  }
+
+  /** Does the same for a service that need not run. */
+  stalenessOf(serviceId: ServiceId, references: readonly ServiceReference[]): Staleness | undefined {
     if (!this.#isLoaded) return undefined
-    const references = service.references.all()
     const isLatest = ({ token, version }: SourceToken): boolean =>
       this.isAtRest(token) && tokenVersion(this.#find(token)) === version
     if (references.some(({ sources }) => sources.every(isLatest))) return undefined
     return computeStaleness({
-      serviceId: service.id,
+      serviceId,
       references,
       findToken: name => (this.#erased.has(name) ? ERASED_TOKEN : this.#find(name)),
       findRollout: name => this.findRollout(name),
