@@ -1,6 +1,7 @@
 /** What a leader decides does not depend on the wall clock, in whichever direction somebody sets it. */
 import t, { type Test } from 'tap'
 import { LeaderWorld, service } from './support/leader-world.ts'
+import { beginWithToken } from './support/token-world.ts'
 
 const MINUTE = 60_000
 const hello = service('hello', { 'scale-up-factor': 0.9, 'idle-timeout-mins': 30 })
@@ -91,3 +92,25 @@ for (const [sentence, byMs] of [
       t.ok(Math.abs(Number(view?.scaling['atMs']) - w.clock.wallMs()) < MINUTE)
     })
   })
+
+for (const [sentence, byMs] of [
+  ['behind', -120 * MINUTE],
+  ['ahead', 120 * MINUTE],
+] as const)
+  t.test(
+    `the fallback period counts from the write, although the clock of the writing node is ${sentence}`,
+    async t => {
+      const w = await beginWithToken(t)
+      await w.write('one')
+      await w.visit()
+      await w.pass(3_000)
+      await w.write('two', { 'last-update-time': w.clock.wallMs() + byMs })
+      await w.pass(1_000)
+      t.ok(w.versions().includes('one'), 'the old version stays')
+      await w.visit()
+      await w.pass(4 * MINUTE, 5_000)
+      t.ok(w.versions().includes('two'), 'the new version stays')
+      await w.pass(10 * MINUTE, 5_000)
+      t.same(w.versions(), [])
+    },
+  )

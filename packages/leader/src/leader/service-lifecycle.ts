@@ -261,7 +261,9 @@ export class ServiceLifecycle implements ServiceCommands {
     const overrides = this.#overrides.find(service.id)?.overrides
     const config = this.#state.options.services
     const before = scaler.choice
-    scaler.choose(chooseScaling({ definition, overrides, tokens: tokens ?? [], config }), this.#state.clock.nowMs())
+    const { momentOfWrite } = this.#versions
+    const choice = chooseScaling({ definition, overrides, tokens: tokens ?? [], config, momentOfWrite })
+    scaler.choose(choice, this.#state.clock.nowMs())
     if (scaler.choice !== before || service.requested === 0) this.#state.touch(service)
   }
 

@@ -49,7 +49,7 @@ export class RuleFacts implements BoundFacts {
     this.scheduledInstances = needs.scheduledInstances
     this.takeoverSize = needs.takeoverSize
     this.hold = needs.hold
-    this.rolloutEndsAtMs = nowMs + scaler.choice.keepsOneUntilMs - state.clock.wallMs()
+    this.rolloutEndsAtMs = scaler.choice.keepsOneUntilMs
     this.superseded = needs.superseded
     this.isWithdrawn = service.isWithdrawn
     this.hasOnlyDeletedTokens = service.hasOnlyDeletedTokens

@@ -123,6 +123,9 @@ export class ServiceVersions {
     return tokens.length === 0 ? undefined : tokens
   }
 
+  /** Converts the time of a token's write to the leader's clock. */
+  readonly momentOfWrite = (wallMs: Millis): Millis => this.#knowledge.momentOfWrite(wallMs)
+
   /** Resolves when all tokens are known. */
   get tokensLoaded(): Promise<void> {
     return this.#knowledge.ready

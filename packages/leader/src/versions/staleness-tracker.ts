@@ -1,4 +1,4 @@
-import { type Clocks, type Millis, momentOf } from '@waiter/base'
+import type { Clocks, Millis } from '@waiter/base'
 import type { Staleness } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TokenKnowledge } from './token-knowledge.ts'
@@ -63,7 +63,7 @@ export class StalenessTracker {
     if (clocks.nowMs() < dueAtMs) return { isChanged: false, nextMs: dueAtMs }
     this.#dueAt.delete(service)
     const wasStale = service.staleness !== undefined
-    service.staleness = this.#onOwnClock(service, knowledge.staleness(service), clocks)
+    service.staleness = this.#onOwnClock(service, knowledge)
     service.isWithdrawn = knowledge.isWithdrawn(service)
     return { isChanged: wasStale !== (service.staleness !== undefined), nextMs: Number.POSITIVE_INFINITY }
   }
@@ -71,11 +71,12 @@ export class StalenessTracker {
   /**
    * Converts a token's wall-clock time to the leader's clock. This is done once, because the wall clock may be reset.
    */
-  #onOwnClock(service: ManagedService, staleness: Staleness | undefined, clocks: Clocks): Staleness | undefined {
+  #onOwnClock(service: ManagedService, knowledge: TokenKnowledge): Staleness | undefined {
+    const staleness = knowledge.staleness(service)
     const wallMs = staleness?.sinceMs
     if (staleness === undefined || wallMs === undefined) return staleness
     const known = this.#supersededAt.get(service)
-    const momentMs = known?.wallMs === wallMs ? known.momentMs : momentOf(wallMs, clocks)
+    const momentMs = known?.wallMs === wallMs ? known.momentMs : knowledge.momentOfWrite(wallMs)
     this.#supersededAt.set(service, { wallMs, momentMs })
     return { ...staleness, sinceMs: momentMs }
   }

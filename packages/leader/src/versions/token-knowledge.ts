@@ -1,4 +1,4 @@
-import { BoundedMap, type ServiceId } from '@waiter/base'
+import { BoundedMap, type Millis, momentOf, type ServiceId } from '@waiter/base'
 import type { SourceToken } from '@waiter/protocol'
 import {
   computeStaleness,
@@ -26,6 +26,8 @@ const RECENT_MS = 600_000
 const TOKENS_PER_TURN = 20
 /** The limit on the names of hard-deleted tokens that the leader remembers. */
 const ERASED_MAX = 10_000
+/** The limit on the writes whose time the leader remembers on its own clock. */
+const WRITES_MAX = 10_000
 /** Stands for a token that was deleted together with its history. */
 const ERASED_TOKEN = { deleted: true } as TokenRecord
 
@@ -42,6 +44,8 @@ export class TokenKnowledge {
   readonly #tokens: StoreMirror<LazyToken>
   readonly #rollouts: RolloutRecords
   readonly #erased = new BoundedMap<string, true>(ERASED_MAX)
+  /** When each write happened on the leader's clock, by its `last-update-time`. */
+  readonly #moments = new BoundedMap<Millis, Millis>(WRITES_MAX)
   #isLoaded = false
   /** Resolves when all tokens and rollout records are known. */
   readonly ready: Promise<void>
@@ -57,6 +61,7 @@ export class TokenKnowledge {
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
+        if (this.#isLoaded && after !== undefined) this.#moments.setNewest(writeTimeOf(after.text), state.clock.nowMs())
         if (this.#isLoaded) this.#rollouts.written(token, before?.parse)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
         onChange(token)
@@ -82,6 +87,16 @@ export class TokenKnowledge {
 
   get isLoaded(): boolean {
     return this.#isLoaded
+  }
+
+  /**
+   * Converts the time of a token's write to the leader's clock. A write that this leader has seen counts from that
+   * moment, because the clock of the node that made it may differ.
+   */
+  momentOfWrite(wallMs: Millis): Millis {
+    const { clock } = this.#state
+    if (wallMs > clock.wallMs() && !this.#moments.has(wallMs)) this.#moments.setNewest(wallMs, clock.nowMs())
+    return this.#moments.get(wallMs) ?? momentOf(wallMs, clock)
   }
 
   /** Returns true if the token exists or is soft-deleted. Returns true for every name until the tokens are loaded. */
@@ -197,10 +212,8 @@ export class TokenKnowledge {
   #findUnfinished(): string[] {
     const sinceMs = this.#state.clock.wallMs() - RECENT_MS
     const names = new Set<string>()
-    for (const [name, { text }] of this.#tokens.entries()) {
-      const isRecent = Number(/"last-update-time":(\d+)/.exec(text)?.[1]) >= sinceMs
-      if (isRecent && text.includes('"previous":')) names.add(name)
-    }
+    for (const [name, { text }] of this.#tokens.entries())
+      if (writeTimeOf(text) >= sinceMs && text.includes('"previous":')) names.add(name)
     for (const name of this.#rollouts.storedNames())
       if (this.#tokens.find(name)?.text.includes('"deleted":true') ?? true) names.add(name)
     return [...names]
@@ -210,6 +223,11 @@ export class TokenKnowledge {
     this.#rollouts.reconcile(name)
     this.#onChange(name)
   }
+}
+
+/** Reads `last-update-time` from a stored token without parsing it. */
+function writeTimeOf(text: string): Millis {
+  return Number(/"last-update-time":(\d+)/.exec(text)?.[1])
 }
 
 /**

@@ -23,7 +23,7 @@ export interface ScalingChoice {
    */
   readonly hasIdleTimeout: boolean
   /**
-   * The wall-clock time until which the service keeps at least one instance. Without an instance, its requests would be
+   * The time until which the service keeps at least one instance. Without an instance, its requests would be
    * routed to another version of the token.
    */
   readonly keepsOneUntilMs: Millis
@@ -42,6 +42,8 @@ export interface ScalingChoiceInput {
   /** The live tokens that refer to the service. */
   readonly tokens: readonly TokenRecord[]
   readonly config: ServicesConfig
+  /** Converts the time of a write to the clock that `keepsOneUntilMs` should use. The default is the wall clock. */
+  readonly momentOfWrite?: (wallMs: Millis) => Millis
 }
 
 /** Returns true if the description, its profile or the cluster's configuration sets this parameter. */
@@ -60,7 +62,8 @@ export function chooseDefaultPolicy(description: ServiceDescription, config: Ser
 }
 
 /** Chooses the scaling policy of a service (rules M9 to M11). */
-export function chooseScaling({ definition, overrides, tokens, config }: ScalingChoiceInput): ScalingChoice {
+export function chooseScaling(input: ScalingChoiceInput): ScalingChoice {
+  const { definition, overrides, tokens, config } = input
   const { core, effective } = definition
   const description = { ...core, ...overrides }
   const isSet = (name: keyof DefaultedParameters): boolean => isParameterSet(name, description, config)
@@ -74,13 +77,13 @@ export function chooseScaling({ definition, overrides, tokens, config }: Scaling
     // routers and so could not start an instance.
     scalesToZero: !hasMinimum && effective['idle-timeout-mins'] !== 0 && !isBypassService(effective),
     hasIdleTimeout: isSet('idle-timeout-mins'),
-    keepsOneUntilMs: Math.max(0, ...tokens.map(token => rolloutEndOf(token, config))),
+    keepsOneUntilMs: Math.max(0, ...tokens.map(token => rolloutEndOf(token, input))),
   }
 }
 
-function rolloutEndOf(token: TokenRecord, config: ServicesConfig): Millis {
+function rolloutEndOf(token: TokenRecord, { config, momentOfWrite = wallMs => wallMs }: ScalingChoiceInput): Millis {
   if (previousOf(token) === undefined) return 0
   const metadata = computeTokenMetadata(token, config)
   if ((metadata['traffic-split']?.percent ?? 100) < 100) return Number.POSITIVE_INFINITY
-  return token['last-update-time'] + metadata['fallback-period-secs'] * 1_000
+  return momentOfWrite(token['last-update-time']) + metadata['fallback-period-secs'] * 1_000
 }
