@@ -158,6 +158,7 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
+export type { CapacityFinding } from './diagnosis/capacity-finding.ts'
 export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './diagnosis/causes.ts'
 export { describeCalm } from './diagnosis/describe-calm.ts'
 export {
