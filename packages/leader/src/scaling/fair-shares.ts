@@ -34,6 +34,8 @@ export class FairShares {
   /** When the shares are computed next, or `Infinity` while there is no shortage. */
   #rebalanceAtMs: Millis = Number.POSITIVE_INFINITY
   #isAnyWaiting = false
+  /** The new versions that could run above their quota when the shares were last computed. */
+  #surging: readonly ShareAccount[] = []
 
   constructor(state: LeaderState, config: CapacityConfig, standby: StandbyKeeper) {
     this.#state = state
@@ -51,6 +53,10 @@ export class FairShares {
   grant(service: ManagedService, wanted: number, isReplacing = false): Grant {
     const account = this.#accounts.get(service) ?? new ShareAccount(service)
     this.#accounts.set(service, account)
+    for (const other of this.#surging) {
+      other.reviewSurge()
+      this.#usage.set(other, this.#usage.countOf(other))
+    }
     const { share, activity, wanted: wantedBefore } = account
     const { waitingSinceMs, hasWork: hadWork } = activity
     const countBefore = this.#usage.countOf(account)
@@ -126,6 +132,7 @@ export class FairShares {
     this.#rebalancedAtMs = nowMs
     const accounts = [...this.#accounts.values()]
     ShareAccount.updateClaims(this.#accounts, this.#config, nowMs)
+    this.#surging = accounts.filter(({ hasSurge }) => hasSurge)
     this.#calls.update(this.#accounts, nowMs)
     this.#isAnyWaiting = accounts.some(({ waitingSinceMs }) => waitingSinceMs !== undefined)
     const isRoomAwaited = accounts.some(({ waitingSinceMs, wanted }) => waitingSinceMs !== undefined && wanted > 0)

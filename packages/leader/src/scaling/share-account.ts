@@ -19,7 +19,6 @@ export class ShareAccount implements TurnClaim {
   busy = 0
   isIdle = false
   isInTurn = false
-  hasSurge = false
   waitingSinceMs: Millis | undefined
   askedAtMs: Millis = 0
   usedAtMs: Millis = 0
@@ -32,6 +31,8 @@ export class ShareAccount implements TurnClaim {
   isReplacing = false
   /** True if the service may start one instance although a limit is reached. */
   borrows = false
+  /** The old version beside which one instance may run above the quota. */
+  #surgesBeside: ManagedService | undefined
   /** True while a newer version gets all of the token's requests. */
   #isReplaced = false
   /** True while the service shares a token's requests with a newer version, which can also serve them alone. */
@@ -42,6 +43,15 @@ export class ShareAccount implements TurnClaim {
     this.service = service
     this.user = user
     this.size = { cpus, memMb: mem }
+  }
+
+  get hasSurge(): boolean {
+    return this.#surgesBeside !== undefined
+  }
+
+  /** Ends the right to run above the quota once the old version has no instance. */
+  reviewSurge(): void {
+    if (this.#surgesBeside !== undefined && countRunning(this.#surgesBeside) === 0) this.#surgesBeside = undefined
   }
 
   /** Brings all claims up to date, except their `callers`. */
@@ -91,7 +101,7 @@ export class ShareAccount implements TurnClaim {
     surged: Set<ShareAccount>,
     config: CapacityConfig,
   ): void {
-    this.hasSurge = false
+    this.#surgesBeside = undefined
     this.replaces = undefined
     for (const { predecessor, request, isPending, isWithdrawn } of this.service.successions.values()) {
       if (predecessor === undefined) continue
@@ -105,7 +115,7 @@ export class ShareAccount implements TurnClaim {
       const isBeside = (isPending || isSplit) && old.user === this.user && countRunning(predecessor) > 0
       if (!isBeside || surged.has(old) || new Budget(quotaOf(this.user, config)).roomFor(this.size) < 1) continue
       surged.add(old)
-      this.hasSurge = true
+      this.#surgesBeside = predecessor
     }
   }
 

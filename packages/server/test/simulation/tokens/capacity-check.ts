@@ -10,7 +10,9 @@ export function checkCapacity(world: TokenWorld, started: SimInstance): void {
   // The children of a failed instance may outlive it, and no capacity counts them.
   const counted = [...world.instances.values()].filter(({ isFailing }) => !isFailing)
   if (counted.length <= mix.room || machines.some(one => checks.wasAway(one, time.nowMs - SURPLUS_MS))) return
-  const replacing = new Set(counted.filter(one => checks.changes.isReplacing(one)).map(one => one.definition.id))
+  // A host may restart a failed instance before that one has ended.
+  const expired = [...world.instances.values()].filter(one => checks.changes.isReplacing(one))
+  const replacing = new Set(expired.map(one => one.definition.id))
   const isQuota = mix.settings.capacity?.quotas.size !== 0
   const countDistinct = (keyOf: (one: SimInstance) => string): number => new Set(counted.map(keyOf)).size
   const successors = isQuota ? countDistinct(one => one.definition.id) - countDistinct(one => one.program.token) : 0
