@@ -157,8 +157,12 @@ void t.test('A5 without data, the last instance stays about as long as a cold st
 })
 
 function afterEqualPauses(startSeconds: number, pause: number) {
+  return afterPauses(startSeconds, new Array<number>(100).fill(pause))
+}
+
+function afterPauses(startSeconds: number, pauses: readonly number[]) {
   const driver = afterOneRequest(startSeconds)
-  for (let round = 0; round < 100; round++) driver.hold(0, pause).hold(1, 1)
+  for (const pause of pauses) driver.hold(0, pause).hold(1, 1)
   driver.changes.length = 0
   driver.now = 0
   return driver
@@ -180,6 +184,24 @@ void t.test('A6 an instance is ready before a recurring pause ends', async t => 
   )
   t.ok(changes[1]!.at > 400 && changes[1]!.at <= 580)
   t.match(changes[1]!.reason, /^Idle for 8 min; 100 % of recent pauses ended after 9 min to 12 min, .*: start 1\.$/)
+  t.match(changes[0]!.reason, /9 min to 12 min, so no instance is needed until shortly before then: stop 1\.$/)
+})
+
+void t.test('A6 fewer than three similar pauses change nothing', async t => {
+  const courseAfter = (startSeconds: number, pauses: readonly number[]) =>
+    afterPauses(startSeconds, pauses)
+      .hold(0, 10_000)
+      .changes.map(({ at, to }) => `${at.toFixed(1)}s:${to}`)
+      .join(' ')
+  const twoPauses = fc.array(hundredths(1, 2_000), { maxLength: 2 })
+  const property = fc.property(
+    fc.constantFrom(0.05, 2, 20),
+    twoPauses,
+    (startSeconds, pauses) => courseAfter(startSeconds, pauses) === courseAfter(startSeconds, []),
+  )
+  t.doesNotThrow(() => fc.assert(property, RUNS))
+  t.equal(courseAfter(2, [70, 300, 1_500, 75, 6_000]), courseAfter(2, []), 'nor do many that differ')
+  t.match(courseAfter(2, [70, 75, 68]), /^\d\.\ds:0 \d\d\.\ds:1 \d\d\.\ds:0$/, 'the third makes a habit')
 })
 
 always('A7 the memory is bounded whatever the traffic', adaptivePolicy, driver => {

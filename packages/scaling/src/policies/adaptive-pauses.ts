@@ -24,6 +24,10 @@ const FADING_SHARE_MIN = 0.01
  * start's cost in seconds.
  */
 const PRIOR_SHARE = 1 / 8
+/** Pauses are similar if they lie within this many neighbouring bins, which is a factor of 2.8. */
+const SIMILAR_BINS = 3
+/** Similar pauses are a habit from this weight on. It takes three of them, even though they have begun to fade. */
+const HABIT_WEIGHT_MIN = 2.5
 
 function binOf(seconds: number): number {
   let bin = 0
@@ -45,14 +49,15 @@ export function recordPause(pauses: Pauses, seconds: number): Pauses {
 export interface WarmPeriod {
   readonly from: number
   readonly to: number
-  /** The share of the recorded pauses that ended within the period, or undefined if none are recorded. */
+  /** The share of the recorded pauses that ended within the period, or undefined if they show no habit. */
   readonly share: number | undefined
 }
 
 /** Finds the cheapest plan for a whole pause, and returns its first warm period that is not over at `age`. */
 export function planWarmPeriod(pauses: Pauses, costs: Costs, age: number): WarmPeriod {
-  const advantages = computeAdvantages(pauses, costs)
-  const total = pauses.reduce((sum, weight) => sum + weight, 0)
+  const habits = selectHabits(pauses)
+  const advantages = computeAdvantages(habits, costs)
+  const total = habits.some(weight => weight > 0) ? pauses.reduce((sum, weight) => sum + weight, 0) : 0
   let from: number | undefined = 0
   let ended = 0
   for (let bin = 0; bin < advantages.length; bin++) {
@@ -67,6 +72,18 @@ export function planWarmPeriod(pauses: Pauses, costs: Costs, age: number): WarmP
     if (bin < pauses.length) ended += pauses[bin]!
   }
   return { from: Number.POSITIVE_INFINITY, to: Number.POSITIVE_INFINITY, share: undefined }
+}
+
+/** Leaves out the pauses that have too few similar ones. They may be chance, so no plan rests on them. */
+function selectHabits(pauses: Pauses): Pauses {
+  const habits = pauses.map(() => 0)
+  for (let first = 0; first < pauses.length; first++) {
+    const end = Math.min(pauses.length, first + SIMILAR_BINS)
+    let weight = 0
+    for (let bin = first; bin < end; bin++) weight += pauses[bin]!
+    if (weight >= HABIT_WEIGHT_MIN) for (let bin = first; bin < end; bin++) habits[bin] = pauses[bin]!
+  }
+  return habits
 }
 
 /**

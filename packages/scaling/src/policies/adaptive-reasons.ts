@@ -77,13 +77,13 @@ export function explainPause(facts: PauseFacts, decision: ScaleDecision): string
   return conclude(`${pause}; ${surplus}${describePlan(facts)}`, facts.wanted, decision)
 }
 
-function describePlan({ warm: { from, to, share }, coldStartCost }: PauseFacts): string {
+function describePlan({ warm: { from, to, share }, coldStartCost, wanted }: PauseFacts): string {
   const coldStart = `a cold start costs ${Math.round(coldStartCost)} instance-seconds`
   if (from === Number.POSITIVE_INFINITY)
     return `${coldStart}, and idling until the next request would probably cost more`
   if (share === undefined) return `${coldStart}, so one instance stays for ${describeSeconds(to)}`
   const ended = `${Math.round(share * 100)} % of recent pauses ended`
-  return from === 0
-    ? `${coldStart} and ${ended} within ${describeSeconds(to)}, so one instance stays that long`
-    : `${ended} after ${describeSeconds(from)} to ${describeSeconds(to)}, so one instance runs during that time`
+  if (from === 0) return `${coldStart} and ${ended} within ${describeSeconds(to)}, so one instance stays that long`
+  const plan = wanted > 0 ? 'one instance runs during that time' : 'no instance is needed until shortly before then'
+  return `${ended} after ${describeSeconds(from)} to ${describeSeconds(to)}, so ${plan}`
 }
