@@ -48,7 +48,8 @@ t.test('an Express application gets its dependencies, and is built only once', a
   t.match(first.stderr, /Found package.json.*build: npm install.*\| added \d+ packages/s)
   t.match((await get('my-orders')).text, /<title>Orders/)
   t.match(await waiter.api('/token?token=my-orders'), {
-    'concurrency-level': 80,
+    'auto-tune': true,
+    'concurrency-level': 250,
     cpus: 0.5,
     mem: 512,
     'termination-grace-period-secs': 30,

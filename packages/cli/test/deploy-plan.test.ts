@@ -256,6 +256,7 @@ t.test('--init writes a file that describes the same service, and --dry-run list
     readFileSync(join(directory, 'My App/waiter-app.yaml'), 'utf8'),
     /^token: my-app\nbuild: npm .*\ncmd: npm start$/m,
   )
+  t.notMatch(readFileSync(join(directory, 'web/waiter-app.yaml'), 'utf8'), /concurrency-level|auto-tune/)
   t.match(await run(['deploy', 'site', '--init']), { code: 1, stderr: /already a file site\/waiter-app.yaml/ })
   t.match(await run(['deploy', 'site', '-n']), { code: 0, stdout: /^index.html\n$/, stderr: /static: \./ })
   t.match(await run(['deploy', 'site', '--name', 'a b']), { code: 2, stderr: /--name: / })

@@ -133,7 +133,13 @@ export {
   type PrivateIdentity,
   privateIdentityOf,
 } from './description/private-service.ts'
-export { chooseScaling, isParameterSet, type ScalingChoice, WAITER_SCALING } from './description/scaling-choice.ts'
+export {
+  chooseDefaultPolicy,
+  chooseScaling,
+  isParameterSet,
+  type ScalingChoice,
+  WAITER_SCALING,
+} from './description/scaling-choice.ts'
 export { computeServiceId } from './description/service-id.ts'
 export {
   isSingleInstance,

@@ -74,6 +74,9 @@ spec:
                   description: "disabled lets everybody use the service without a login. Then permitted-user must be *. Default: standard."
                   type: string
                   maxLength: 256
+                auto-tune:
+                  description: "With adaptive: Waiter finds out how many requests to send at once. Default: false."
+                  type: boolean
                 backend-proto:
                   description: "What instances speak: http, https, or HTTP/2 with TLS (h2) or without (h2c). Default: http."
                   type: string

@@ -39,7 +39,9 @@ export async function deployFolder(
   io.err(describePlan(token, folder, project, plan))
   if (options.init === true) {
     const file = join(folder, APP_FILE)
-    const settings = { token, ...(plan.build !== undefined && { build: plan.build }), ...plan.start, ...plan.defaults }
+    // A server's level depends on whether the token gets `auto-tune`, which only the deployment can tell.
+    const { 'concurrency-level': _level, ...defaults } = plan.defaults
+    const settings = { token, ...(plan.build !== undefined && { build: plan.build }), ...plan.start, ...defaults }
     saveFile(join(project.directory, APP_FILE), renderAppFile(settings), file, true)
     report['file'] = file
     io.out(printable(`Wrote ${file}.`))

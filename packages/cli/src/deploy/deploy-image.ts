@@ -23,7 +23,7 @@ export async function deployImage(
   const { io, api, user, tell } = target
   report['cluster'] = api.cluster.name
   const composeFor = (input: Omit<ImageBodyInput, 'flagKeys' | 'user'>): JsonObject =>
-    target.keepKnown(composeImageBody({ ...input, flagKeys, user }), [input.stored, flagKeys])
+    target.fitToCluster(composeImageBody({ ...input, flagKeys, user }), { stored: input.stored, given: [flagKeys] })
   const description = composeFor({ image: given, version: '1', stored: target.stored })
   const { image, port, runsAsPods } = await explainingEnd(io, `The token ${token} is unchanged.`, () =>
     checkImage(api, { token, image: given, description }, { tell, show: tell }),

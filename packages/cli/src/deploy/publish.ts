@@ -68,11 +68,11 @@ export async function findPlatformRefusal(
 
 /** Computes the token to write, without `release` and the default `version`. */
 export function composeFor(
-  { api, token, user, project, plan, flagKeys, keepKnown }: FolderTarget,
+  { api, token, user, project, plan, flagKeys, fitToCluster }: FolderTarget,
   stored: JsonObject,
   port?: number,
 ): JsonObject {
   const fileKeys = project.file.keys
   const body = composeBody({ token, plan, fileKeys, flagKeys, stored, port, user, routerUrl: api.cluster.url })
-  return keepKnown(body, [stored, fileKeys, flagKeys])
+  return fitToCluster(body, { stored, given: [fileKeys, flagKeys], isStatic: 'static' in plan.start })
 }

@@ -8,6 +8,7 @@ import type { Io } from '../io.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
+import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
 import { keepKnownDefaults, readMemberReleases } from './known-defaults.ts'
 import { withRetries } from './retry.ts'
 
@@ -19,8 +20,17 @@ export interface Target {
   readonly user: string
   /** Prints one line of progress. */
   tell(text: string): void
-  /** Applies `keepKnownDefaults`, and tells the user once about each default that it leaves out. */
-  keepKnown(body: JsonObject, chosen: readonly JsonObject[]): JsonObject
+  /** Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out. */
+  fitToCluster(body: JsonObject, origin: BodyOrigin): JsonObject
+}
+
+/** What a token's body was composed of. */
+export interface BodyOrigin {
+  /** The token as it is stored. Empty for a new token. */
+  readonly stored: JsonObject
+  /** The keys of the file and of the flags. */
+  readonly given: readonly JsonObject[]
+  readonly isStatic?: boolean
 }
 
 /** Computes the token to write from the stored one, which is empty for a new token. */
@@ -41,18 +51,20 @@ export async function openTarget(
 ): Promise<Target & { readonly stored: JsonObject }> {
   const { io } = context
   const { api, stored } = await chooseTarget(context, token)
-  const [user, members] = await Promise.all([api.whoAmI(), readMemberReleases(api)])
+  const [user, members, settings] = await Promise.all([api.whoAmI(), readMemberReleases(api), readClusterSettings(api)])
   const tell = progressOf(io, token)
   const told = new Set<string>()
-  const keepKnown: Target['keepKnown'] = (wanted, chosen) => {
+  const fitToCluster: Target['fitToCluster'] = (composed, origin) => {
+    const chosen = [origin.stored, ...origin.given]
+    const wanted = Object.keys(origin.stored).length === 0 ? withAutoTune(composed, settings) : composed
     const { body, notes } = keepKnownDefaults(wanted, chosen, members)
     for (const note of notes.filter(one => !told.has(one))) {
       told.add(note)
       tell(note)
     }
-    return body
+    return origin.isStatic === true ? body : withTunedLevel(body, chosen, settings)
   }
-  return { io, api, token, user, tell, keepKnown, stored: bodyOf(stored) }
+  return { io, api, token, user, tell, fitToCluster, stored: bodyOf(stored) }
 }
 
 /** Writes the token. It reads the token again, because somebody may have changed it during the build. */

@@ -73,6 +73,13 @@ export const PARAMETER_ENTRIES = {
     default: 'standard',
     about: '`disabled` lets everybody use the service without a login. Then `permitted-user` must be `*`.',
   },
+  'auto-tune': {
+    since: '0.4.0',
+    ...OVERRIDABLE,
+    check: booleanValue,
+    about:
+      'With `adaptive`: Waiter [finds out](../guides/scaling.md#auto-tune) how many requests to send at once. Default: `false`.',
+  },
   'backend-proto': {
     since: '0.1.0',
     ...TEXT,
