@@ -96,6 +96,9 @@ export function drawProfile(seed: number, without: ReadonlySet<FaultKind> = new 
     maxSessions: pick([8, 64]),
     settings: {
       electionTicks: 10,
+      ...(forkPrng(seed, 'profile backoff').next() < 0.25 && {
+        electionBackoff: { electionTicksMax: 20, longTermTicks: 100 },
+      }),
       heartbeatTicks: pick([1, 2, 3]),
       preVote: guard < 0.88,
       checkQuorum: guard < 0.8 || (guard > 0.88 && guard < 0.94),

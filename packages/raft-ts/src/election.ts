@@ -106,6 +106,7 @@ export function onGone(machine: Machine, { from }: MsgGone): void {
   machine.trace({ kind: 'leaderGone', leader: from, term })
   machine.leader = NONE
   machine.unansweredPreVote = undefined
+  if (machine.timeout.noteExit()) machine.resetElectionTimeout()
   // Another node noticed the leader's exit first, and its pre-vote request was ignored here because the leader still
   // seemed alive. Answer that request now.
   if (asked !== undefined && asked.term > term) onVoteRequest(machine, asked)
@@ -130,10 +131,11 @@ export function tickElection(machine: Machine, startCampaign: () => void): void 
 
 function campaign(machine: Machine, kind: CampaignKind): void {
   const isPreVote = kind === 'preElection'
+  const isTransfer = kind === 'transfer'
+  if (isTransfer) machine.timeout.excuseTerm()
   if (isPreVote) machine.becomePreCandidate()
   else machine.becomeCandidate()
   const term = isPreVote ? machine.term + 1 : machine.term
-  const isTransfer = kind === 'transfer'
   machine.trace({ kind: 'campaigned', term, isPreVote, isTransfer })
   const last = machine.log.lastId()
   machine.electorates = machine.rules.electorates(machine.tracker.conf, unappliedChanges(machine))

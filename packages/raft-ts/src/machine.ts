@@ -1,4 +1,5 @@
 import { assert, type Term } from '@waiter/base'
+import { ElectionTimeout } from './election-timeout.ts'
 import { RaftLog } from './log.ts'
 import type { LogReader } from './log-storage.ts'
 import { isPromise, type Message, type MsgVote, type OutgoingMessage } from './message.ts'
@@ -25,6 +26,7 @@ export class Machine {
   readonly rules: Rules
   readonly log: RaftLog
   readonly tracker: Tracker
+  readonly timeout: ElectionTimeout
 
   role: Role = 'follower'
   term: Term = 0
@@ -78,6 +80,7 @@ export class Machine {
     this.trace = options.trace ?? (() => undefined)
     this.log = new RaftLog(storage, this.settings.maxApplyBytes, !this.settings.asyncStorageWrites)
     this.tracker = new Tracker(this.settings)
+    this.timeout = new ElectionTimeout(this.settings)
     const { hardState, conf } = storage.initialState()
     this.#restart(hardState, conf, options.applied ?? 0)
   }
@@ -98,7 +101,7 @@ export class Machine {
 
   /** Whether this node has heard from the current leader within the minimum election timeout (rule E6). */
   get isInLease(): boolean {
-    return this.settings.checkQuorum && this.leader !== NONE && this.electionElapsed < this.settings.electionTicks
+    return this.settings.checkQuorum && this.leader !== NONE && this.electionElapsed < this.timeout.ticks
   }
 
   /** Queues a message. Votes and acknowledgements are held back until the state that they confirm is on disk. */
@@ -152,8 +155,8 @@ export class Machine {
   }
 
   resetElectionTimeout(): void {
-    const { electionTicks, random } = this.settings
-    this.randomizedElectionTicks = electionTicks + random.below(electionTicks)
+    const { ticks } = this.timeout
+    this.randomizedElectionTicks = ticks + this.settings.random.below(ticks)
   }
 
   #restart(hardState: HardState, conf: ConfState, applied: LogIndex): void {
@@ -174,6 +177,7 @@ export class Machine {
       assert(term > this.term && Number.isSafeInteger(term), `the term went from ${this.term} to ${term}`)
       this.term = term
       this.vote = NONE
+      this.timeout.endTerm()
     }
     this.leader = NONE
     this.electionElapsed = 0

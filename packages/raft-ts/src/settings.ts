@@ -13,6 +13,11 @@ export interface RaftOptions {
    * `heartbeatTicks`.
    */
   readonly electionTicks?: number
+  /**
+   * Doubles the election timeout after each term that was shorter than `longTermTicks`, up to `electionTicksMax` (rule
+   * E12). By default the timeout is fixed.
+   */
+  readonly electionBackoff?: { readonly electionTicksMax: number; readonly longTermTicks: number }
   /** Ticks between heartbeats. */
   readonly heartbeatTicks?: number
   /** Runs a pre-vote before each election, so that a rejoining node does not disrupt the leader (rule E4). */
@@ -72,7 +77,8 @@ export interface RaftOptions {
 }
 
 /** Options with every default filled in. */
-export type Settings = Required<Omit<RaftOptions, 'rules' | 'trace' | 'applied'>>
+export type Settings = Required<Omit<RaftOptions, 'rules' | 'trace' | 'applied' | 'electionBackoff'>> &
+  Pick<RaftOptions, 'electionBackoff'>
 
 const MEBIBYTE = 1024 * 1024
 
@@ -131,6 +137,12 @@ export function resolveSettings(options: RaftOptions): Settings {
   if (!(settings.electionTicks > settings.heartbeatTicks)) complain('electionTicks must be larger than heartbeatTicks')
   if (settings.readOnly === 'leaseBased' && !settings.checkQuorum) {
     complain('readOnly leaseBased needs checkQuorum: without it a leader that is cut off would answer for ever')
+  }
+  if (settings.electionBackoff !== undefined) {
+    const { electionTicksMax, longTermTicks } = settings.electionBackoff
+    if (!(electionTicksMax >= settings.electionTicks)) complain('electionTicksMax must be at least electionTicks')
+    if (!Number.isSafeInteger(longTermTicks) || longTermTicks < 1) complain('longTermTicks must be a positive integer')
+    if (settings.readOnly === 'leaseBased') complain('readOnly leaseBased needs the same timeout on all nodes')
   }
   for (const name of ['maxMessageBytes', 'maxUncommittedBytes', 'maxInflightBytes', 'maxPendingReads'] as const) {
     if (!(settings[name] >= 0)) complain(`${name} must not be negative`)

@@ -57,6 +57,7 @@ export function step(machine: Machine, message: Message): StepAnswer {
 
 /** Advances the node's logical clock by one tick. */
 export function tick(machine: Machine): void {
+  if (machine.leader !== NONE && machine.timeout.tickWithLeader()) machine.resetElectionTimeout()
   if (machine.role === 'leader') tickLeader(machine)
   else tickElection(machine, () => step(machine, { type: 'MsgHup', from: machine.id, to: machine.id, term: 0 }))
 }
@@ -64,7 +65,7 @@ export function tick(machine: Machine): void {
 function tickLeader(machine: Machine): void {
   machine.heartbeatElapsed++
   machine.electionElapsed++
-  if (machine.electionElapsed >= machine.settings.electionTicks) {
+  if (machine.electionElapsed >= machine.timeout.ticks) {
     machine.electionElapsed = 0
     if (machine.settings.checkQuorum) onCheckQuorum(machine)
     // Abort a leadership transfer that has timed out (rule T3). Then propose to leave joint consensus if that is due,
@@ -97,6 +98,7 @@ function isNewerTermSettled(machine: Machine, message: Message): boolean {
       if (type === 'MsgPreVote') machine.unansweredPreVote = message
       return false
     }
+    if (message.isTransfer) machine.timeout.excuseTerm()
   }
   // A pre-vote request and a granted pre-vote carry a term that no node has entered yet (rule E4).
   const isQuestion = type === 'MsgPreVote' || (type === 'MsgPreVoteResp' && !message.reject)

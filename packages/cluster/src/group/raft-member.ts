@@ -28,7 +28,13 @@ import { TimedDisk } from './timed-disk.ts'
  * the CPU time of an idle node. If the leader's process exits, the election starts at once (raft-ts, E10).
  */
 const TICK_MS = 200
-const RAFT = { electionTicks: 3, heartbeatTicks: 1 }
+/**
+ * On a host that is short of CPU, a new leader pauses like the one before, and each takeover adds work. So after terms
+ * of less than 30 s, the pause that is tolerated grows to 2.2 s (raft-ts, E12). A leader without a majority then steps
+ * down within 4.8 s, well before it would declare other hosts dead.
+ */
+const ELECTION_BACKOFF = { electionTicksMax: 12, longTermTicks: 150 }
+const RAFT = { electionTicks: 3, heartbeatTicks: 1, electionBackoff: ELECTION_BACKOFF }
 const KEY_BYTES = 32
 /** The timeout of a leadership transfer. An election takes no longer than this. */
 const HAND_OVER_MS = 1_000
