@@ -66,6 +66,7 @@ export type {
   SourceToken,
   SuccessionRequest,
   SuccessionState,
+  WorkRow,
 } from './link/leader-link.ts'
 export type { CallSuspect, LeaderQuestions } from './link/leader-questions.ts'
 export type { PeerChange } from './link/peer-change.ts'

@@ -16,7 +16,7 @@ async function abandoned(
 ): Promise<{ told: string[]; outcome: Outcome; upstream: RawPeer }> {
   const told: string[] = []
   const { client, outcome, upstream } = await harness.forwarded(get('/'), {
-    onBackendFree: () => told.push('free'),
+    onBackendFree: status => told.push(status === undefined ? 'free' : `free after ${status}`),
     ...overrides,
   })
   if (head !== '') {
@@ -53,7 +53,7 @@ t.test('an abandoned backend is busy until it responds, closes or times out', as
       upstream.socket.end(' late')
     }
     while (told.length === 0) await turns()
-    t.strictSame(told, ['free'], name)
+    t.strictSame(told, [name.startsWith('answered') ? 'free after 200' : 'free'], name)
   }
   t.match(harness.proxy.stats(), { upstreamConnections: 0, activeExchanges: 0 })
 })

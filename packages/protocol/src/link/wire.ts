@@ -168,6 +168,7 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     failureCounts: [...(row.failureCounts ?? [])],
     sessionWaiting: row.sessionWaiting ?? 0,
     outstandingMs: row.outstandingMs ?? 0,
+    work: row.work,
   }
 }
 

@@ -115,8 +115,10 @@ export interface ForwardTarget {
    * Called after an outcome with `isBackendBusy`, once the backend has responded or closed its side of the connection,
    * and at the latest after `abandonedTimeoutMs`. If a target omits this callback, the backend connection is closed
    * immediately, and the application cannot know how long the backend stays busy.
+   *
+   * @param status the status of a response head that an HTTP/1.1 backend sent after the outcome, if it sent one
    */
-  onBackendFree?(): void
+  onBackendFree?(status?: number): void
 }
 
 /** A response that the proxy generates itself. */

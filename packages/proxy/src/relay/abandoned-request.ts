@@ -8,8 +8,8 @@ export interface AbandonedRequestOptions {
   readonly isAnswering: boolean
   /** The longest wait for the backend to finish. */
   readonly timeoutMs: number
-  /** Called when the backend has finished the request, or on timeout. */
-  readonly onFree: () => void
+  /** Called when the backend has finished the request, or on timeout, with the status of a late response head. */
+  readonly onFree: (status?: number) => void
 }
 
 /**
@@ -28,6 +28,7 @@ export class AbandonedRequest implements UpstreamHandler {
    */
   #answerUntilMs = Number.POSITIVE_INFINITY
   #answerBytes = 0
+  #lateStatus: number | undefined
 
   constructor(connection: UpstreamConnection, options: AbandonedRequestOptions) {
     this.#connection = connection
@@ -37,10 +38,15 @@ export class AbandonedRequest implements UpstreamHandler {
     connection.endWriting()
     connection.resume()
     connection.arm(options.timeoutMs)
-    if (options.isAnswering) this.onHead()
+    if (options.isAnswering) this.#limitAnswer()
   }
 
-  onHead(): void {
+  onHead({ status }: ResponseHead): void {
+    this.#lateStatus = status
+    this.#limitAnswer()
+  }
+
+  #limitAnswer(): void {
     const { clock, limits } = this.#options.context
     this.#answerUntilMs = clock.nowMs() + limits.lingerTimeoutMs
   }
@@ -72,7 +78,7 @@ export class AbandonedRequest implements UpstreamHandler {
   }
 
   onBroken(): void {
-    this.#options.onFree()
+    this.#options.onFree(this.#lateStatus)
   }
 
   onConnected(): void {}
@@ -81,6 +87,6 @@ export class AbandonedRequest implements UpstreamHandler {
 
   #finish(): void {
     this.#connection.destroy()
-    this.#options.onFree()
+    this.#options.onFree(this.#lateStatus)
   }
 }

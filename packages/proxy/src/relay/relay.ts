@@ -494,7 +494,7 @@ export class Relay<Response = RelayResponse> implements RelayBodySink, RelayUpst
     const isBusy =
       isAtWork &&
       target.onBackendFree !== undefined &&
-      this.#upstream.abandon(isAnswering, this.#abandonedTimeoutMs(), () => target.onBackendFree?.())
+      this.#upstream.abandon(isAnswering, this.#abandonedTimeoutMs(), status => target.onBackendFree?.(status))
     this.#report(isBusy ? { ...outcome, isBackendBusy: true } : outcome, isExchangeOver)
   }
 

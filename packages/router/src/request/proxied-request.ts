@@ -20,7 +20,7 @@ import { kindOfError, kindOfRefusal } from './failure-kind.ts'
 import { afterFailureNews } from './failure-news.ts'
 import { hasLocation, locationForClient } from './instance-location.ts'
 import { NEVER } from './logged-request.ts'
-import { lateError, queueDeadlineMs } from './request-deadline.ts'
+import { isClientsDeadline, lateError, queueDeadlineMs } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
 import { TargetedRequest } from './targeted-request.ts'
 import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
@@ -55,6 +55,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   #allowedSilenceMs = 0
   #cancelTotalTimer: (() => void) | undefined
   #isOver = false
+  /** True while an instance has the request and has sent no response head. */
+  #isPending = false
   /** True if the instance is still working although no client waits for its response. */
   #isAbandoned = false
   /** The slot to release and the outcome to count once the instance finishes an abandoned request. */
@@ -102,7 +104,22 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.#slot = slot
     this.aimAt(slot, sessionLines, nowMs)
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
+    this.#isPending = true
+    this.load.work?.begin(nowMs)
     exchange.forward(this)
+  }
+
+  #endPending(status: number | undefined, nowMs: number = this.environment.nowMs()): void {
+    this.#isPending = false
+    this.load.work?.end(status, this.grantedAtMs, nowMs)
+  }
+
+  #countLeft(): void {
+    if (this.load.work !== undefined) this.load.work.left += 1
+  }
+
+  #countAbandoned(change: 1 | -1): void {
+    if (this.load.work !== undefined) this.load.work.abandoned += change
   }
 
   failed(failure: QueueFailure): void {
@@ -113,6 +130,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     switch (failure.kind) {
       case 'queue-timeout':
         runtime.metrics.queueTimeouts += 1
+        if (isClientsDeadline(this.parts.timeouts)) this.#countLeft()
         this.#fail(lateError(runtime, this.parts.timeouts), 'generic-error')
         return
       case 'queue-full':
@@ -167,6 +185,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   onResponseHead(status: number, get: HeaderGetter, fieldCount: number): void {
     this.status = status
     this.answeredAtMs = this.environment.nowMs()
+    if (this.#isPending) this.#endPending(status, this.answeredAtMs)
     if (this.#slot !== undefined) this.parts.session?.onResponseHead(this.#slot, get)
     if (status === ACCEPTED) this.#acceptAsync(get('location'))
     else if (hasLocation(status))
@@ -230,10 +249,12 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   /** Frees the slot and counts the request as ended, once the instance has finished an abandoned request. */
-  onBackendFree(): void {
+  onBackendFree(status?: number): void {
+    if (this.#isPending) this.#endPending(status)
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
     this.#unfinished = undefined
+    this.#countAbandoned(-1)
     this.#count(unfinished.count)
     this.parts.runtime.release(unfinished.slot, unfinished.status)
   }
@@ -242,6 +263,10 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   onOutcome(outcome: Outcome): void {
     const slot = this.#slot
     if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
+    if (this.#isPending) {
+      if (outcome.kind === 'client-gone') this.#countLeft()
+      if (!this.#isAbandoned) this.#endPending(undefined)
+    }
     // Without a slot there is nothing left to do: `#onTotalTimeout` has already responded and taken care of the slot.
     if (slot === undefined) return
     if (this.#asyncWork?.begin() === true) {
@@ -365,8 +390,11 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const slot = this.#slot
     const error = totalTimeoutError(timeouts.totalTimeoutMs, runtime.id)
     if (slot === undefined) {
-      if (this.#stopWaiting()) this.#fail(error, 'generic-error')
+      if (!this.#stopWaiting()) return
+      this.#countLeft()
+      this.#fail(error, 'generic-error')
     } else if (this.answeredAtMs === NEVER) {
+      this.#countLeft()
       // Responding cancels the forward. Clear the slot first, so that the resulting outcome is ignored.
       this.#slot = undefined
       this.#endWithError(slot, 'generic-error', error)
@@ -388,6 +416,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   #onClientGone(): void {
     // Only a queued request ends here. For a forwarded one, the proxy engine reports an outcome.
     if (!this.#stopWaiting()) return
+    this.#countLeft()
     this.load.noteFailure(this.pinnedTo === undefined ? 'left-queue' : 'session-wait')
     this.record('client-gone')
     this.#finish('client-error')
@@ -427,6 +456,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isOver) return
     this.#leave(nowMs)
     if (this.#isAbandoned) {
+      this.#countAbandoned(1)
       this.#unfinished = { slot, status: this.parts.runtime.keepAbandoned(slot, status, nowMs), count }
       return
     }

@@ -1,5 +1,5 @@
 import type { RequestError } from '@waiter/auth'
-import { renderGrpcTimeout, type RequestTimeouts } from '@waiter/services'
+import { type RequestTimeouts, renderGrpcTimeout } from '@waiter/services'
 import { deadlineExceededError, queueTimeoutError, totalTimeoutError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 
@@ -24,6 +24,11 @@ export function abandonedTimeoutMs({ socketTimeoutMs }: RequestTimeouts): number
 /** Returns the deadline for waiting in the queue, which never exceeds the total timeout. */
 export function queueDeadlineMs(arrivedAtMs: number, { queueTimeoutMs, totalTimeoutMs }: RequestTimeouts): number {
   return arrivedAtMs + Math.min(queueTimeoutMs, totalTimeoutMs)
+}
+
+/** Returns true if the queue's deadline is the moment at which the client stops waiting for the response. */
+export function isClientsDeadline({ queueTimeoutMs, totalTimeoutMs, grpcTimeoutMs }: RequestTimeouts): boolean {
+  return Math.min(totalTimeoutMs, grpcTimeoutMs) <= queueTimeoutMs
 }
 
 /** Builds the error for a request that reached its queue deadline. */

@@ -28,6 +28,7 @@ import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { ServiceSessions } from './service-sessions.ts'
 import { UnreportedRequests } from './unreported-requests.ts'
+import { WorkMeter } from './work-meter.ts'
 
 /** The minimum time for which the duration of a service's slowest request is kept. */
 const SLOWEST_KEPT_MS = 3_600_000
@@ -121,6 +122,7 @@ export class ServiceRuntime implements SharedService {
   readonly leases: Map<InstanceId, InstanceLease> = new Map()
   readonly metrics: ServiceMetrics
   readonly retries: RetryBudget
+  readonly work: WorkMeter = new WorkMeter()
   readonly allowedSilences: AllowedSilences = new AllowedSilences()
   readonly tunnels: OpenTunnels = new OpenTunnels()
   /** Set while the service is suspended: its requests are refused. */
@@ -305,9 +307,9 @@ export class ServiceRuntime implements SharedService {
    * @returns the status with which the slot must be released later
    */
   keepAbandoned(slot: Slot, status: ReleaseStatus, nowMs: number): ReleaseStatus {
+    this.#listener.onLoadChange(this)
     if (status !== 'instance-error' || slot instanceof BorrowedSlot) return status
     this.machine.noteFailure(slot, nowMs)
-    this.#listener.onLoadChange(this)
     this.armTimer()
     return 'unused'
   }
@@ -439,17 +441,21 @@ export class ServiceRuntime implements SharedService {
     return this.leases.size === 0 && this.demanding > 0
   }
 
-  /** True if the next load report can wait: no request waits or has failed, and the load is near the reported one. */
+  get #problems(): number {
+    return this.#failed + this.refused + this.work.left
+  }
+
+  /** True if the next load report can wait: no request waits, has failed or was given up, and the load is near the reported one. */
   get isSteady(): boolean {
     const reported = this.#reported
     if (reported === undefined || this.leases.size === 0 || reported.waiting + this.machine.waiting > 0) return false
-    if (reported.problems !== this.#failed + this.refused) return false
+    if (reported.problems !== this.#problems) return false
     return this.#load >= reported.load * STEADY_SHARE_MIN && this.#load <= reported.load * STEADY_FACTOR + STEADY_EXTRA
   }
 
   loadRow(): ServiceLoadRow {
     const isFirst = this.#reported === undefined
-    this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#failed + this.refused }
+    this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     const nowMs = this.#clock.nowMs()
     this.#addOutstanding(0, nowMs)
     const inUse = this.machine.inUseByInstance()
@@ -475,6 +481,7 @@ export class ServiceRuntime implements SharedService {
       finished: this.#finished,
       failed: this.#failed,
       refused: this.refused,
+      work: this.work.read(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
       ...(this.#failureCounts && { failureCounts: [...this.#failureCounts] }),

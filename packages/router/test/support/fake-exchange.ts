@@ -85,7 +85,7 @@ export class FakeExchange {
       onResponseHead: (status, get, fieldCount) => target.onResponseHead?.(status, get, fieldCount),
       onProgress: () => target.onProgress?.(),
       onResponseTrailers: get => target.onResponseTrailers?.(get),
-      onBackendFree: () => target.onBackendFree?.(),
+      onBackendFree: status => target.onBackendFree?.(status),
     })
   }
 

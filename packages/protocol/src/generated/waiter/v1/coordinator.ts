@@ -206,6 +206,19 @@ export interface ServiceLoad {
   clientErrors: number;
   /** No leader has got these totals or earlier ones. Routers of releases before 0.3.0 never set it. */
   isFirst: boolean;
+  /** Absent from routers of releases before 0.4.0. */
+  work: ServiceWork | undefined;
+}
+
+/** What the instances of a service achieve with one router's requests. See `WorkRow` (packages/protocol). */
+export interface ServiceWork {
+  pending: number;
+  pendingMs: number;
+  abandoned: number;
+  answers: number;
+  answerMs: number;
+  answerSquares: number;
+  left: number;
 }
 
 export interface InstanceLoad {
@@ -1987,6 +2000,7 @@ function createBaseServiceLoad(): ServiceLoad {
     sessionWaiting: 0,
     clientErrors: 0,
     isFirst: false,
+    work: undefined,
   };
 }
 
@@ -2047,6 +2061,9 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     if (message.isFirst !== false) {
       writer.uint32(408).bool(message.isFirst);
+    }
+    if (message.work !== undefined) {
+      ServiceWork.encode(message.work, writer.uint32(482).fork()).join();
     }
     return writer;
   },
@@ -2210,6 +2227,126 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
             }
 
             message.isFirst = reader.bool();
+            continue;
+          }
+          case 60: {
+            if (tag !== 482) {
+              break;
+            }
+
+            message.work = ServiceWork.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseServiceWork(): ServiceWork {
+  return { pending: 0, pendingMs: 0, abandoned: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 };
+}
+
+export const ServiceWork: MessageFns<ServiceWork> = {
+  encode(message: ServiceWork, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.pending !== 0) {
+      writer.uint32(8).uint32(message.pending);
+    }
+    if (message.pendingMs !== 0) {
+      writer.uint32(17).double(message.pendingMs);
+    }
+    if (message.abandoned !== 0) {
+      writer.uint32(24).uint32(message.abandoned);
+    }
+    if (message.answers !== 0) {
+      writer.uint32(32).uint64(message.answers);
+    }
+    if (message.answerMs !== 0) {
+      writer.uint32(41).double(message.answerMs);
+    }
+    if (message.answerSquares !== 0) {
+      writer.uint32(49).double(message.answerSquares);
+    }
+    if (message.left !== 0) {
+      writer.uint32(56).uint64(message.left);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ServiceWork {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseServiceWork();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.pending = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.pendingMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.abandoned = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.answers = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.answerMs = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.answerSquares = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.left = longToNumber(reader.uint64());
             continue;
           }
         }

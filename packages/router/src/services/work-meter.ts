@@ -1,0 +1,49 @@
+import type { WorkRow } from '@waiter/protocol'
+
+/** Measures what the instances of a service achieve with this router's requests. The caller supplies all times. */
+export class WorkMeter {
+  /** The requests that keep a slot although nobody waits for them. */
+  abandoned = 0
+  /** The requests whose client gave up before a response head. */
+  left = 0
+  #pending = 0
+  #pendingMs = 0
+  #countedAtMs = 0
+  #answers = 0
+  #answerMs = 0
+  #answerSquares = 0
+
+  /** Counts a request that goes to an instance. */
+  begin(nowMs: number): void {
+    this.#addPending(1, nowMs)
+  }
+
+  /** Ends the wait for a response head. @param status undefined if no head came */
+  end(status: number | undefined, grantedAtMs: number, nowMs: number): void {
+    this.#addPending(-1, nowMs)
+    if (status === undefined || status >= 500) return
+    const tookMs = nowMs - grantedAtMs
+    this.#answers += 1
+    this.#answerMs += tookMs
+    this.#answerSquares += tookMs * tookMs
+  }
+
+  read(nowMs: number): WorkRow {
+    this.#addPending(0, nowMs)
+    return {
+      pending: this.#pending,
+      pendingMs: this.#pendingMs,
+      abandoned: this.abandoned,
+      answers: this.#answers,
+      answerMs: this.#answerMs,
+      answerSquares: this.#answerSquares,
+      left: this.left,
+    }
+  }
+
+  #addPending(change: number, nowMs: number): void {
+    this.#pendingMs += this.#pending * (nowMs - this.#countedAtMs)
+    this.#countedAtMs = nowMs
+    this.#pending += change
+  }
+}
