@@ -164,6 +164,28 @@ t.test('a queue at max-instances is named, also after it has gone, and only for 
   t.match(read().changed, [{ needsAttention: false, reason: '1 instance for 1 request.', facts: undefined }])
 })
 
+t.test("the delays of the last minute are those of all routers' clients", async t => {
+  const { w, router, explain } = await world(t)
+  const other = w.router('b')
+  const report = ({ session }: typeof router, counts: Record<number, number>): void => {
+    const delayCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
+    for (const [ms, count] of Object.entries(counts)) delayCounts[latencyBucket(Number(ms))] = count
+    const nothing = { outstanding: 1, waiting: 0, total: 1, finished: 0, failed: 0, latencyCounts: [], instances: [] }
+    w.leader.report(session!, [{ serviceId: APP.id, ...nothing, lastRequestMs: w.clock.wallMs(), delayCounts }])
+  }
+  const delay = () => explain().status.recent?.delay
+  w.leader.need(APP, [])
+  await w.quiesce()
+  report(router, { 20: 10 })
+  report(other, { 3000: 1 })
+  report(router, { 20: 19 })
+  t.strictSame(delay(), { medianMs: 19, p99Ms: 3_900 })
+  await w.pass(70 * SECOND, 10 * SECOND)
+  t.strictSame(delay(), undefined)
+  report(router, { 20: 19, 100: 1 })
+  t.strictSame(delay(), { medianMs: 110, p99Ms: 130 })
+})
+
 t.test('a start that never ends gets the mark, and keeps its cause', async t => {
   const { w, router, read } = await world(t)
   w.scheduler.isHealthyAtOnce = false

@@ -75,6 +75,11 @@ const row = () =>
     requests: z.int().nullable().meta({ description: 'In the last minute, like `errors` and `median-latency-ms`.' }),
     errors: z.int().nullable(),
     'median-latency-ms': z.number().nullable(),
+    'median-delay-ms': z.number().optional().meta({
+      description:
+        'Until an answer began or the request ended, including the queue and cold starts. Absent if unknown.',
+    }),
+    'p99-delay-ms': z.number().optional(),
     'last-request': maybeText(),
     schedule: z.array(scheduleEntry()).optional().meta({ description: 'Only for a token with `schedule`.' }),
     standby: z

@@ -35,6 +35,7 @@ export class RouterLoad implements LoadFigures {
   slowestSuccessMs = 0
   reportedAtMs: Millis = 0
   latencyCounts: number[] = NONE
+  delayCounts: number[] = NONE
   /**
    * The load per instance. Entries are reused between reports, so the array may contain leftover duplicates, which show
    * no requests and no failures.
@@ -55,13 +56,9 @@ export class RouterLoad implements LoadFigures {
     this.sessionWaiting = row.sessionWaiting ?? 0
     this.slowestSuccessMs = row.slowestSuccessMs ?? 0
     this.reportedAtMs = nowMs
-    this.#updateLatencies(row.latencyCounts)
+    this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
+    this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
     this.#updateInstances(row.instances)
-  }
-
-  #updateLatencies(counts: readonly number[]): void {
-    if (counts.length !== this.latencyCounts.length) this.latencyCounts = counts.slice()
-    else for (let bucket = 0; bucket < counts.length; bucket++) this.latencyCounts[bucket] = counts[bucket]!
   }
 
   #updateInstances(reported: readonly InstanceLoadRow[]): void {
@@ -89,6 +86,13 @@ export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
 /** Returns true if requests run or wait at the router. `outstanding` omits those that wait for their session's instance. */
 export function hasOwnRequests({ outstanding, instances }: LoadFigures): boolean {
   return outstanding > 0 || instances.some(({ sessionIdleMs }) => sessionIdleMs === 0)
+}
+
+/** Returns a copy of a histogram, in the array of the earlier one if the length is the same. */
+function copyInto(earlier: number[], counts: readonly number[]): number[] {
+  if (counts.length !== earlier.length) return counts.slice()
+  for (let bucket = 0; bucket < counts.length; bucket++) earlier[bucket] = counts[bucket]!
+  return earlier
 }
 
 function isSameList(one: readonly number[], other: readonly number[]): boolean {

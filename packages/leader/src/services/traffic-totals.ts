@@ -26,6 +26,7 @@ interface Snapshot {
   readonly figures: TrafficFigures
   readonly refused: number
   readonly failures: FailureCounts
+  readonly delays: readonly number[]
 }
 
 /** Cumulative request outcomes of a service, summed over all routers. */
@@ -44,6 +45,8 @@ export class TrafficTotals implements TrafficFigures {
   #snapshots: readonly Snapshot[] = []
   /** The object is replaced at each change, so snapshots can share it. */
   #failures = NO_FAILURES
+  /** The histogram of delays. It is copied at the first change after a snapshot, so snapshots can share it. */
+  #delays: number[] = []
 
   /** The number of requests that failed or were rejected without reaching an instance. */
   get errors(): number {
@@ -62,6 +65,7 @@ export class TrafficTotals implements TrafficFigures {
     this.failed += Math.max(0, row.failed - (before?.failed ?? 0))
     this.#refused += Math.max(0, (row.refused ?? 0) - (before?.refused ?? 0))
     if (row.failureCounts?.length) this.#absorbFailures(before?.failureCounts, row.failureCounts)
+    if (row.delayCounts?.length) this.#absorbDelays(before?.delayCounts, row.delayCounts)
     if (row.latencyCounts.length === 0) return
     if (this.latencyCounts === NO_LATENCIES) this.latencyCounts = [...NO_LATENCIES]
     for (let bucket = 0; bucket < LATENCY_BUCKETS; bucket++)
@@ -78,6 +82,17 @@ export class TrafficTotals implements TrafficFigures {
     }
   }
 
+  #absorbDelays(before: readonly number[] | undefined, counts: readonly number[]): void {
+    for (let bucket = 0; bucket < Math.min(LATENCY_BUCKETS, counts.length); bucket++) {
+      const added = counts[bucket]! - (before?.[bucket] ?? 0)
+      if (added <= 0) continue
+      const delays = this.#delays === this.#snapshots.at(-1)?.delays ? [...this.#delays] : this.#delays
+      while (delays.length <= bucket) delays.push(0)
+      delays[bucket]! += added
+      this.#delays = delays
+    }
+  }
+
   #takeSnapshot(nowMs: Millis): void {
     const last = this.#snapshots.at(-1)
     // Reuse the last snapshot if no request has ended since.
@@ -85,7 +100,7 @@ export class TrafficTotals implements TrafficFigures {
     if (last !== undefined && figures !== last.figures)
       this.#isFailing = (this.failed - last.figures.failed) * 2 >= this.finished - last.figures.finished
     if (!this.#isFailing) this.failingSinceMs = nowMs
-    const snapshot = { atMs: nowMs, figures, refused: this.#refused, failures: this.#failures }
+    const snapshot = { atMs: nowMs, figures, refused: this.#refused, failures: this.#failures, delays: this.#delays }
     this.#snapshots = [...this.#snapshots, snapshot].slice(-SNAPSHOTS_MAX)
     this.#nextSnapshotMs = nowMs + SNAPSHOT_EVERY_MS
   }
@@ -108,15 +123,24 @@ export class TrafficTotals implements TrafficFigures {
   summarize(sinceMs: Millis): RecentTraffic {
     const first = this.#snapshots.find(({ atMs }) => atMs >= sinceMs)
     const refused = first === undefined ? 0 : this.#refused - first.refused
+    const delay = first && this.#delaySince(first)
     if (first === undefined || first.figures.finished === this.finished)
-      return { requests: refused, errors: refused, refused, medianMs: null }
+      return { requests: refused, errors: refused, refused, medianMs: null, ...delay }
     const { finished, failed, latencyCounts } = this.since(first.figures)
     return {
       requests: finished + refused,
       errors: failed + refused,
       refused,
       medianMs: estimateQuantileMs(latencyCounts, 0.5),
+      ...delay,
     }
+  }
+
+  #delaySince({ delays }: Snapshot): Pick<RecentTraffic, 'delay'> | undefined {
+    if (delays === this.#delays) return undefined
+    const counts = this.#delays.map((count, bucket) => count - (delays[bucket] ?? 0))
+    const [medianMs, p99Ms] = [estimateQuantileMs(counts, 0.5), estimateQuantileMs(counts, 0.99)]
+    return medianMs === null || p99Ms === null ? undefined : { delay: { medianMs, p99Ms } }
   }
 
   /** Returns the requests that have gone wrong since `sinceMs`, which must be within the last minute. */

@@ -141,7 +141,7 @@ export class StatusFeed {
 
 /** Returns true if time alone can change the status: figures leave the last minute, or a wait becomes long. */
 function isAging({ recent, waiting, state, facts }: ServiceStatus): boolean {
-  return Boolean(recent?.requests) || waiting > 0 || state === 'starting' || facts !== undefined
+  return Boolean(recent?.requests || recent?.delay) || waiting > 0 || state === 'starting' || facts !== undefined
 }
 
 function isCalm({ state, facts, waiting, successions }: ServiceStatus): boolean {

@@ -154,6 +154,8 @@ export interface ServiceLoadRow {
   readonly failed: number
   /** A histogram of the finished requests, indexed by `latencyBucket`. */
   readonly latencyCounts: readonly number[]
+  /** A histogram like `latencyCounts` of how long clients waited for an answer to begin. It may lack trailing zeros. */
+  readonly delayCounts?: readonly number[]
   /** The duration of the slowest recent successful request. */
   readonly slowestSuccessMs?: number
   /** Requests that got no slot: queue time-outs, full queues and deployment errors. */

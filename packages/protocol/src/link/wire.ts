@@ -161,6 +161,7 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
       unansweredMs === undefined ? instance : { ...instance, unansweredMs: Math.round(unansweredMs) },
     ),
     latencyCounts: [...row.latencyCounts],
+    delayCounts: [...(row.delayCounts ?? [])],
     slowestSuccessMs: row.slowestSuccessMs ?? 0,
     refused: row.refused ?? 0,
     clientErrors: row.clientErrors ?? 0,

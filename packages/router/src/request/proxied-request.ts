@@ -23,6 +23,7 @@ import { NEVER } from './logged-request.ts'
 import { isClientsDeadline, lateError, queueDeadlineMs } from './request-deadline.ts'
 import type { ProxiedRequestParts } from './request-environment.ts'
 import { TargetedRequest } from './targeted-request.ts'
+import { isUnknownSession } from './unknown-session.ts'
 import { judgeUnsent, mayRetryUnsent } from './unsent-rules.ts'
 
 /** The queue priority of a retry. It has already waited, so it goes ahead of newer requests. */
@@ -316,10 +317,15 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const nowMs = this.environment.nowMs()
     this.record(undefined, undefined, nowMs)
     this.parts.runtime.metrics.onStatus(status)
-    if (status >= 400 && status < 500) this.load.clientErrors += 1
+    if (status >= 400 && status < 500) this.#countClientError(status)
     // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
     if (tunnelEnd === undefined) this.#tally(status >= 500 || this.#isBusy ? 'status' : undefined, nowMs)
     this.#end(slot, status === 503 || this.#isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
+  }
+
+  #countClientError(status: number): void {
+    this.load.clientErrors += 1
+    if (isUnknownSession(status, this.parts.exchange.head)) this.load.noteFailure('unknown-session')
   }
 
   /** Retries a request that never reached a backend. This is safe for every method. */
@@ -491,6 +497,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const { runtime, exchange } = this.parts
     if (this.#lasting !== undefined) runtime.tunnels.delete(this.#lasting.instanceId, this.#lasting.closable)
     if (this.#lasting?.isTunnel) runtime.touch()
+    else this.load.recordDelay((this.answeredAtMs === NEVER ? nowMs : this.answeredAtMs) - exchange.arrivedAtMs)
     runtime.metrics.onEnd(nowMs - exchange.arrivedAtMs)
   }
 

@@ -101,6 +101,7 @@ export class ServiceRuntime implements SharedService {
   /** Counts requests that fell back from this service to an older version (`source`), or to this service (`target`). */
   readonly fallbacks: { source: number; target: number } = { source: 0, target: 0 }
   readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
+  readonly #delayCounts: number[] = []
   #finished = 0
   #failed = 0
   /** Requests that got no slot. */
@@ -269,6 +270,13 @@ export class ServiceRuntime implements SharedService {
     if (isFailed) this.#failed += 1
     else this.#slowestSuccess.note(tookMs)
     this.#latencyCounts[latencyBucket(tookMs)]! += 1
+  }
+
+  /** Records how long a client waited for its answer to begin, or in vain. */
+  recordDelay(delayMs: number): void {
+    const bucket = latencyBucket(delayMs)
+    while (this.#delayCounts.length <= bucket) this.#delayCounts.push(0)
+    this.#delayCounts[bucket]! += 1
   }
 
   noteFailure(kind: FailureKind): void {
@@ -487,6 +495,7 @@ export class ServiceRuntime implements SharedService {
       ...(this.#failureCounts && { failureCounts: [...this.#failureCounts] }),
       ...(this.#pinnedWaiting > 0 && { sessionWaiting: this.#pinnedWaiting }),
       latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
+      ...(this.#delayCounts.length > 0 && { delayCounts: [...this.#delayCounts] }),
       // The leader lets an instance stay silent for a multiple of `slowestSuccessMs`. Raise the value to cover the
       // timeouts that open requests have set, so that leaders of earlier releases honour those timeouts too.
       slowestSuccessMs: Math.ceil(

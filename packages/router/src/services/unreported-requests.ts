@@ -11,6 +11,7 @@ export interface RequestLoad {
   accept(nowMs: number): void
   finish(nowMs?: number): void
   record(isFailed: boolean, tookMs: number): void
+  recordDelay(delayMs: number): void
   noteFailure(kind: FailureKind): void
 }
 
@@ -46,6 +47,7 @@ export class UnreportedRequests {
         this.#onEnd()
       },
       record: (): void => undefined,
+      recordDelay: (): void => undefined,
       noteFailure: (): void => undefined,
     }
     return load

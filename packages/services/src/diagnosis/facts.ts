@@ -10,6 +10,11 @@ export interface RecentTraffic {
   /** The number of errors in which the request never reached an instance. */
   readonly refused: number
   readonly medianMs: number | null
+  /**
+   * How long clients waited for an answer to begin, or in vain, including the queue and cold starts. Absent without
+   * requests, and if the leader or all routers run a release before 0.4.0.
+   */
+  readonly delay?: { readonly medianMs: number; readonly p99Ms: number }
 }
 
 /** A fault of instances or of their platform, as the part that found it describes it. */

@@ -41,6 +41,9 @@ export interface StatusRow {
   /** The requests with a status of 500 or above, a broken connection, a timeout, or no available instance. */
   readonly errors: number | null
   readonly 'median-latency-ms': number | null
+  /** The time until an answer began or the request ended without one, including the queue. Absent if it is unknown. */
+  readonly 'median-delay-ms'?: number
+  readonly 'p99-delay-ms'?: number
   readonly 'last-request': string | null
   /** Present while the only instance is on standby. The state is `running` then. */
   readonly standby?: {

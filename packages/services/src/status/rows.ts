@@ -74,6 +74,7 @@ function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStat
   const sum = (pick: (service: ServiceStatus) => number | undefined): number =>
     all.reduce((total, service) => total + (pick(service) ?? 0), 0)
   const isMeasured = all.every(({ recent }) => recent !== null)
+  const delay = serving?.recent?.delay
   return {
     state: serving?.state ?? 'idle',
     since: timeOf(serving?.sinceMs),
@@ -86,6 +87,7 @@ function figuresOf(serving: ServiceStatus | undefined, all: readonly ServiceStat
     requests: isMeasured ? sum(({ recent }) => recent?.requests) : null,
     errors: isMeasured ? sum(({ recent }) => recent?.errors) : null,
     'median-latency-ms': serving?.recent?.medianMs ?? null,
+    ...(delay && { 'median-delay-ms': delay.medianMs, 'p99-delay-ms': delay.p99Ms }),
     'last-request': timeOf(Math.max(0, ...all.map(({ lastRequestMs }) => lastRequestMs))),
     ...(serving?.standby && { standby: standbyOf(serving.standby) }),
   }

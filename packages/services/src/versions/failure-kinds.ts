@@ -20,6 +20,8 @@ export const FAILURE_KINDS = [
   'connect',
   /** The router lacked file descriptors or local ports. This is not counted against the instance. */
   'router-resources',
+  /** The instance did not know the Socket.IO or MCP session that the request named. This is not counted as an error. */
+  'unknown-session',
 ] as const
 
 export type FailureKind = (typeof FAILURE_KINDS)[number]

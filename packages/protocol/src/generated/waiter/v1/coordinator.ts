@@ -207,7 +207,14 @@ export interface ServiceLoad {
   /** No leader has got these totals or earlier ones. Routers of releases before 0.3.0 never set it. */
   isFirst: boolean;
   /** Absent from routers of releases before 0.4.0. */
-  work: ServiceWork | undefined;
+  work:
+    | ServiceWork
+    | undefined;
+  /**
+   * Requests by the time from their arrival to the head of the answer, or to their end without one (latencyBucket).
+   * Trailing zeros are left out. Routers of releases before 0.4.0 send none.
+   */
+  delayCounts: number[];
 }
 
 /** What the instances of a service achieve with one router's requests. See `WorkRow` (packages/protocol). */
@@ -2001,6 +2008,7 @@ function createBaseServiceLoad(): ServiceLoad {
     clientErrors: 0,
     isFirst: false,
     work: undefined,
+    delayCounts: [],
   };
 }
 
@@ -2064,6 +2072,13 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     if (message.work !== undefined) {
       ServiceWork.encode(message.work, writer.uint32(482).fork()).join();
+    }
+    if (message.delayCounts.length !== 0) {
+      writer.uint32(642).fork();
+      for (const v of message.delayCounts) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -2236,6 +2251,24 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
 
             message.work = ServiceWork.decode(reader, reader.uint32());
             continue;
+          }
+          case 80: {
+            if (tag === 640) {
+              message.delayCounts.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 642) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.delayCounts.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {
