@@ -18,6 +18,7 @@ export const TOOLS = {
     leader: ['benchmarks/leader/main.ts', 'one leader with 10,000 services and 100 routers'],
     'live-scaling': ['benchmarks/live-scaling/main.ts', 'one trace of 20 minutes, live and in the simulator'],
     mesos: ['benchmarks/mesos/main.ts', 'how soon a new leader has reconciled 1,000 Mesos tasks'],
+    'no-tuning': ['benchmarks/no-tuning/main.ts', 'timely answers without settings, beside the best fixed settings'],
     proxy: ['benchmarks/proxy/main.ts', 'CPU per request beside nginx and HAProxy'],
     'proxy-counts': ['benchmarks/proxy-counts/main.ts', 'instructions, allocations and system calls per request'],
     standby: ['benchmarks/standby/main.ts', 'how much waiting a memory budget for standby saves'],

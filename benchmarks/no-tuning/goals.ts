@@ -1,0 +1,45 @@
+import type { Figures } from './figures.ts'
+
+const LAG_SECONDS_MAX = 0.1
+/** This case goes from zero to 2,000 requests a second, and has goals of its own. */
+const BURST_CASE = 'async-burst'
+
+export interface Goal {
+  readonly name: string
+  readonly value: number
+  readonly bound: string
+  readonly isMet: boolean
+  /** An aim is reported, but does not decide the exit code. */
+  readonly isAim?: boolean
+}
+
+/** Judges the run without settings. The ratios need a run with fixed settings. */
+export function judge(caseName: string, untuned: Figures, fixed: Figures | undefined): Goal[] {
+  const goals: Goal[] = []
+  if (fixed !== undefined)
+    goals.push(
+      atLeast('timely answers ÷ fixed', untuned.timely / fixed.timely, 0.9),
+      { ...atLeast('the same in the first 20 s', untuned.timelyEarly / fixed.timelyEarly, 0.7), isAim: true },
+      atMost('instance time ÷ fixed', untuned.instanceSeconds / fixed.instanceSeconds, 2),
+    )
+  if (untuned.recovered !== undefined) goals.push(atLeast('timely share after the relief', untuned.recovered, 0.99))
+  if (caseName === BURST_CASE)
+    goals.push(
+      atMost('requests without a timely answer', untuned.requests - untuned.timely, 0),
+      atMost('p99 less the start time, in seconds', untuned.p99 - untuned.startSeconds, 1),
+    )
+  return goals
+}
+
+/** Returns true if the generator did not send the load that the case describes. */
+export function hasFallenBehind({ lagP99, unsent }: Figures): boolean {
+  return lagP99 > LAG_SECONDS_MAX || unsent > 0
+}
+
+function atLeast(name: string, value: number, bound: number): Goal {
+  return { name, value, bound: `at least ${bound}`, isMet: value >= bound }
+}
+
+function atMost(name: string, value: number, bound: number): Goal {
+  return { name, value, bound: `at most ${bound}`, isMet: value <= bound }
+}
