@@ -168,3 +168,18 @@ t.test('the leader is not asked while other routers lend slots, but when the las
   assign([])
   t.equal(needs(), 1)
 })
+
+t.test('serves the newest first only while a leader says so', async t => {
+  const { table, runtime } = createWaitingTable()
+  const tell = (isNewestFirst: boolean): boolean => {
+    table.applyAssignment({
+      isFull: false,
+      upserts: [{ definition, leases: [], summary, isNewestFirst }],
+      removals: [],
+    })
+    return runtime.machine.isNewestFirst
+  }
+  t.strictSame([true, false, true].map(tell), [true, false, true])
+  table.leaderLost()
+  t.equal(runtime.machine.isNewestFirst, false)
+})

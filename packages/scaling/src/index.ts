@@ -38,6 +38,7 @@ export {
   LINGERING_REQUEST_MS,
   type VictimCandidate,
 } from './choose-victims.ts'
+export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
 export { type DecideBusyInput, decideBusy } from './decide-busy.ts'
 export {
   type DecideExpiredInput,

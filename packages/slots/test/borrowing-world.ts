@@ -166,6 +166,16 @@ export class ModelRouter implements SharedService {
     return request
   }
 
+  /** The client gives up. A request that has a slot runs on. */
+  cancel(request: Request): void {
+    if (this.machine.cancel(request)) this.#noteQueue()
+  }
+
+  serveNewestFirst(isNewestFirst: boolean): void {
+    this.machine.isNewestFirst = isNewestFirst
+    this.borrower.noteQueue(SERVICE)
+  }
+
   release(slot: Slot, status: ReleaseStatus): void {
     if (slot instanceof BorrowedSlot) this.borrower.release(slot, status)
     else this.giveBack(slot, status)

@@ -118,7 +118,47 @@ t.test('P1 without borrowing, the same load waits far longer', async t => {
   t.ok(ratio > 3, `p99 is ${ratio.toFixed(1)} of one queue's`)
 })
 
-/** Everything that can happen: streams break, routers crash, leaders go, instances are retired, messages are slow. */
+/** Sends 1.3 times what the slots can serve to three routers, with 80, 15 and 5 % of it. Clients wait for five requests' time. */
+function overloaded(options: WorldOptions, serviceMs: number, isNewestFirst: boolean) {
+  const world = new World(options)
+  const prng = createPrng(options.seed + 1)
+  const patienceMs = 5 * serviceMs
+  world.runUntil(1_000)
+  for (const router of world.living) router.serveNewestFirst(isNewestFirst)
+  for (let count = 0; count < 3_000; count++) {
+    world.runUntil(world.nowMs + exponential(prng.next(), serviceMs / world.slots / 1.3))
+    const dice = prng.below(100)
+    const router = world.living[dice < 80 ? 0 : dice < 95 ? 1 : 2]!
+    world.arrive(router, serviceMs)
+    const request = world.requests.at(-1)!
+    world.after(patienceMs, () => router.cancel(request))
+  }
+  world.runUntil(world.nowMs + 2 * patienceMs)
+  const judged = world.requests.slice(1_000)
+  const successOf = (requests: typeof judged): number =>
+    requests.filter(one => one.endedAtMs >= 0 && one.endedAtMs - one.arrivedAtMs <= patienceMs).length / requests.length
+  const byRouter = world.living.map(router => successOf(judged.filter(one => one.router === router)))
+  return { violations: world.violations, mean: successOf(judged), least: Math.min(...byRouter) }
+}
+
+t.test('P16 with the newest first, nearly every slot gives a timely answer, and no router starves', async t => {
+  for (const [serviceMs, instances, slotsPerInstance] of [
+    [1_000, 1, 10],
+    [20, 2, 5],
+    [10, 1, 1],
+  ] as const)
+    for (const seed of [1, 2, 3]) {
+      const options: WorldOptions = { seed, routers: 3, instances, slotsPerInstance, delayMs: [0.1, 0.3] }
+      const { violations, mean, least } = overloaded(options, serviceMs, true)
+      t.strictSame(violations, [])
+      t.ok(mean > 0.85 / 1.3, `${serviceMs} ms, seed ${seed}: ${mean.toFixed(2)} of the requests succeed`)
+      t.ok(least >= mean / 2, `and ${least.toFixed(2)} at the worst router`)
+    }
+  const options: WorldOptions = { seed: 1, routers: 3, instances: 1, slotsPerInstance: 10, delayMs: [0.1, 0.3] }
+  t.ok(overloaded(options, 1_000, false).mean < 0.1, 'in order of arrival, hardly any succeeds')
+})
+
+/** Everything that can happen: streams break, routers crash, leaders go, instances are retired, orders differ, messages are slow. */
 function troubled(seed: number): World {
   const prng = createPrng(seed * 7 + 1)
   const world = new World({
@@ -138,6 +178,7 @@ function troubled(seed: number): World {
     else if (dice < 88) world.retire()
     else if (dice < 91 && world.living.length > 1) world.crash(router)
     else if (dice < 92) world.loseLeader(1 + prng.below(2_000))
+    else if (dice < 95) router.serveNewestFirst(!router.machine.isNewestFirst)
   }
   world.runUntil(world.nowMs + 20_000)
   return world

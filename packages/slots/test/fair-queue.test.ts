@@ -188,3 +188,16 @@ t.test(
     for (let seed = 1; seed <= 300; seed++) t.doesNotThrow(() => play(createPrng(seed)), `seed ${seed}`)
   },
 )
+
+t.test('Q10 each flow serves its newest request, while priorities and turns stay', async t => {
+  const line = new Line()
+  for (const flow of [FLOOD, LIGHT, LIGHT, FLOOD, FLOOD]) line.wait(flow)
+  line.wait(FLOOD, -1)
+  const numbersOf = (requests: readonly QueuedRequest[]) => requests.map(request => (request as Request).number)
+  line.machine.isNewestFirst = true
+  t.strictSame(numbersOf(line.machine.nextRequests(8)), [3, 5, 2, 4, 1, 6])
+  t.strictSame(numbersOf(line.machine.queuedRequests()), [1, 2, 3, 4, 5, 6])
+  t.strictSame([line.next()?.number, (line.machine.takeNextRequest() as Request).number], [3, 5])
+  line.machine.isNewestFirst = false
+  t.strictSame([line.next()?.number, line.next()?.number], [1, 2])
+})

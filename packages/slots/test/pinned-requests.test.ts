@@ -224,3 +224,11 @@ t.test('S7 a pinned request gets a slot of its instance from whichever router ha
   const violations = Array.from({ length: SEEDS }, (_, seed) => [seed, findViolation(seed)]).filter(([, what]) => what)
   t.strictSame(violations.slice(0, 3), [])
 })
+
+t.test('Q10 the requests of a session stay in order while the newest go first', async t => {
+  const machine = machineWith([instance('a', 1)])
+  machine.isNewestFirst = true
+  const [running, first, second] = [send(machine, 'a'), send(machine, 'a'), send(machine, 'a')]
+  machine.release(running.slot!, 'success', 0)
+  t.strictSame(placesOf([first, second]), ['a', undefined])
+})

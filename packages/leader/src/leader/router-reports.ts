@@ -2,6 +2,7 @@ import { type Clocks, type InstanceId, NO_ENTRIES } from '@waiter/base'
 import type { ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { readQueueNews, updateQueueOrder } from '../services/queue-order.ts'
 import { hasOwnRequests, hasRequests } from '../services/router-load.ts'
 import { isRenewalDue } from '../services/subscribers.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -49,6 +50,7 @@ export class RouterReports {
         outstanding: 0,
         waiting: 0,
         sessionWaiting: 0,
+        work: before.work && { ...before.work, pending: 0, abandoned: 0 },
         instances: [],
         lastRequestMs: 0,
       }
@@ -76,7 +78,12 @@ export class RouterReports {
     const isOtherWaiting = row.waiting !== (before?.waiting ?? 0)
     // A request that only goes on, such as a stream, must not cancel a deletion: its drain would never time out.
     const isAskedAnew = row.waiting > 0 || row.total !== before?.total || row.outstanding > before.outstanding
+    const news = readQueueNews(before, row)
     service.loads.set(session.routerId, row, received)
+    if (updateQueueOrder(service, news, nowMs)) {
+      this.#state.publish(service)
+      this.#state.touch(service)
+    }
     service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
     if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
     if (row.outstanding > 0 && isAskedAnew) service.revokeDeletion()

@@ -7,6 +7,7 @@ import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
+import { NO_NEWS, updateQueueOrder } from '../services/queue-order.ts'
 import { GOODBYE_MS } from '../services/service-ending.ts'
 import { isEnded, isOutOfReach } from '../services/tracked-instance.ts'
 import { killGraceMsOf } from '../state/leader-settings.ts'
@@ -116,7 +117,13 @@ export class ServiceReviewer {
   review(service: ManagedService, nowMs: number): number {
     this.#stays.beginReview(service)
     const nextMs = this.#reconcile(service, nowMs)
-    return Math.min(nextMs, this.#stays.endReview(service))
+    return Math.min(nextMs, this.#stays.endReview(service), this.#reviewQueueOrder(service, nowMs))
+  }
+
+  /** Ends newest-first even if no further report comes. @returns when to check again */
+  #reviewQueueOrder(service: ManagedService, nowMs: number): number {
+    if (updateQueueOrder(service, NO_NEWS, nowMs)) this.#state.publish(service)
+    return service.queueOrder.isNewestFirst ? nowMs + MS_PER_SECOND : Number.POSITIVE_INFINITY
   }
 
   #reconcile(service: ManagedService, nowMs: number): number {

@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { type DeploymentErrorConfig, isAskedFor } from '@waiter/scaling'
+import { type DeploymentErrorConfig, IN_ORDER, isAskedFor, type QueueOrder } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -105,6 +105,8 @@ export class ManagedService {
    */
   succeededAtMs: Millis = 0
   #requested = 0
+  /** Only `updateQueueOrder` changes it. */
+  queueOrder: QueueOrder = IN_ORDER
   readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */

@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import type { InstanceLoadRow, ServiceLoadRow } from '@waiter/protocol'
+import type { InstanceLoadRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
 
 /** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
@@ -33,6 +33,7 @@ export class RouterLoad implements LoadFigures {
   failureCounts: readonly number[] = NONE
   sessionWaiting = 0
   slowestSuccessMs = 0
+  work: WorkRow | undefined = undefined
   reportedAtMs: Millis = 0
   latencyCounts: number[] = NONE
   delayCounts: number[] = NONE
@@ -55,6 +56,7 @@ export class RouterLoad implements LoadFigures {
     if (!isSameList(failureCounts, this.failureCounts)) this.failureCounts = failureCounts
     this.sessionWaiting = row.sessionWaiting ?? 0
     this.slowestSuccessMs = row.slowestSuccessMs ?? 0
+    this.work = row.work && Object.assign(this.work ?? {}, row.work)
     this.reportedAtMs = nowMs
     this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)

@@ -28,7 +28,8 @@ export function leasesOf(
   const closingInstanceIds = findClosing(service)
   const summary = awaitsVerdict(service) ? { ...summarizeService(service), problem: null } : summarizeService(service)
   const { definition } = service
-  const common = { definition, leases, summary, waitingElsewhere, closingInstanceIds, lenderIds }
+  const { isNewestFirst } = service.queueOrder
+  const common = { definition, leases, summary, waitingElsewhere, isNewestFirst, closingInstanceIds, lenderIds }
   if (definition.effective.affinity === undefined) return common
   return { ...common, sessionInstances: listSessionInstances(service, routerId) }
 }

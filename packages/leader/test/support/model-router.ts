@@ -32,7 +32,7 @@ interface ModelService {
   total: number
   lastRequestMs: number
   /** What came of its requests, as the test wants it. */
-  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts'>
+  traffic: Pick<ServiceLoadRow, 'finished' | 'failed' | 'latencyCounts' | 'work'>
 }
 
 /**
@@ -50,6 +50,7 @@ export class ModelRouter {
   served = 0
   /** What the leader said last of requests that wait at other routers. */
   readonly waitingElsewhere = new Map<ServiceId, number>()
+  readonly isNewestFirst = new Map<ServiceId, boolean>()
   /** Instances that the leader said are stopped in a moment. */
   readonly closing = new Map<ServiceId, readonly InstanceId[]>()
   /** Why the leader said that no further instance can be started; empty: nothing of that. */
@@ -195,6 +196,7 @@ export class ModelRouter {
       for (const upsert of upserts) this.closing.set(upsert.serviceId, upsert.closingInstanceIds)
       for (const upsert of upserts) this.startTroubles.set(upsert.serviceId, upsert.summary?.startTrouble ?? '')
       for (const upsert of upserts) this.waitingElsewhere.set(upsert.serviceId, upsert.waitingElsewhere)
+      for (const upsert of upserts) this.isNewestFirst.set(upsert.serviceId, upsert.isNewestFirst)
       for (const upsert of upserts) this.#told(upsert).lenders = upsert.lenderIds
       for (const upsert of upserts) this.#apply(this.#told(upsert), upsert.instances)
       const gone = full ? [...this.services.keys()].filter(id => !listed.has(id)) : removals

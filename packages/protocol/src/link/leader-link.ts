@@ -120,6 +120,8 @@ export interface ServiceLeases {
    * service's `max-queue-length` is reached.
    */
   readonly waitingElsewhere?: number
+  /** True while clients are giving up, so that the newest requests are served first. */
+  readonly isNewestFirst?: boolean
   /** Instances that will be stopped shortly, even with running requests. Their WebSockets get a close frame. */
   readonly closingInstanceIds?: readonly InstanceId[]
   /** The other routers that lend slots of this service. */

@@ -411,6 +411,13 @@ export class ServiceRuntime implements SharedService {
     this.armTimer()
   }
 
+  /** Sets the order of the queue. After a change, lenders must learn which requests are next. */
+  serveNewestFirst(isNewestFirst: boolean): void {
+    if (isNewestFirst === this.machine.isNewestFirst) return
+    this.machine.isNewestFirst = isNewestFirst
+    this.#listener.onQueueChange(this)
+  }
+
   /** Reports that queued requests got slots. Otherwise the leader would consider their instances idle and stop one. */
   #tellOfGrants(waitingBefore: number): void {
     if (this.machine.waiting < waitingBefore) this.#listener.onLoadChange(this)

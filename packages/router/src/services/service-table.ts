@@ -260,6 +260,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
       listed.add(service.definition.id)
       const runtime = this.open(service.definition)
       runtime.machine.noteWaitingElsewhere(service.waitingElsewhere ?? 0)
+      runtime.serveNewestFirst(service.isNewestFirst === true)
       runtime.isRemoved = false
       if (runtime.sessions && (change.isFull || runtime.summary === undefined)) this.sessions.follow(runtime.id)
       this.#apply(runtime, service)
@@ -357,6 +358,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.sessions.lost()
     for (const runtime of this.#runtimes.values()) {
       runtime.machine.noteWaitingElsewhere(0)
+      runtime.serveNewestFirst(false)
       if (this.#reduced.has(runtime) && !this.#doubted.has(runtime)) runtime.keepInUse()
     }
   }

@@ -339,7 +339,10 @@ export class SlotBorrower {
     // Reuse the slot only after a success, because nothing else proves that the instance is still reachable. The lender
     // may have lost it meanwhile.
     if (status !== 'success') return false
-    const [next] = this.#options.find(slot.serviceId)?.machine.nextRequests(1) ?? []
+    const machine = this.#options.find(slot.serviceId)?.machine
+    // Only the lender knows whether a newer request has come to another router.
+    if (machine === undefined || machine.isNewestFirst) return false
+    const [next] = machine.nextRequests(1)
     return next !== undefined && next.link.sinceMs <= slot.keepBeforeMs + AGE_SLACK_MS
   }
 

@@ -35,7 +35,7 @@ export class RequestList {
   }
 }
 
-/** The waiting requests of one token at one priority. They are served in order of arrival. */
+/** The waiting requests of one token at one priority. They are served from one end, usually the oldest first. */
 export class QueueFlow {
   readonly key: number
   readonly own: RequestList = new RequestList()
@@ -55,11 +55,14 @@ export class QueueFlow {
     return this.own.head === undefined && this.foreign.head === undefined
   }
 
-  /** The next request, at this router or another. */
-  get next(): QueuedRequest | undefined {
-    const own = this.own.head
-    const foreign = this.foreign.head
+  /** Returns the next request. @param isOwn skips the requests of other routers */
+  next(isOwn: boolean, isNewestFirst: boolean): QueuedRequest | undefined {
+    const own = isNewestFirst ? this.own.tail : this.own.head
+    if (isOwn) return own
+    const foreign = isNewestFirst ? this.foreign.tail : this.foreign.head
     if (own === undefined || foreign === undefined) return own ?? foreign
+    // Here a slack would starve the others, because a busy router always has a request that is nearly new.
+    if (isNewestFirst) return foreign.link.sinceMs > own.link.sinceMs ? foreign : own
     return foreign.link.sinceMs + AGE_SLACK_MS < own.link.sinceMs ? foreign : own
   }
 }

@@ -8,8 +8,8 @@ const FLOWS_MAX = 256
 const SHARED_FLOW = 0xffffffff
 
 /**
- * The requests of one priority, grouped by flow. Each round serves every flow once, starting with the flow whose head
- * has waited longest. A flow that empties and refills within a round waits for the next round (rule Q8).
+ * The requests of one priority, grouped by flow. Each round serves every flow once, starting with the flow whose next
+ * request has waited longest. A flow that empties and refills within a round waits for the next round (rule Q8).
  */
 export class QueueLane {
   readonly priority: number
@@ -58,14 +58,13 @@ export class QueueLane {
   }
 
   /** Returns the flow that is served next. */
-  nextFlow(isOwn: boolean): QueueFlow | undefined {
+  nextFlow(isOwn: boolean, isNewestFirst: boolean): QueueFlow | undefined {
     if (this.flows.length === 1 && !isOwn) return this.flows[0]
     let best: QueueFlow | undefined
     for (const flow of this.flows) {
-      const request = isOwn ? flow.own.head : flow.next
+      const request = flow.next(isOwn, isNewestFirst)
       if (request === undefined) continue
-      if (best === undefined || isBefore(flow.round, request, best.round, (isOwn ? best.own.head : best.next)!))
-        best = flow
+      if (best === undefined || isBefore(flow.round, request, best.round, best.next(isOwn, isNewestFirst)!)) best = flow
     }
     return best
   }
@@ -77,8 +76,8 @@ export class QueueLane {
   }
 
   /** Appends local requests to `list` in the order in which they would be served, until it has `countMax` entries. */
-  listOwn(list: QueuedRequest[], countMax: number): void {
-    const cursors = this.flows.map(({ own, round }) => ({ request: own.head, round }))
+  listOwn(list: QueuedRequest[], countMax: number, isNewestFirst: boolean): void {
+    const cursors = this.flows.map(flow => ({ request: flow.next(true, isNewestFirst), round: flow.round }))
     while (list.length < countMax) {
       let best: (typeof cursors)[number] | undefined
       for (const cursor of cursors)
@@ -89,7 +88,7 @@ export class QueueLane {
           best = cursor
       if (best?.request === undefined) return
       list.push(best.request)
-      best.request = best.request.link.next
+      best.request = isNewestFirst ? best.request.link.previous : best.request.link.next
       best.round += 1
     }
   }

@@ -18,8 +18,8 @@ let lastTicket = 0
 
 /**
  * The queue of requests that wait for a slot of one service, at this router (_own_) and at others (_foreign_). Higher
- * priorities are served first, the flows of one priority round-robin, and each flow in FIFO order (rules Q1 to Q4, Q8,
- * P3).
+ * priorities are served first, the flows of one priority round-robin, and each flow from its oldest or its newest
+ * request (rules Q1 to Q4, Q8, Q10, P3).
  *
  * There is one lane per priority in use (almost always one), with doubly linked lists per flow (usually one). So
  * adding, removing and serving cost O(1) plus a scan of the flows. Deadlines are kept in a heap with lazy removal.
@@ -32,6 +32,7 @@ export class RequestQueue {
   length = 0
   /** The number of requests that wait at other routers. */
   foreignLength = 0
+  isNewestFirst = false
 
   /** A lower bound of the earliest deadline; `Infinity` when the queue is empty. */
   get earliestDeadlineMs(): number {
@@ -66,24 +67,24 @@ export class RequestQueue {
   }
 
   /** Copies up to `countMax` of this router's own waiting requests, so the caller may dequeue them while it iterates. */
-  first(countMax: number): readonly QueuedRequest[] {
+  first(countMax: number, isNewestFirst: boolean = this.isNewestFirst): readonly QueuedRequest[] {
     const requests: QueuedRequest[] = []
-    for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax)
+    for (const lane of this.#lanes) if (requests.length < countMax) lane.listOwn(requests, countMax, isNewestFirst)
     return requests
   }
 
   /** Removes and returns the next request. */
   shift(): QueuedRequest | undefined {
     const lane = this.#lanes[0]
-    const flow = lane?.nextFlow(false)
-    return this.#serve(lane, flow, flow?.next)
+    const flow = lane?.nextFlow(false, this.isNewestFirst)
+    return this.#serve(lane, flow, flow?.next(false, this.isNewestFirst))
   }
 
   /** Removes and returns the next local request. */
   shiftOwn(): QueuedRequest | undefined {
     for (const lane of this.#lanes) {
-      const flow = lane.nextFlow(true)
-      if (flow !== undefined) return this.#serve(lane, flow, flow.own.head)
+      const flow = lane.nextFlow(true, this.isNewestFirst)
+      if (flow !== undefined) return this.#serve(lane, flow, flow.next(true, this.isNewestFirst))
     }
     return undefined
   }

@@ -188,9 +188,9 @@ export class ReservationMachine {
     return this.#queue.remove(request) || this.pinned?.remove(request) === true
   }
 
-  /** Returns the queued requests that are not pinned, in the order of service, so that the caller can move them. */
+  /** Returns the queued requests that are not pinned, the oldest of a flow first, so that the caller can move them. */
   queuedRequests(): readonly QueuedRequest[] {
-    return this.#queue.first(Number.POSITIVE_INFINITY)
+    return this.#queue.first(Number.POSITIVE_INFINITY, false)
   }
 
   /** Removes the head of the queue without calling it back, so that it can be served with a borrowed slot. */
@@ -331,6 +331,15 @@ export class ReservationMachine {
     if (settings.concurrencyLevel !== undefined) this.#pool.setConcurrencyLevel(settings.concurrencyLevel)
     if (settings.loadBalancing !== undefined) this.#pool.setLoadBalancing(settings.loadBalancing)
     if (settings.maxQueueLength !== undefined) this.#maxQueueLength = settings.maxQueueLength
+  }
+
+  /** True while each flow serves its newest request first. Pinned requests stay in order (rule Q10). */
+  get isNewestFirst(): boolean {
+    return this.#queue.isNewestFirst
+  }
+
+  set isNewestFirst(isNewestFirst: boolean) {
+    this.#queue.isNewestFirst = isNewestFirst
   }
 
   /** Sets how many requests for the service are queued at other routers, because the queue limit is cluster-wide. */

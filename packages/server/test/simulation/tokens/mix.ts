@@ -71,7 +71,7 @@ const COMMON: Keys = {
 const SCALING: readonly Keys[] = [
   {},
   { 'scaling-policy': 'kpa' },
-  {},
+  { 'auto-tune': true },
   { 'scaling-policy': 'adaptive', 'idle-timeout-mins': 1 },
   { 'idle-timeout-mins': 1 },
 ]

@@ -374,6 +374,8 @@ export interface ServiceAssignment {
   lenderIds: string[];
   /** With `affinity`: all instances for which a session may wait, including those on which this router has no slot. */
   sessionInstances: SessionInstance[];
+  /** Clients are giving up, so the newest requests are served first. Routers of releases before 0.4.0 ignore it. */
+  isNewestFirst: boolean;
 }
 
 export interface SessionInstance {
@@ -3325,6 +3327,7 @@ function createBaseServiceAssignment(): ServiceAssignment {
     closingInstanceIds: [],
     lenderIds: [],
     sessionInstances: [],
+    isNewestFirst: false,
   };
 }
 
@@ -3353,6 +3356,9 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
     }
     for (const v of message.sessionInstances) {
       SessionInstance.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.isNewestFirst !== false) {
+      writer.uint32(480).bool(message.isNewestFirst);
     }
     return writer;
   },
@@ -3432,6 +3438,14 @@ export const ServiceAssignment: MessageFns<ServiceAssignment> = {
             }
 
             message.sessionInstances.push(SessionInstance.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 60: {
+            if (tag !== 480) {
+              break;
+            }
+
+            message.isNewestFirst = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,34 @@
+import type { Millis } from '@waiter/base'
+import { decideQueueOrder, IN_ORDER } from '@waiter/scaling'
+import type { ManagedService } from './managed-service.ts'
+import type { LoadFigures } from './router-load.ts'
+
+/** What has happened to a service's requests since the last look. */
+export interface QueueNews {
+  readonly left: number
+  readonly answers: number
+}
+
+export const NO_NEWS: QueueNews = { left: 0, answers: 0 }
+
+/** Returns what a report adds to the router's last one. Totals that an earlier leader may have got are no news. */
+export function readQueueNews(before: LoadFigures | undefined, { work, isFirst }: LoadFigures): QueueNews {
+  const known = isFirst === true ? NO_NEWS : before?.work
+  if (work === undefined || known === undefined) return NO_NEWS
+  return { left: Math.max(0, work.left - known.left), answers: Math.max(0, work.answers - known.answers) }
+}
+
+/** Decides the order of the service's queue. Returns true if it has changed, so that routers must be told. */
+export function updateQueueOrder(service: ManagedService, news: QueueNews, nowMs: Millis): boolean {
+  const { queueOrder: before, loads, healthyCount } = service
+  service.queueOrder = mayServeNewestFirst(service)
+    ? decideQueueOrder(before, { ...news, waiting: loads.waiting, hasHealthyInstance: healthyCount > 0, nowMs })
+    : IN_ORDER
+  return service.queueOrder.isNewestFirst !== before.isNewestFirst
+}
+
+function mayServeNewestFirst({ definition: { effective }, scaler }: ManagedService): boolean {
+  // The first requests of a session that a header names wait in the common queue, and must stay in order.
+  const hasNamedSessions = effective.affinity !== undefined && effective.affinity !== 'cookie'
+  return effective['auto-tune'] === true && scaler.policyName === 'adaptive' && !hasNamedSessions
+}
