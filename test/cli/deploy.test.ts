@@ -96,7 +96,12 @@ t.test(
     write('site', { 'index.html': 'two' })
     t.match(await deploy('site'), { code: 0, result: 'updated' })
     t.equal((await get('site')).text, 'two')
-    t.match(await waiter.api('/token?token=site'), { 'min-instances': 1, env: { KEPT: 'yes' } })
+    t.match(await waiter.api('/token?token=site'), {
+      'min-instances': 1,
+      env: { KEPT: 'yes' },
+      'auto-tune': true,
+      'concurrency-level': 200,
+    })
     const before = await instances()
     t.match(await deploy('site'), { code: 0, uploaded: false, result: 'unchanged' })
     write('site', { 'waiter-app.yaml': 'hosts: [site.example.com]' })
