@@ -264,6 +264,8 @@ export interface ServiceRecord {
   readonly startError?: StartError | null
   /** Set if stopping other instances may help. The leader then redistributes capacity. Hosts on 0.1.0 never set it. */
   readonly noRoom?: NoRoom | undefined
+  /** Set if missing instances have been waiting for a free core for a while. That passes by itself. */
+  readonly waitsForCpu?: true
   /**
    * How many of the requested instances have been assigned to a machine, even if they are not running yet. Defaults to
    * the number of running instances.

@@ -1,7 +1,8 @@
-import { WaiterError } from '@waiter/base'
+import { type Millis, WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { assertRunnable } from './assert-runnable.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
+import { type AdmittedStart, StartAdmission } from './cpu/start-admission.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import { launchContainer } from './launch-container.ts'
 import { type Launch, launchInstance } from './launch-instance.ts'
@@ -11,6 +12,15 @@ import { runStartSteps, type StartAdditions, type StartStep } from './start-step
 
 /** The delay before retrying a launch that failed on this machine, for example for lack of ports or disk space. */
 const LAUNCH_RETRY_MS = 1000
+/** A shorter wait for a core is not reported. */
+const WAIT_REPORTED_MS = 1000
+
+/** The missing instances of a service, which wait for their turn. */
+interface Wait {
+  readonly sinceMs: Millis
+  /** The result of the service's start steps. */
+  readonly additions: StartAdditions
+}
 
 export interface LauncherHooks {
   /** Null on a host without an engine. */
@@ -24,13 +34,19 @@ export interface LauncherHooks {
   onProblemChange(service: ServiceState): void
 }
 
-/** Launches the missing instances of services, at most `startsMax` at a time, and retries failed launches. */
+/**
+ * Launches the missing instances of services as the host has cores for them, at most `startsMax` at a time, and retries
+ * failed launches. An instance exists only from its launch on, so its wait is no part of its start time or grace period.
+ */
 export class Launcher {
   readonly #context: InstanceContext
   readonly #options: ResolvedProcessOptions
   readonly #hooks: LauncherHooks
   readonly #launches = new Set<Promise<void>>()
-  readonly #waitingForLaunch = new Set<ServiceState>()
+  readonly #admission: StartAdmission<ServiceState>
+  readonly #unfinished = new Map<Instance, AdmittedStart>()
+  /** In the order of their turns. */
+  readonly #waiting = new Map<ServiceState, Wait>()
   /** The services whose start steps are running. */
   readonly #preparing = new Set<ServiceState>()
 
@@ -38,6 +54,7 @@ export class Launcher {
     this.#context = context
     this.#options = options
     this.#hooks = hooks
+    this.#admission = new StartAdmission(options.clock, options.hostCpu, () => this.#launchWaiting())
   }
 
   /** Resolves when the launches that are in progress at the time of the call have ended. */
@@ -45,29 +62,44 @@ export class Launcher {
     return Promise.all(this.#launches)
   }
 
-  /** Starts the missing instances, now or after the back-off. */
-  reconcile(service: ServiceState): void {
-    if (!this.#preparing.has(service)) this.#startMissing(service)
+  stop(): void {
+    this.#waiting.clear()
+    this.#admission.stop()
   }
 
-  /** @param prepared the result of the service's start steps, if they have just run */
-  #startMissing(service: ServiceState, prepared?: StartAdditions): void {
-    if (this.#hooks.isClosed() || service.deletion !== undefined) return
-    const missing = countMissing(service, this.#options.network === undefined)
-    if (missing === 0) return
-    const waitMs = service.startsFromMs - this.#options.clock.nowMs()
-    if (waitMs > 0) {
-      service.cancelRetry?.()
-      service.cancelRetry = this.#options.clock.schedule(waitMs, () => this.reconcile(service))
-      return
-    }
-    if (staysDown(service, this.#options.clock.nowMs())) return
-    const free = this.#options.startsMax - this.#launches.size
-    if (free < missing) this.#waitingForLaunch.add(service)
-    if (free <= 0) return
-    const steps = prepared ? [] : this.#options.startSteps.filter(step => step.appliesTo(service.definition))
+  /** Counts an instance of an earlier scheduler among the unfinished starts, if it is one. */
+  adopt(service: ServiceState, instance: Instance): void {
+    if (instance.record.state === 'starting') this.#follow(instance, this.#admission.admit(service, false))
+  }
+
+  /** Gives the core of an instance to the next start, if the instance is no longer starting. */
+  noteChange(instance: Instance): void {
+    if (instance.record.state === 'starting') return
+    const start = this.#unfinished.get(instance)
+    this.#unfinished.delete(instance)
+    start?.end()
+  }
+
+  /** Starts the missing instances, now or after the back-off, and drops those that are no longer wanted. */
+  reconcile(service: ServiceState): void {
+    if (this.#preparing.has(service) || !this.#checkDue(service)) return
+    const steps = this.#options.startSteps.filter(step => step.appliesTo(service.definition))
     if (steps.length > 0) void this.#prepare(service, steps)
-    else for (let count = Math.min(missing, free); count > 0; count--) this.#launch(service, prepared ?? {})
+    else this.#enqueue(service, {})
+  }
+
+  /** Whether the service should start an instance now. If not, it stops waiting for its turn. */
+  #checkDue(service: ServiceState): boolean {
+    const { clock, network } = this.#options
+    if (!this.#hooks.isClosed() && service.deletion === undefined && countMissing(service, network === undefined) > 0) {
+      const waitMs = service.startsFromMs - clock.nowMs()
+      if (waitMs <= 0 && !staysDown(service, clock.nowMs())) return true
+      service.cancelRetry?.()
+      if (waitMs > 0) service.cancelRetry = clock.schedule(waitMs, () => this.reconcile(service))
+    }
+    this.#waiting.delete(service)
+    this.#reportWait(service, false)
+    return false
   }
 
   async #prepare(service: ServiceState, steps: readonly StartStep[]): Promise<void> {
@@ -77,38 +109,75 @@ export class Launcher {
       const identity = await this.#options.findIdentity(definition.effective['run-as-user'])
       const prepared = await runStartSteps(steps, { definition, identity })
       this.#preparing.delete(service)
-      this.#startMissing(service, prepared)
+      if (this.#checkDue(service)) this.#enqueue(service, prepared)
     } catch (cause) {
       this.#preparing.delete(service)
       // An event about a deleted service would make watchers list it again.
       if (service.deletion === undefined) this.#onLaunchFailed(service, cause)
+      else this.#waiting.delete(service)
     }
   }
 
+  #enqueue(service: ServiceState, additions: StartAdditions): void {
+    const sinceMs = this.#waiting.get(service)?.sinceMs ?? this.#options.clock.nowMs()
+    this.#waiting.set(service, { sinceMs, additions })
+    this.#launchWaiting()
+  }
+
+  #launchWaiting(): void {
+    const served = new Set<ServiceState>()
+    while (this.#waiting.size > 0 && this.#launches.size < this.#options.startsMax) {
+      const service = this.#admission.choose(this.#listReady(), hasInstance)
+      const wait = service && this.#waiting.get(service)
+      if (service === undefined || wait === undefined) break
+      if (!this.#checkDue(service)) continue
+      this.#launch(service, wait.additions)
+      this.#waiting.delete(service)
+      if (this.#checkDue(service)) this.#waiting.set(service, wait)
+      served.add(service)
+    }
+    const nowMs = this.#options.clock.nowMs()
+    for (const [service, { sinceMs }] of this.#waiting)
+      if (nowMs - sinceMs >= WAIT_REPORTED_MS && !this.#preparing.has(service)) this.#reportWait(service, true)
+    // The result of start steps, such as the values of secrets, serves one batch only.
+    for (const service of served)
+      if (this.#options.startSteps.some(step => step.appliesTo(service.definition))) this.reconcile(service)
+  }
+
+  *#listReady(): Generator<ServiceState> {
+    for (const service of this.#waiting.keys()) if (!this.#preparing.has(service)) yield service
+  }
+
+  #reportWait(service: ServiceState, waitsForCpu: boolean): void {
+    if (service.waitsForCpu === waitsForCpu) return
+    service.waitsForCpu = waitsForCpu
+    if (!this.#hooks.isClosed() && service.deletion === undefined) this.#hooks.onProblemChange(service)
+  }
+
   #launch(service: ServiceState, additions: StartAdditions): void {
+    const start = this.#admission.admit(service, !hasInstance(service))
     service.pending += 1
-    const launch = this.#tryLaunch(service, additions).finally(() => {
+    const launch = this.#tryLaunch(service, additions, start).then(isLaunched => {
       this.#launches.delete(launch)
+      if (!isLaunched) start.end()
       this.#launchWaiting()
     })
     this.#launches.add(launch)
   }
 
-  #launchWaiting(): void {
-    for (const service of this.#waitingForLaunch) {
-      if (this.#launches.size >= this.#options.startsMax) return
-      this.#waitingForLaunch.delete(service)
-      this.reconcile(service)
-    }
+  #follow(instance: Instance, start: AdmittedStart): void {
+    this.#unfinished.set(instance, start)
+    start.follow(() => instance.workload.readActivity())
   }
 
-  async #tryLaunch(service: ServiceState, additions: StartAdditions): Promise<void> {
+  async #tryLaunch(service: ServiceState, additions: StartAdditions, start: AdmittedStart): Promise<boolean> {
     let isPending = true
     const settle = (): void => {
       if (isPending) service.pending -= 1
       isPending = false
     }
     try {
+      await undefined // A launch that fails at once must not change the queue while its caller works through it.
       // The configuration may have changed since the service was stored.
       assertRunnable(service.definition, this.#options)
       const launch: Launch = {
@@ -128,14 +197,17 @@ export class Launcher {
       const isContainer = containers !== null && service.definition.effective.image !== undefined
       const instance = await (isContainer ? launchContainer(launch, containers) : launchInstance(launch))
       settle()
-      if (instance === null) return
+      if (instance === null) return false
+      this.#follow(instance, start)
       const wasInTrouble = service.problem !== null
       service.problem = null
       if (wasInTrouble && !this.#hooks.isClosed()) this.#hooks.onProblemChange(service)
       this.#hooks.onLaunched(service, instance)
+      return true
     } catch (cause) {
       settle()
       this.#onLaunchFailed(service, cause)
+      return false
     }
   }
 
@@ -162,4 +234,8 @@ export class Launcher {
     service.startsFromMs = Math.max(service.startsFromMs, this.#options.clock.nowMs() + LAUNCH_RETRY_MS)
     this.reconcile(service)
   }
+}
+
+function hasInstance(service: ServiceState): boolean {
+  return service.pending > 0 || countActive(service) > 0
 }

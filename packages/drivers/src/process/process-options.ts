@@ -12,6 +12,7 @@ import { type Fence, schedulerClock } from '@waiter/schedulers'
 import { computeInstanceEnvironment, type ServiceDefinition } from '@waiter/services'
 import { type CgroupPlace, findCgroupPlace, readCgroupFacts } from './cgroup-place.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
+import { findHostCpu, type HostCpu } from './cpu/host-cpu.ts'
 import { type HostMemory, readHostMemory } from './host-memory.ts'
 import type { InstanceContext } from './instance.ts'
 import { findShell } from './machine-needs.ts'
@@ -103,13 +104,15 @@ export interface ProcessSchedulerOptions {
   readonly memoryCheckIntervalMs?: number
   /** Measures the host's memory, which limits standby. Default: that of the machine, or of Waiter's cgroup. */
   readonly readHostMemory?: () => HostMemory
+  /** The processors, which limit the unfinished starts. Default: those that this process may use. */
+  readonly hostCpu?: HostCpu
   /** The interval for checking whether adopted processes have exited. Default 200 ms. */
   readonly adoptedPollIntervalMs?: number
   /** Size at which stdout and stderr are rotated. Default 16 MiB. */
   readonly outputBytesMax?: number
   /** How output is archived. Default: it stays in the working directories only. */
   readonly output?: OutputSettings | null
-  /** The limit on concurrent starts. Default 64. */
+  /** The limit on instances that are being spawned at once. Default 64. */
   readonly startsMax?: number
   /** How long unreferenced working directories, such as those of deleted services, are kept. Default 1 h. */
   readonly deletedDirectoryKeepMs?: number
@@ -134,6 +137,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     openFiles: options.openFiles === undefined ? findOpenFilesLimit() : options.openFiles,
     cgroupPlace: findCgroupPlace(cgroupFacts),
     readHostMemory: () => readHostMemory(cgroupFacts),
+    hostCpu: findHostCpu(cgroupFacts),
     passwordFor: () => '',
     findIdentity: async () => null,
     startSteps: [],

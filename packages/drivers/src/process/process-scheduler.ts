@@ -118,6 +118,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#services = services
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
+    for (const service of services.values())
+      for (const instance of service.running.values()) this.#launcher.adopt(service, instance)
     for (const instance of adopted) this.#context.usage.follow(instance, true)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
@@ -194,6 +196,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (requested >= service.requested) return false
     this.#writeService(service, requested)
     this.#request(service, requested)
+    if (service.waitsForCpu) this.#launcher.reconcile(service)
     return true
   }
 
@@ -303,6 +306,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (!this.#isClosed) {
       this.#isClosed = true
       this.#cancelPeriodicChecks()
+      this.#launcher.stop()
       this.#standby.stop()
       this.#context.usage.stop()
       this.#output?.stop(() => this.#ownership.isOwner())
@@ -473,6 +477,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       failure = this.#describeDiskFailure('remove', id, cause)
     }
     service.requested = 0
+    service.waitsForCpu = false
     service.cancelRetry?.()
     const killAll = () => [...service.running.values()].map(instance => instance.kill(reason, graceMs))
     const kills = killAll()
@@ -511,6 +516,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         this.#files.removeInstance(serviceId, instanceId)
     }
     this.#hub.publish({ kind: 'instance', instance: record })
+    this.#launcher.noteChange(instance)
   }
 
   #onFailure(instance: Instance): void {

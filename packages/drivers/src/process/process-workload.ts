@@ -2,11 +2,12 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import type { StartFindings } from '@waiter/services'
 import { type Cgroup, readCgroupMemory } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
+import { type CpuActivity, readCpuActivity } from './cpu/cpu-activity.ts'
 import { inspectStart } from './inspect-start.ts'
 import type { InstanceContext } from './instance.ts'
 import { findListeningPorts } from './listening-ports.ts'
 import { MemoryUse, sumOwnBytes } from './memory-use.ts'
-import { hasProcess, type ProcessEntry } from './process-table.ts'
+import { hasProcess, type ProcessEntry, type ProcessStat } from './process-table.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
 import type { Child, Exit } from './spawn/spawn-shell.ts'
 import { stopTree } from './stop-tree.ts'
@@ -89,6 +90,16 @@ export class ProcessWorkload implements Workload {
 
   async readCpuMs(): Promise<number> {
     return (await this.#context.members.of(this.tree)).reduce((sum, { cpuTicks }) => sum + cpuTicks * MS_PER_TICK, 0)
+  }
+
+  async readActivity(): Promise<CpuActivity> {
+    return readCpuActivity(await this.#listProcesses())
+  }
+
+  /** The main process is not in its cgroup during its first moments. */
+  async #listProcesses(): Promise<readonly ProcessStat[]> {
+    const pids = this.tree.cgroup?.listPids() ?? []
+    return pids.length > 0 ? readLiveProcesses(pids) : await this.#context.members.of(this.tree)
   }
 
   /** Finds the processes in the cheapest way: the last check of `mem` knows them, or else the cgroup, or else a scan. */

@@ -27,6 +27,8 @@ export interface ServiceState {
   cancelRetry: CancelTimer | undefined
   /** Why the last start failed, or null if it succeeded. */
   problem: WaiterError | null
+  /** Whether missing instances have been waiting for a core for a while. */
+  waitsForCpu: boolean
   /** When the service was last used. Initially, when this scheduler learned of it. */
   usedAtMs: Millis
   /** Set while the service is being deleted. */
@@ -45,6 +47,7 @@ export function createServiceState(definition: ServiceDefinition, requested: num
     startsFromMs: 0,
     cancelRetry: undefined,
     problem: null,
+    waitsForCpu: false,
     usedAtMs: nowMs,
     deletion: undefined,
   }
@@ -140,6 +143,7 @@ export function describeRequest(service: ServiceState): Omit<ServiceRecord, 'ins
     startTrouble: problem && { ...obstacleOf(problem), ...(startError && { cause: startError.code }) },
     ...(startError && { startError }),
     ...(lacksPorts && { noRoom: NO_PORTS }),
+    ...(service.waitsForCpu && { waitsForCpu: true }),
     ...(stopping > 0 && { stopping }),
   }
 }

@@ -1,5 +1,6 @@
 import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
 import type { EndCause, StartFindings } from '@waiter/services'
+import type { CpuActivity } from './cpu/cpu-activity.ts'
 import type { Exit } from './spawn/spawn-shell.ts'
 import type { StoredInstance } from './state-files.ts'
 import type { PendingReading } from './usage-meter.ts'
@@ -55,6 +56,8 @@ export interface Workload {
   readMemoryBytes(): Promise<number | null>
   /** Returns the CPU time that the workload has used so far, or null if that cannot be measured. */
   readCpuMs(): Promise<number | null>
+  /** Returns what the workload asks of the CPU, or null if that cannot be measured. */
+  readActivity(): Promise<CpuActivity | null>
   /** Measures memory, its peak and CPU time at once. This is cheap enough to do for all instances. */
   readUsage(): PendingReading
   /**

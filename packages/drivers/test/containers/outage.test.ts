@@ -19,6 +19,7 @@ function createRuntime(stopped: Promise<boolean>): ContainerRuntime {
     hasSurvivors: async () => false,
     readMemoryBytes: async () => null,
     readCpuMs: async () => null,
+    readActivity: async () => null,
     readUsage: () => null,
     stop: () => stopped,
     release: nothing,

@@ -8,6 +8,7 @@ import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
 import { readStat } from '../../src/process/process-table.ts'
 import { Spawner } from '../../src/process/spawn/spawner.ts'
 import { SILENT } from '../support/commands.ts'
+import { freeCores } from '../support/host-cpu.ts'
 import { FENCE, isRunning, openScheduler, processesBelow } from '../support/open.ts'
 
 /** Enough for a burst, also when a busy machine interrupts the first row of starts. */
@@ -16,7 +17,7 @@ const BURST = 22
 const pidOf = (instance: InstanceRecord): number => Number(instance.extra['shell-scheduler/pid'])
 
 async function startBurst(t: Test) {
-  const opened = await openScheduler(t)
+  const opened = await openScheduler(t, { hostCpu: freeCores(64) })
   const { scheduler, view } = opened
   await scheduler.create(createExampleDefinition('burst', SILENT, { 'grace-period-secs': 600 }), BURST, FENCE)
   await view.until('the burst has started', () => view.instances('burst').length === BURST)

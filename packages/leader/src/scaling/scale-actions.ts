@@ -33,7 +33,7 @@ export function carryOut(
 ): void {
   const { settings, clock } = state
   // Cancel pending instances first. Otherwise they would take the capacity that the stopped instances free.
-  if (decision.amount < 0 && service.obstacles.shortage !== null && noRoomOf(service) !== undefined) {
+  if (decision.amount < 0 && hasHeldStarts(service)) {
     const placed = countPlaced(service) - service.pendingRemovals
     lowerRequest(state, service, Math.max(decision.scaleTo, placed), decision.reason)
     return
@@ -52,6 +52,12 @@ export function carryOut(
   if (action.kind === 'scale-up') scaleUp(state, service, action, limit)
   else if (action.kind === 'lower-request') lowerRequest(state, service, action.to, action.reason)
   else if (action.kind === 'kill') remove(state, service, candidates, action)
+}
+
+/** Whether requested instances wait for room or for a core, and would begin as soon as they get it. */
+function hasHeldStarts(service: ManagedService): boolean {
+  const { shortage, waitsForCpu } = service.obstacles
+  return waitsForCpu ? countPlaced(service) < service.requested : shortage !== null && noRoomOf(service) !== undefined
 }
 
 /** Cancels pending removals first, then starts new instances. */

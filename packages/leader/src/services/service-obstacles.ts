@@ -13,6 +13,8 @@ export const STANDBY_GIVES_WAY: Shortage = {
   message: 'An instance on standby is stopping to make room.',
 }
 
+export const FIRST_START_WAITS = 'The first instance waits for a free core, because other services are starting.'
+
 /**
  * The reason why a service may not start an instance before another one has ended. With `single-instance-lock`, the
  * wait may last until an operator acts.
@@ -47,6 +49,7 @@ export class ServiceObstacles {
   #startTrouble: Obstacle | null = null
   #startError: StartError | null = null
   #noRoom: NoRoom | undefined
+  #waitsForCpu = false
 
   /** A number that rises with every change. */
   get revision(): number {
@@ -121,10 +124,16 @@ export class ServiceObstacles {
   }
 
   /** Applies the obstacles that the scheduler reports. */
-  setReported({ startTrouble, startError, noRoom }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
+  setReported({
+    startTrouble,
+    startError,
+    noRoom,
+    waitsForCpu,
+  }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
     this.#noRoom = noRoom
+    this.#waitsForCpu = waitsForCpu === true
     this.#revision += 1
   }
 
@@ -136,6 +145,11 @@ export class ServiceObstacles {
   /** The resources that the platform lacks to start the missing instances. */
   get noRoom(): NoRoom | undefined {
     return this.#noRoom
+  }
+
+  /** True if a host holds instances back until it has a core for their start. This wait is no trouble. */
+  get waitsForCpu(): boolean {
+    return this.#waitsForCpu
   }
 
   get isDataUnavailable(): boolean {

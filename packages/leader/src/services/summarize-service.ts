@@ -2,6 +2,7 @@ import type { ServiceSummary } from '@waiter/protocol'
 import { statusLabel } from '@waiter/scaling'
 import { describeObstacle } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
+import { FIRST_START_WAITS } from './service-obstacles.ts'
 
 /** Returns the state and the counts of a service, as routers get them. */
 export function summarizeService(service: ManagedService): ServiceSummary {
@@ -12,6 +13,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
   // A service that waits for its lock or for standby is starting, although the scheduler has no request for it yet.
   const { wait } = obstacles
   const requested = wait === null ? service.requested : Math.max(1, service.requested)
+  const progress = scheduled === 0 && obstacles.waitsForCpu ? FIRST_START_WAITS : starts.progress
   return {
     status: statusLabel({
       hasDeploymentError: starts.problem !== null,
@@ -25,7 +27,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     scalingState: service.lastDecision?.label ?? 'stable',
     problem: starts.problem,
     startTrouble: obstacles.findTrouble(staying < service.requested, starts)?.text ?? null,
-    startProgress: wait === null ? starts.progress : describeObstacle(wait),
+    startProgress: wait === null ? progress : describeObstacle(wait),
     startOutput: starts.output,
     recentFailure: starts.recentFailure,
     startingSinceMs: healthy === 0 ? service.startingSinceMs : 0,

@@ -107,6 +107,7 @@ export class FleetView {
     let startTrouble: Obstacle | null = null
     let startError: StartError | undefined
     let noRoom: NoRoom | undefined
+    let waitsForCpu = false
     const instances: InstanceRecord[] = []
     for (const follower of this.#followers.values()) {
       const part = follower.mirror.find(id)
@@ -120,6 +121,7 @@ export class FleetView {
       startTrouble ??= part.startTrouble ?? null
       startError ??= part.startError ?? undefined
       noRoom ??= part.noRoom
+      waitsForCpu ||= part.waitsForCpu === true && follower.isReachable
     }
     if (!isKnown || definition === undefined) return undefined
     return {
@@ -129,6 +131,7 @@ export class FleetView {
       ...(startError && { startError }),
       ...(hasData(definition) && this.#data.explain(definition, this.#postponed.has(id))),
       ...(noRoom && { noRoom }),
+      ...(waitsForCpu && { waitsForCpu }),
       ...(stopping > 0 && { stopping }),
       instances,
     }

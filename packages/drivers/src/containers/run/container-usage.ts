@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { Clock, Millis } from '@waiter/base'
 import { listCgroupPids, readCgroupMemory } from '../../process/cgroup.ts'
 import { type CgroupPlace, locateCgroup, readCgroupFacts } from '../../process/cgroup-place.ts'
+import { type CpuActivity, readCpuActivity } from '../../process/cpu/cpu-activity.ts'
 import { type PendingReading, readLiveProcesses, UsageMeter, type UsageReading } from '../../process/usage-meter.ts'
 
 const NS_PER_MS = 1_000_000
@@ -28,6 +29,7 @@ export interface ContainerUsageOptions {
 export class ContainerUsage {
   readonly #options: ContainerUsageOptions
   #read: (() => PendingReading) | undefined
+  #place: CgroupPlace | null = null
   #askedAtMs: Millis = Number.NEGATIVE_INFINITY
   #peakBytes = 0
 
@@ -39,16 +41,29 @@ export class ContainerUsage {
     return this.#read === undefined ? this.#readFirst() : this.#read()
   }
 
+  /** The engine does not say whether a container waits for a core. */
+  async readActivity(): Promise<CpuActivity | null> {
+    if (this.#read === undefined) await this.#locate()
+    if (this.#place !== null) return readCpuActivity(readLiveProcesses(listCgroupPids(this.#place.folder)))
+    const cpuMs = cpuMsOf(await this.#options.readStats())
+    return cpuMs === null ? null : { cpuMs, isRunnable: false }
+  }
+
   async #readFirst(): Promise<UsageReading | null> {
+    await this.#locate()
+    return (await this.#read?.()) ?? null
+  }
+
+  async #locate(): Promise<void> {
     const container = await this.#options.identify()
-    if (container === undefined || container.pid === 0) return null
+    if (container === undefined || container.pid === 0) return
     const place = findContainerCgroup(container.pid, container.id)
+    this.#place = place
     if (place === null) this.#read ??= () => this.#askEngine()
     else {
       const meter = new UsageMeter(() => readCgroupMemory(place.folder, place.version))
       this.#read ??= () => meter.read(readLiveProcesses(listCgroupPids(place.folder)))
     }
-    return await this.#read()
   }
 
   async #askEngine(): Promise<UsageReading | null> {

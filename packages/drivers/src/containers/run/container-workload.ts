@@ -2,6 +2,7 @@ import { sleep } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { computeRetryDelayMs, waitAtMost } from '@waiter/schedulers/driver'
 import { containerPortsOf, type ServiceDefinition, type StartFindings } from '@waiter/services'
+import type { CpuActivity } from '../../process/cpu/cpu-activity.ts'
 import { inspectStart } from '../../process/inspect-start.ts'
 import type { InstanceContext } from '../../process/instance.ts'
 import { readLastWords } from '../../process/log-files.ts'
@@ -147,7 +148,15 @@ export class ContainerWorkload implements Workload {
   }
 
   readUsage(): PendingReading {
-    return this.#hasRun && !this.#isEnding && !this.#wasCutOff ? this.#usage.read() : null
+    return this.#isMeasurable ? this.#usage.read() : null
+  }
+
+  async readActivity(): Promise<CpuActivity | null> {
+    return this.#isMeasurable ? await this.#usage.readActivity() : null
+  }
+
+  get #isMeasurable(): boolean {
+    return this.#hasRun && !this.#isEnding && !this.#wasCutOff
   }
 
   async stop(graceMs: number, onForce: () => void): Promise<boolean> {

@@ -1,0 +1,47 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import type { ProcessStat } from '../process-table.ts'
+
+const NS_PER_MS = 1_000_000
+const MS_PER_TICK = 10
+
+/** What some processes have asked of the CPU since they started. */
+export interface CpuActivity {
+  readonly cpuMs: number
+  /** Whether a thread is running or waits for a core at this moment. */
+  readonly isRunnable: boolean
+}
+
+export function readCpuActivity(processes: readonly ProcessStat[]): CpuActivity {
+  let ticks = 0
+  for (const { cpuTicks, childTicks } of processes) ticks += cpuTicks + childTicks
+  const isRunnable = processes.some(({ pid }) =>
+    listThreads(pid).some(thread => /\) R [^)]*$/.test(read(`/proc/${pid}/task/${thread}/stat`))),
+  )
+  return { cpuMs: ticks * MS_PER_TICK, isRunnable }
+}
+
+/** Returns how long the living threads of these processes have waited for a core. It is 0 if Linux does not say. */
+export function readCpuWaitMs(processes: readonly ProcessStat[]): number {
+  let waitNs = 0
+  for (const { pid } of processes)
+    for (const thread of listThreads(pid))
+      waitNs += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(' ')[1] ?? 0)
+  return waitNs / NS_PER_MS
+}
+
+/** Returns no thread if the process has exited. */
+export function listThreads(pid: number): readonly number[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).map(Number)
+  } catch {
+    return []
+  }
+}
+
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'latin1')
+  } catch {
+    return '' // The thread has exited.
+  }
+}
