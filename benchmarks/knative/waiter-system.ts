@@ -2,7 +2,7 @@ import { eventually, request } from '../../packages/testkit/src/index.ts'
 import { BACKEND, type Service, type Settings, type System } from './system.ts'
 import type { Target } from './traffic.ts'
 
-/** `waiter deploy` gives this limit to a new token. */
+/** `waiter deploy` gives this limit to a token without `auto-tune`. */
 const DEPLOY_CONCURRENCY_LEVEL = 80
 const CALL_MS_MAX = 60_000
 
