@@ -55,6 +55,7 @@ export type {
   InstanceLease,
   InstanceLoadRow,
   LeaderStream,
+  OutcomeRow,
   ReferenceRow,
   ServiceLeases,
   ServiceLoadRow,

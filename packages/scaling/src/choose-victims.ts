@@ -13,7 +13,7 @@ export interface VictimCandidate {
   readonly newestRequestStartedAtMs: number | null
   readonly startedAtMs: number
   readonly health: 'healthy' | 'unhealthy' | 'starting'
-  /** True if at least one router has ejected the instance because of failures. */
+  /** True if requests fail or hang on the instance. */
   readonly isEjected: boolean
   readonly isExpired: boolean
   /** True if the instance is already draining or stopping. */
@@ -38,11 +38,12 @@ export interface ChooseVictimsInput {
 export function chooseVictims(input: ChooseVictimsInput): readonly InstanceId[] {
   const running = input.instances.filter(instance => !instance.isLeaving)
   const isAnyExpired = running.some(instance => instance.isExpired)
+  const isAnyEjected = running.some(instance => instance.isEjected)
   const isReplacementStarting = isAnyExpired && running.some(instance => instance.health === 'starting')
   const killable = running.filter(
     instance =>
       isQuiet(instance, input) &&
-      (!isAnyExpired || instance.health !== 'healthy' || instance.isEjected || instance.isExpired) &&
+      (!(isAnyExpired || isAnyEjected) || instance.health !== 'healthy' || instance.isEjected || instance.isExpired) &&
       (!isReplacementStarting || instance.health === 'unhealthy'),
   )
   killable.sort((a, b) => compareVictims(input.loadBalancing, a, b))
@@ -56,7 +57,13 @@ export function chooseVictims(input: ChooseVictimsInput): readonly InstanceId[] 
 export function chooseSurplus({ instances, count, loadBalancing }: ChooseVictimsInput): readonly InstanceId[] {
   const running = instances.filter(instance => !instance.isLeaving)
   if (running.some(instance => instance.health === 'starting')) return []
-  running.sort((a, b) => first(a.isExpired, b.isExpired) || a.inUse - b.inUse || compareVictims(loadBalancing, a, b))
+  running.sort(
+    (a, b) =>
+      first(a.isExpired, b.isExpired) ||
+      first(a.isEjected, b.isEjected) ||
+      a.inUse - b.inUse ||
+      compareVictims(loadBalancing, a, b),
+  )
   return running.slice(0, count).map(instance => instance.instanceId)
 }
 

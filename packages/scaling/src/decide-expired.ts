@@ -21,7 +21,7 @@ export interface DecideExpiredInput {
   readonly nowMs: number
   /** The value of `instance-expiry-mins`. With 0, instances never expire by age. */
   readonly instanceExpiryMins: number
-  /** The instances that any router reports as failing repeatedly (see `ReservationMachine.suspectInstances`). */
+  /** The instances that any router reports as refusing connections again and again. */
   readonly suspects: ReadonlySet<InstanceId>
 }
 

@@ -99,6 +99,8 @@ export type {
   Traffic,
 } from './scaling-policy.ts'
 export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
+export type { Hang } from './sick/results.ts'
+export { type SickFacts, type SickInstance, SickInstances } from './sick/sick-instances.ts'
 export {
   chooseStandbyStops,
   NO_SLEEPS,

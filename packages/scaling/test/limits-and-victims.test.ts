@@ -125,6 +125,7 @@ for (const [sentence, instances, expected] of [
   ],
   ['V1 an expired one with requests of unknown age stays', [candidate('a', { inUse: 2, isExpired: true })], ''],
   ['V2 while one has expired, healthy ones stay', [candidate('a', { inUse: 1, isExpired: true }), candidate('b')], ''],
+  ['V2 while one fails, healthy ones stay', [candidate('a', { inUse: 1, isEjected: true }), candidate('b')], ''],
   ['V2 ... unless ejected', [candidate('a', { inUse: 1, isExpired: true }), candidate('b', { isEjected: true })], 'b'],
   [
     'V3 while a replacement starts, expired ones stay',
@@ -258,6 +259,11 @@ t.test('V7 which busy instances are drained', async t => {
       nowMs: NOW,
       lingeringRequestMs: LINGERING_REQUEST_MS,
     })
+  t.strictSame(
+    drain([candidate('a'), candidate('b', { inUse: 9, isEjected: true })]),
+    ['b', 'a'],
+    'a failing one first',
+  )
   const busy = [
     candidate('a', { inUse: 2 }),
     candidate('b', { inUse: 1 }),

@@ -15,6 +15,8 @@ export interface AssignedInstance {
   readonly expired?: boolean
   /** True if the instance gets only requests of the sessions that it has. */
   readonly isSessionsOnly?: boolean
+  /** True while the leader tests whether the instance is sick (rule E9). */
+  readonly isTested?: boolean | undefined
 }
 
 /**
@@ -66,7 +68,7 @@ export interface EjectionConfig {
   /** The first ejection time after a `connect-failed`. It doubles with each repeat. */
   readonly connectBaseMs: number
   readonly connectMaxMs: number
-  /** After this many consecutive failures, the instance is reported as suspect, so that the leader replaces it. */
+  /** After this many consecutive failures, the instance is reported to the leader as suspect. */
   readonly suspectAfterFailures: number
 }
 

@@ -697,3 +697,29 @@ t.test('C1 reports the state of each instance', async t => {
   t.equal(machine.slotsAvailable, 1)
   t.equal(slot.isRetired, false)
 })
+
+t.test(
+  'E9 an instance under test is the first choice with every load balancing, and failures do not eject it',
+  async t => {
+    for (const loadBalancing of LOAD_BALANCING) {
+      const machine = machineOf({ loadBalancing })
+      const all = instances({ a: 2, b: 2, c: 2 })
+      machine.update(all, 0)
+      machine.release(machine.reserveOn('b')!, 'instance-busy', 0)
+      machine.update(
+        all.map(one => ({ ...one, isTested: one.instanceId === 'b' })),
+        0,
+      )
+      machine.release(machine.reserve(0)!, 'instance-busy', 0)
+      const slots = [machine.reserve(0)!, machine.reserve(0)!, machine.reserve(0)!]
+      t.strictSame(
+        slots.map(({ instanceId }) => instanceId === 'b'),
+        [true, true, false],
+        loadBalancing,
+      )
+      machine.update(all, 0)
+      machine.release(slots[0]!, 'instance-busy', 0)
+      t.strictSame(machine.counts().ejectedInstanceIds, ['b'], 'after the test')
+    }
+  },
+)

@@ -1,6 +1,7 @@
 import { type Clocks, type InstanceId, NO_ENTRIES } from '@waiter/base'
 import type { ServiceLoadRow, ServiceUseRow } from '@waiter/protocol'
 import type { Subscriptions } from '../routers/subscriptions.ts'
+import { takeOutcomes } from '../scaling/replace-sick.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { readQueueNews, updateQueueOrder } from '../services/queue-order.ts'
 import { hasOwnRequests, hasRequests } from '../services/router-load.ts'
@@ -87,7 +88,8 @@ export class RouterReports {
     service.ledger.setDemand(session.routerId, row.outstanding, row.total - row.waiting)
     if (this.#state.sessions.size > 1 && isOtherWaiting) this.#state.publishWaiting(service, session)
     if (row.outstanding > 0 && isAskedAnew) service.revokeDeletion()
-    if (service.loads.failingRevision !== failingRevision) this.#state.touch(service)
+    const isTrialDue = takeOutcomes(service, row, nowMs)
+    if (isTrialDue || service.loads.failingRevision !== failingRevision) this.#state.touch(service)
     else this.#reviewer.noteLoad(service, nowMs)
   }
 

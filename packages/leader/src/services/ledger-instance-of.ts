@@ -10,10 +10,11 @@ export function ledgerInstanceOf(
     readonly expired: boolean
     readonly isFresh: boolean
     readonly isSessionsOnly?: boolean
+    readonly isTested?: boolean
     readonly known: LedgerInstance | undefined
   },
 ): LedgerInstance {
-  const { slots, expired, isFresh, isSessionsOnly = false, known } = facts
+  const { slots, expired, isFresh, isSessionsOnly = false, isTested = false, known } = facts
   const isKnown =
     known?.host === host &&
     known.port === port &&
@@ -21,6 +22,9 @@ export function ledgerInstanceOf(
     known.startedAtMs === startedAtMs &&
     known.expired === expired &&
     known.isFresh === isFresh &&
-    known.isSessionsOnly === isSessionsOnly
-  return isKnown ? known : { instanceId, host, port, slots, startedAtMs, expired, isFresh, isSessionsOnly }
+    known.isSessionsOnly === isSessionsOnly &&
+    (known.isTested === true) === isTested
+  if (isKnown) return known
+  const instance = { instanceId, host, port, slots, startedAtMs, expired, isFresh, isSessionsOnly }
+  return isTested ? { ...instance, isTested } : instance
 }

@@ -11,7 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { type DeploymentErrorConfig, IN_ORDER, isAskedFor, type QueueOrder } from '@waiter/scaling'
+import { type DeploymentErrorConfig, IN_ORDER, isAskedFor, type QueueOrder, SickInstances } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -76,6 +76,7 @@ export class ManagedService {
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   readonly lost: LostInstances = new LostInstances()
+  readonly sick: SickInstances = new SickInstances()
   /** The routers from which each subscriber may borrow slots. */
   readonly lenders: LenderLists
   #instances = new Map<InstanceId, TrackedInstance>()
@@ -313,6 +314,7 @@ export class ManagedService {
     for (const record of records) this.journal.observe(record, before.get(record.instanceId), this.definition)
     for (const record of records) this.#follow(trackInstance(record, clocks, before.get(record.instanceId)), clocks)
     this.lost.keepOnly(this.#instances)
+    for (const instanceId of before.keys()) if (!this.#instances.has(instanceId)) this.sick.forget(instanceId)
   }
 
   /** Applies an instance's latest record. @param isFresh true if it started under this leader, unknown to any other */
@@ -339,6 +341,7 @@ export class ManagedService {
       this.#removals = withoutEntry(this.#removals, record.instanceId)
       this.#fresh = withoutMember(this.#fresh, record.instanceId)
       this.#expiry.forget(record.instanceId)
+      this.sick.forget(record.instanceId)
       this.externalMetrics = withoutEntry(this.externalMetrics, record.instanceId)
       forgetEnded(this.#instances, record.state, record.state === 'failed' ? FAILED_MAX : KILLED_MAX)
     }
@@ -468,22 +471,30 @@ export class ManagedService {
   shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
     const full = findFullInstances(this.definition.effective, this.loads)
-    const fullKey = full.join()
+    const fullKey = full.join() + this.sick.key
     if (this.#ledgerKey === key && this.#fullKey === fullKey && this.lost.isEmpty) return
     this.#fullKey = fullKey
     this.#ledgerKey = key
     const withSessions = this.lingering.filter(({ removal }) => removal.stay === 'sessions').map(({ record }) => record)
     const serving = this.deletion === undefined ? [...this.staying(), ...withSessions] : []
-    const healthy = serving.filter(({ state }) => state === 'healthy')
+    const treatmentOf = ({ instanceId }: TrackedInstance) => this.sick.treatmentOf(instanceId)
+    // A resting instance keeps its sessions. Without sessions it is withdrawn, which routers of all releases understand.
+    const hasSessions = this.definition.effective.affinity !== undefined
+    const healthy = serving.filter(
+      record => record.state === 'healthy' && (hasSessions || treatmentOf(record) !== 'rest'),
+    )
     const slots = this.definition.effective['concurrency-level']
     const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
     const rowOf = (record: TrackedInstance): LedgerInstance =>
       ledgerInstanceOf(record, {
         slots,
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
-        expired: expired.has(record.instanceId) || record.hostContact !== undefined,
+        expired:
+          expired.has(record.instanceId) || record.hostContact !== undefined || treatmentOf(record) === 'last-choice',
+        isTested: treatmentOf(record) === 'test',
         isFresh: this.#fresh.has(record.instanceId),
-        isSessionsOnly: this.#removals.has(record.instanceId) || full.includes(record.instanceId),
+        isSessionsOnly:
+          this.#removals.has(record.instanceId) || full.includes(record.instanceId) || treatmentOf(record) === 'rest',
         known: this.ledger.find(record.instanceId),
       })
     this.ledger.setInstances(shared.map(rowOf))

@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import type { InstanceLoadRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
+import type { InstanceLoadRow, OutcomeRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
 
 /** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
@@ -10,6 +10,7 @@ const NONE: never[] = []
 const UNUSED = {
   inUse: 0,
   consecutiveFailures: 0,
+  isListening: undefined,
   unansweredMs: undefined,
   asyncMs: undefined,
   sessionIdleMs: undefined,
@@ -42,6 +43,8 @@ export class RouterLoad implements LoadFigures {
    * no requests and no failures.
    */
   instances: readonly InstanceLoad[] = NONE
+  /** The instances on which requests of this router hang. */
+  hangs: readonly OutcomeRow[] = NONE
 
   update(row: LoadFigures, nowMs: Millis): void {
     this.outstanding = row.outstanding
@@ -61,6 +64,7 @@ export class RouterLoad implements LoadFigures {
     this.latencyCounts = copyInto(this.latencyCounts, row.latencyCounts)
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
     this.#updateInstances(row.instances)
+    this.hangs = row.outcomes?.some(isHanging) ? row.outcomes.filter(isHanging) : NONE
   }
 
   #updateInstances(reported: readonly InstanceLoadRow[]): void {
@@ -70,9 +74,10 @@ export class RouterLoad implements LoadFigures {
       const entry = this.instances[at]!
       const row = at < reported.length ? reported[at] : undefined
       if (row !== undefined && row.instanceId !== entry.instanceId) entry.instanceId = row.instanceId
-      const { inUse, consecutiveFailures, unansweredMs, asyncMs, sessionIdleMs } = row ?? UNUSED
+      const { inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs } = row ?? UNUSED
       entry.inUse = inUse
       entry.consecutiveFailures = consecutiveFailures
+      entry.isListening = isListening
       entry.unansweredMs = unansweredMs
       entry.asyncMs = asyncMs
       entry.sessionIdleMs = sessionIdleMs
@@ -97,6 +102,10 @@ function copyInto(earlier: number[], counts: readonly number[]): number[] {
   return earlier
 }
 
+function isHanging({ hanging }: OutcomeRow): boolean {
+  return hanging > 0
+}
+
 function isSameList(one: readonly number[], other: readonly number[]): boolean {
   if (one.length !== other.length) return false
   for (let at = 0; at < one.length; at++) if (one[at] !== other[at]) return false
@@ -105,6 +114,6 @@ function isSameList(one: readonly number[], other: readonly number[]): boolean {
 
 function createEntry({ instanceId }: InstanceLoadRow): InstanceLoad {
   // A spread would put most fields into a second allocation.
-  const { inUse, consecutiveFailures, unansweredMs, asyncMs, sessionIdleMs } = UNUSED
-  return { instanceId, inUse, consecutiveFailures, unansweredMs, asyncMs, sessionIdleMs }
+  const { inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs } = UNUSED
+  return { instanceId, inUse, consecutiveFailures, isListening, unansweredMs, asyncMs, sessionIdleMs }
 }

@@ -16,11 +16,21 @@ export function leasesOf(
   assigned: readonly AssignedInstance[],
 ): ServiceLeases {
   const leases: InstanceLease[] = []
-  for (const { instanceId, host, port, slots, startedAtMs, expired = false, isSessionsOnly = false } of assigned) {
+  for (const {
+    instanceId,
+    host,
+    port,
+    slots,
+    startedAtMs,
+    expired = false,
+    isSessionsOnly = false,
+    isTested,
+  } of assigned) {
     const record = service.instances.get(instanceId)
     if (record === undefined) continue
     const { extraPorts, logDirectory } = record
-    leases.push({ instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly })
+    const lease = { instanceId, host, port, slots, startedAtMs, expired, extraPorts, logDirectory, isSessionsOnly }
+    leases.push(isTested ? { ...lease, isTested } : lease)
   }
   const waitingElsewhere = service.isQueueNearlyFull
     ? service.loads.waiting - (service.loads.of(routerId)?.waiting ?? 0)

@@ -1,5 +1,14 @@
-import { BoundedMap, type Clocks, type InstanceId, type Millis, type RouterId } from '@waiter/base'
+import {
+  BoundedMap,
+  type Clocks,
+  type InstanceId,
+  type Millis,
+  NO_ENTRIES,
+  type RouterId,
+  withEntry,
+} from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
+import type { Hang } from '@waiter/scaling'
 import { type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 
@@ -161,13 +170,31 @@ export class ServiceLoads {
     return ids
   }
 
-  /** Returns the instances that have failed at least `afterFailures` times in a row at some router. */
+  /** Returns the hanging requests of all routers, by instance. */
+  hangs(): ReadonlyMap<InstanceId, Hang> {
+    let all: ReadonlyMap<InstanceId, Hang> = NO_ENTRIES
+    for (const { hangs, reportedAtMs } of this.#rows.values())
+      for (const { instanceId, hanging, hangingMs, isOvertaken } of hangs) {
+        const known = all.get(instanceId)
+        all = withEntry(all, instanceId, {
+          requests: hanging + (known?.requests ?? 0),
+          sinceMs: Math.min(reportedAtMs - hangingMs, known?.sinceMs ?? reportedAtMs),
+          isOvertaken: isOvertaken || known?.isOvertaken === true,
+        })
+      }
+    return all
+  }
+
+  /**
+   * Returns the instances that have failed at least `afterFailures` times in a row at some router, and refuse
+   * connections. No request can be the cause of that.
+   */
   suspects(afterFailures: number): ReadonlySet<InstanceId> {
     if (this.#failing === undefined) return NO_SUSPECTS
     const suspects = new Set<InstanceId>()
     for (const routerId of this.#failing)
-      for (const { instanceId, consecutiveFailures } of this.#rows.get(routerId)?.instances ?? [])
-        if (consecutiveFailures >= afterFailures) suspects.add(instanceId)
+      for (const { instanceId, consecutiveFailures, isListening } of this.#rows.get(routerId)?.instances ?? [])
+        if (consecutiveFailures >= afterFailures && !isListening) suspects.add(instanceId)
     return suspects
   }
 

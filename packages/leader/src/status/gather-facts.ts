@@ -10,6 +10,8 @@ const QUEUE_STANDING_MS = 5_000
 /** A start is long once it has outlasted the default grace period. */
 const START_LONG_MS = 30_000
 const LOST_HOSTS_MAX = 5
+/** The status names a sick instance for this long after its replacement. */
+const SICK_SHOWN_MS = 120_000
 
 /** Collects what only the leader knows about a service's troubles. @param sinceMs the beginning of the last minute */
 export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Clocks): LeaderFacts {
@@ -31,6 +33,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
       service.healthyCount === 0 && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,
     crash: faultOf(starts.crash),
     unhealthy: describeUnhealthy(service),
+    sick: describeSick(service, clocks.nowMs()),
     lostHosts: [...new Set(lost.map(({ host }) => host))].slice(0, LOST_HOSTS_MAX),
     lostPlatform: platform ? String(platform) : undefined,
   }
@@ -58,6 +61,14 @@ function describeStart({ obstacles: { lockWait }, loads, starts }: ManagedServic
 
 function faultOf(cause: Omit<StartCause, 'isCertain'> | undefined): Fault | undefined {
   return cause && { kind: cause.kind, text: cause.text, advice: cause.advice }
+}
+
+function describeSick({ sick: { kept, replaced } }: ManagedService, nowMs: Millis): LeaderFacts['sick'] {
+  const [waiting] = kept.values()
+  if (waiting !== undefined) return { evidence: waiting.evidence, isReplaced: false }
+  return replaced && nowMs < replaced.atMs + SICK_SHOWN_MS
+    ? { evidence: replaced.evidence, isReplaced: true }
+    : undefined
 }
 
 function describeUnhealthy(service: ManagedService): LeaderFacts['unhealthy'] {

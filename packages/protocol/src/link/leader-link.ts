@@ -22,6 +22,8 @@ export interface InstanceLease {
   readonly logDirectory: string | null
   /** True if the instance gets only requests of the sessions that it has. */
   readonly isSessionsOnly?: boolean
+  /** True while the leader tests the instance. It is then the first choice. */
+  readonly isTested?: boolean | undefined
 }
 
 /** An instance for which sessions may wait, and a few other routers that have slots of it. */
@@ -177,6 +179,23 @@ export interface ServiceLoadRow {
   readonly outstandingMs?: number
   /** Routers of releases before 0.4.0 report none. */
   readonly work?: WorkRow | undefined
+  /** The instances at which requests have ended since the last report, or hang. */
+  readonly outcomes?: readonly OutcomeRow[]
+}
+
+/** How one router's requests have ended at an instance since its last report, also on borrowed slots. */
+export interface OutcomeRow {
+  readonly instanceId: InstanceId
+  /** The good answers and the failures of requests that any instance could have got. */
+  readonly answered: number
+  readonly failed: number
+  /** The good answers within sessions, and those that came after their client had left. */
+  readonly otherAnswers: number
+  /** The requests that have begun since the instance's last response head, once the first has waited unusually long. */
+  readonly hanging: number
+  readonly hangingMs: number
+  /** True if another instance has since answered a request for the same URL as one of them. */
+  readonly isOvertaken: boolean
 }
 
 /**
@@ -204,6 +223,8 @@ export interface InstanceLoadRow {
   readonly instanceId: InstanceId
   readonly inUse: number
   readonly consecutiveFailures: number
+  /** True if none of those failures was a refused connection. Routers of releases before 0.4.0 never set it. */
+  readonly isListening?: boolean | undefined
   /** How much longer clients may poll the instance for asynchronous requests. */
   readonly asyncMs?: number | undefined
   /** How long ago a request of one of the instance's sessions last ended at this router; 0 while one runs or waits. */

@@ -95,6 +95,7 @@ export function fromServiceLeases(service: ServiceLeases, isKnown: boolean): pro
       extraPorts: [...lease.extraPorts],
       logDirectory: lease.logDirectory ?? '',
       isSessionsOnly: lease.isSessionsOnly === true,
+      isTested: lease.isTested || undefined,
     })),
     summary: fromSummary(service.summary),
     waitingElsewhere: service.waitingElsewhere ?? 0,
@@ -172,6 +173,7 @@ export function fromLoadRow(row: ServiceLoadRow): proto.ServiceLoad {
     sessionWaiting: row.sessionWaiting ?? 0,
     outstandingMs: row.outstandingMs ?? 0,
     work: row.work,
+    outcomes: [...(row.outcomes ?? [])],
   }
 }
 

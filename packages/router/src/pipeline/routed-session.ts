@@ -40,6 +40,7 @@ export function sessionKeyOf(value: string): string {
 /** The session of one request, after the version that serves it has been chosen. */
 export class RoutedSession implements RequestSession {
   instanceId: InstanceId | undefined
+  readonly isEstablished: boolean
   readonly #sought: Sought
   readonly #runtime: ServiceRuntime
   readonly #steps: SessionSteps
@@ -49,6 +50,7 @@ export class RoutedSession implements RequestSession {
 
   constructor(sought: Sought, runtime: ServiceRuntime, instanceId: InstanceId | undefined, steps: SessionSteps) {
     this.instanceId = instanceId
+    this.isEstablished = instanceId !== undefined
     this.#sought = sought
     this.#runtime = runtime
     this.#steps = steps

@@ -34,6 +34,8 @@ const SWITCHING_PROTOCOLS = 101
 /** The status for an accepted WebSocket over HTTP/2, which has no 101 (RFC 8441). */
 const ACCEPTED_CONNECT = 200
 const ACCEPTED = 202
+/** A request that ends without a response after this time has failed at its instance, even if its client ended it. */
+const IN_VAIN_MS = 1_000
 
 /**
  * Proxies one request: gets a slot or waits for one, forwards the request, and releases the slot with the outcome. If a
@@ -107,12 +109,22 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
     this.load.work?.begin(nowMs)
+    if (!session?.isEstablished) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
     exchange.forward(this)
   }
 
   #endPending(status: number | undefined, nowMs: number = this.environment.nowMs()): void {
     this.#isPending = false
     this.load.work?.end(status, this.grantedAtMs, nowMs)
+    const { instanceId } = this.instance!
+    if (status !== undefined) this.load.outcomes?.noteHead(instanceId, this.grantedAtMs, nowMs)
+    else if (!this.parts.session?.isEstablished) this.load.outcomes?.drop(instanceId, this.grantedAtMs)
+  }
+
+  /** Records a result for the comparison of the instance with its siblings. */
+  #countOutcome(isFailed: boolean): void {
+    const { exchange, session } = this.parts
+    this.load.outcomes?.count(this.instance!.instanceId, exchange.head, isFailed, session?.isEstablished === true)
   }
 
   #countLeft(): void {
@@ -179,7 +191,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   onProgress(): void {
-    if (this.#slot !== undefined) this.parts.runtime.noteProgress(this.#slot.instanceId)
+    if (this.#slot === undefined) return
+    this.parts.runtime.noteProgress(this.#slot.instanceId)
+    if (this.#isPending) this.load.outcomes?.noteLife(this.#slot.instanceId)
   }
 
   /** Handles the backend's response head. */
@@ -194,6 +208,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.#noteGrpcStatus(get)
     if (status === SWITCHING_PROTOCOLS) this.#openTunnel()
     else if (isEventStream(get('content-type'))) this.#openStream()
+    if (this.#lasting !== undefined || this.#asyncWork !== undefined) this.#countOutcome(status >= 500)
     this.parts.runtime.metrics.onAnswered(this.answeredAtMs - this.grantedAtMs)
     const { accessLog } = this.environment
     if (accessLog === undefined) return
@@ -251,7 +266,12 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
 
   /** Frees the slot and counts the request as ended, once the instance has finished an abandoned request. */
   onBackendFree(status?: number): void {
-    if (this.#isPending) this.#endPending(status)
+    if (this.#isPending) {
+      this.#endPending(status)
+      // An instance that answers too late is slow, but it does not hang.
+      if (status !== undefined && status < 500)
+        this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, false, true)
+    }
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
     this.#unfinished = undefined
@@ -266,6 +286,8 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (outcome.kind !== 'completed' && outcome.kind !== 'not-sent') this.#isAbandoned = outcome.isBackendBusy === true
     if (this.#isPending) {
       if (outcome.kind === 'client-gone') this.#countLeft()
+      const isFault = outcome.kind === 'failed-before-response' || outcome.kind === 'response-timeout'
+      if (isFault || this.environment.nowMs() - this.grantedAtMs >= IN_VAIN_MS) this.#countOutcome(true)
       if (!this.#isAbandoned) this.#endPending(undefined)
     }
     // Without a slot there is nothing left to do: `#onTotalTimeout` has already responded and taken care of the slot.
@@ -295,6 +317,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
         this.backendFailure = outcome.detail
         this.record(outcome.kind)
         this.#tally(outcome.isStalled ? 'stream-timeout' : 'broken')
+        if (this.#lasting === undefined) this.#countOutcome(true)
         this.#end(slot, 'instance-error', 'instance-error')
         return
       case 'client-gone':
@@ -319,7 +342,9 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.parts.runtime.metrics.onStatus(status)
     if (status >= 400 && status < 500) this.#countClientError(status)
     // A gRPC backend reports UNAVAILABLE in a trailer, which counts like status 503.
-    if (tunnelEnd === undefined) this.#tally(status >= 500 || this.#isBusy ? 'status' : undefined, nowMs)
+    const isFailed = status >= 500 || this.#isBusy
+    if (tunnelEnd === undefined) this.#tally(isFailed ? 'status' : undefined, nowMs)
+    if (this.#lasting === undefined) this.#countOutcome(isFailed)
     this.#end(slot, status === 503 || this.#isBusy ? 'instance-busy' : 'success', 'successful', nowMs)
   }
 

@@ -6,6 +6,8 @@ import type { QueuedRequest, Slot } from '@waiter/slots'
 export interface RequestSession {
   /** The instance that has the session. Undefined for a new session. */
   readonly instanceId: InstanceId | undefined
+  /** True if the session had its instance before this request. */
+  readonly isEstablished: boolean
   /**
    * Called with each slot that the request gets. Returns the lines to add to the response. Returns undefined if the
    * session keeps the slot for now; it then grants it again, or releases it and fails or restarts the request.

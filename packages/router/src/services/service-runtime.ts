@@ -23,6 +23,7 @@ import {
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
 import { AllowedSilences } from './allowed-silences.ts'
 import { AsyncHolds } from './async-holds.ts'
+import { InstanceOutcomes } from './instance-outcomes.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
 import { RetryBudget } from './retry-budget.ts'
@@ -124,6 +125,7 @@ export class ServiceRuntime implements SharedService {
   readonly metrics: ServiceMetrics
   readonly retries: RetryBudget
   readonly work: WorkMeter = new WorkMeter()
+  readonly outcomes: InstanceOutcomes
   readonly allowedSilences: AllowedSilences = new AllowedSilences()
   readonly tunnels: OpenTunnels = new OpenTunnels()
   /** Set while the service is suspended: its requests are refused. */
@@ -163,6 +165,7 @@ export class ServiceRuntime implements SharedService {
     this.#clock = options.clock
     this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.clock.nowMs())
     this.metrics = new ServiceMetrics(options.clock.nowMs())
+    this.outcomes = new InstanceOutcomes(options.clock.nowMs())
     this.retries = new RetryBudget(options.clock.nowMs())
     this.sessions = definition.effective.affinity === undefined ? undefined : new ServiceSessions()
     this.machine = new ReservationMachine({
@@ -497,6 +500,7 @@ export class ServiceRuntime implements SharedService {
       failed: this.#failed,
       refused: this.refused,
       work: this.work.read(nowMs),
+      outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
       ...(this.#failureCounts && { failureCounts: [...this.#failureCounts] }),
@@ -512,6 +516,7 @@ export class ServiceRuntime implements SharedService {
         instanceId,
         inUse: inUse.get(instanceId) ?? 0,
         consecutiveFailures: failures.get(instanceId) ?? 0,
+        ...(suspects.has(instanceId) && { isListening: !this.machine.hasRefused(instanceId) }),
         asyncMs: asyncMs?.get(instanceId),
         unansweredMs: this.#silentMs(instanceId, nowMs),
         ...(sessionIdleMs && { sessionIdleMs: sessionIdleMs.get(instanceId) }),

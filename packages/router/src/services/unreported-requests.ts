@@ -1,11 +1,13 @@
 import type { FailureKind } from '@waiter/services'
 import type { QueuedRequest } from '@waiter/slots'
+import type { InstanceOutcomes } from './instance-outcomes.ts'
 import type { WorkMeter } from './work-meter.ts'
 
 /** The counters that a proxied request updates. Those of its `ServiceRuntime` go to the leader. */
 export interface RequestLoad {
   readonly counts: Record<'successful' | 'client-error' | 'generic-error' | 'instance-error', number>
   readonly work?: WorkMeter
+  readonly outcomes?: InstanceOutcomes
   refused: number
   clientErrors: number
   accept(nowMs: number): void

@@ -356,7 +356,10 @@ export const settingsSchema = z.strictObject({
       10_000,
       'Ejection after the first failure. It doubles with each further failure in a row.',
     ),
-    'expiry-threshold': positive(5, 'After this many failures in a row an instance is replaced.'),
+    'expiry-threshold': positive(
+      5,
+      'An instance is replaced after this many refused connections in a row, or failures in a test against its siblings.',
+    ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),
   'gossip-config': gossip,

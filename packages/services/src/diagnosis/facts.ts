@@ -71,6 +71,8 @@ export interface TroubleFacts {
   readonly crash?: Fault | undefined
   /** The instances that have served, and fail their health checks at present. `text` describes one check. */
   readonly unhealthy?: { readonly count: number; readonly text: string } | undefined
+  /** An instance that has failed where its siblings did not. `evidence` names it. */
+  readonly sick?: { readonly evidence: string; readonly isReplaced: boolean } | undefined
   /** The unreachable hosts that have instances of the service. */
   readonly lostHosts?: readonly string[] | undefined
   /** The name of the platform that runs the instances, if it is unreachable. */

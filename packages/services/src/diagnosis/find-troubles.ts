@@ -9,7 +9,7 @@ import {
   type Queueing,
 } from './queue-troubles.ts'
 import { explainResponses } from './response-troubles.ts'
-import { logsCommand, type Patient, sentences, type Trouble } from './trouble.ts'
+import { areMany, logsCommand, type Patient, sentences, type Trouble } from './trouble.ts'
 
 /** Finds the causes for which the requests of one service wait or fail, the most important first. */
 export function findTroubles(service: ServiceCondition, context?: TokenContext): readonly Trouble[] {
@@ -22,6 +22,7 @@ export function findTroubles(service: ServiceCondition, context?: TokenContext):
   const troubles = [
     ...explainSupply(patient, queueing, losses),
     explainSessions(patient),
+    explainSick(patient),
     ...explainResponses(patient, facts.crash === undefined ? [] : ['broken', 'connect']),
     explainLostPlatform(patient),
   ].filter(one => one !== undefined)
@@ -85,6 +86,25 @@ function explainUnhealthy(patient: Patient): Trouble | undefined {
     command: logsCommand(patient),
     isUrgent: true,
     weight: 0,
+  }
+}
+
+function explainSick(patient: Patient): Trouble | undefined {
+  const { facts, recent } = patient
+  if (facts.sick === undefined) return undefined
+  const { evidence, isReplaced } = facts.sick
+  const fate = isReplaced
+    ? 'Waiter has taken it out.'
+    : 'It is the last choice for requests. Waiter replaces it later, because it is new or another one was just replaced.'
+  const { errors = 0, requests = 0 } = recent ?? {}
+  return {
+    cause: 'sick-instance',
+    reason: sentences(evidence, fate),
+    remedy: 'Read what that instance wrote. It may have lost a connection that it does not open again.',
+    command: logsCommand(patient),
+    isUrgent: !isReplaced || areMany(errors, requests),
+    // It explains the errors, so it comes before the findings that only count them.
+    weight: errors + 1,
   }
 }
 

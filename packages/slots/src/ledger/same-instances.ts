@@ -20,6 +20,7 @@ export function isSameInstance(a: AssignedInstance, b: AssignedInstance): boolea
     a.port === b.port &&
     a.startedAtMs === b.startedAtMs &&
     (a.expired === true) === (b.expired === true) &&
-    (a.isSessionsOnly === true) === (b.isSessionsOnly === true)
+    (a.isSessionsOnly === true) === (b.isSessionsOnly === true) &&
+    (a.isTested === true) === (b.isTested === true)
   )
 }

@@ -49,6 +49,8 @@ export class InstancePool {
   #soundCount = 0
   /** The ejected instance that stays usable because no other one is (rule E3). */
   #floor: InstanceEntry | undefined
+  /** The instance that the leader tests (rule E9). */
+  #tested: InstanceEntry | undefined
   /** A counter that changes whenever this router's ejections of assigned instances may have changed. */
   suspicionVersion = 0
   slotsAssigned = 0
@@ -97,6 +99,7 @@ export class InstancePool {
   assign(assignment: readonly AssignedInstance[], nowMs: number): readonly InstanceId[] {
     const idle: InstanceId[] = []
     const assigned = new Set<InstanceId>()
+    this.#tested = undefined
     for (const instance of assignment) {
       assigned.add(instance.instanceId)
       this.#assignOne(instance, nowMs)
@@ -132,7 +135,9 @@ export class InstancePool {
 
   /** Takes a slot of the best instance that has one. */
   take(): InstanceEntry | undefined {
-    const entry = this.#picker.pick() ?? this.#lastChoice?.pick()
+    const tested = this.#tested
+    const entry =
+      tested !== undefined && tested.freeSlots > 0 ? tested : (this.#picker.pick() ?? this.#lastChoice?.pick())
     if (entry !== undefined) this.#use(entry)
     return entry
   }
@@ -253,7 +258,7 @@ export class InstancePool {
         nowMs + Math.min(this.#ejection.connectMaxMs, this.#ejection.connectBaseMs * 2 ** doublings),
       )
     } else {
-      if (entry.isEjected && !entry.isUsable) return
+      if (entry === this.#tested || (entry.isEjected && !entry.isUsable)) return
       const doublings = Math.min(SUSPICION_DOUBLINGS_MAX, entry.suspicionCount++)
       this.eject(entry, kind, nowMs + Math.min(this.#ejection.maxMs, this.#ejection.baseMs * 2 ** doublings))
     }
@@ -310,6 +315,11 @@ export class InstancePool {
       this.#entries.set(instance.instanceId, entry)
     }
     entry.assign(instance)
+    if (instance.isTested === true) {
+      this.#tested = entry
+      // A user's ejection has no failures, and stays.
+      if (entry.consecutiveFailures > 0) entry.suspectedUntilMs = 0
+    }
     this.#setSlots(entry, Math.min(entry.slots, this.#concurrencyLevel))
     if (entry.consecutiveFailures >= this.#ejection.suspectAfterFailures) this.#suspects.add(entry)
     // There is no need to update the pickers, because the caller rebuilds them.

@@ -390,7 +390,12 @@ export class ReservationMachine {
     return inUse
   }
 
-  /** Returns the assigned instances with so many consecutive failures that they should be replaced. */
+  /** Returns true if the instance has refused a connection since its last successful request. */
+  hasRefused(instanceId: InstanceId): boolean {
+    return (this.#pool.entries.get(instanceId)?.refusalCount ?? 0) > 0
+  }
+
+  /** Returns the assigned instances with so many consecutive failures that the leader must know of them. */
   suspectInstances(): readonly InstanceId[] {
     return [...this.#pool.suspects].map(entry => entry.instanceId)
   }

@@ -57,7 +57,7 @@ export interface MixChoice {
   readonly room?: number | undefined
 }
 
-const COMMON: Keys = {
+export const COMMON: Keys = {
   'cmd-type': 'shell',
   cpus: 0.1,
   mem: MEM_MB,

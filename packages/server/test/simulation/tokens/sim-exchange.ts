@@ -1,7 +1,7 @@
 import type { ForwardTarget, OwnResponse, RequestHead } from '@waiter/proxy'
 import type { SimProcess } from '../sim-time.ts'
 import { MONITOR_PATH } from './mix.ts'
-import type { SimInstance } from './sim-instance.ts'
+import type { Sickness, SimInstance } from './sim-instance.ts'
 import type { TokenWorld } from './token-world.ts'
 
 /** A client's request. Without `token`, it goes to Waiter's API. */
@@ -17,6 +17,8 @@ export interface ClientRequest {
   readonly tookMs?: number
   /** How long the instance goes on working after its response. */
   readonly jobMs?: number | undefined
+  /** Set if the request goes wrong on every instance. */
+  readonly sickness?: Sickness | undefined
 }
 
 /** The end of a request. The status is 0 if its router has crashed. */
@@ -82,19 +84,24 @@ export class SimExchange {
     if (session !== undefined) this.#world.checks.stays.reached(session, instance)
     if (this.#request.path !== MONITOR_PATH) instance.askedAtMs = this.#world.time.nowMs
     if (jobMs !== undefined) instance.beginJob(tookMs + jobMs)
-    instance.serve(clock, tookMs, {
-      onAnswer: status => {
-        target.onResponseHead?.(status, name => (name === 'content-length' ? '0' : undefined), 1)
-        this.finish({ status, instance })
-        target.onOutcome({ kind: 'completed', status, requestBytes: 0, responseBytes: 0 })
+    instance.serve(
+      clock,
+      tookMs,
+      {
+        onAnswer: status => {
+          target.onResponseHead?.(status, name => (name === 'content-length' ? '0' : undefined), 1)
+          this.finish({ status, instance })
+          target.onOutcome({ kind: 'completed', status, requestBytes: 0, responseBytes: 0 })
+        },
+        onReset: () => {
+          const retryable = target.isRepeated !== true
+          clock.soon(() =>
+            target.onOutcome({ kind: 'failed-before-response', reason: 'reset', detail: 'reset', retryable }),
+          )
+        },
       },
-      onReset: () => {
-        const retryable = target.isRepeated !== true
-        clock.soon(() =>
-          target.onOutcome({ kind: 'failed-before-response', reason: 'reset', detail: 'reset', retryable }),
-        )
-      },
-    })
+      this.#request.sickness,
+    )
   }
 }
 

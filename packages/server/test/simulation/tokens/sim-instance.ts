@@ -5,6 +5,12 @@ import type { ServiceState } from '../../../../drivers/src/process/service-state
 import { type Program, programOf } from './programs.ts'
 import type { SimMachine } from './sim-machine.ts'
 
+/** A request that `fails` gets the status 500 at once. One that `hangs` gets no response. */
+export type Sickness = 'fails' | 'hangs'
+
+/** An application gives up a route that hangs after this time, and closes the connection. */
+const HANGING_ROUTE_MS = 20_000
+
 /** An instance, with the fields that the process scheduler's pure functions read. */
 export class SimInstance {
   record: InstanceRecord
@@ -24,6 +30,8 @@ export class SimInstance {
   restartedInTerm: Term | undefined
   killedInTerm: Term | undefined
   wasOfferedStandby = false
+  /** Set if all requests go wrong, although the health check passes. */
+  sickness: Sickness | undefined
   readonly exited = Promise.withResolvers<void>()
   /** The callbacks that break the requests in progress. */
   readonly requests = new Set<() => void>()
@@ -72,14 +80,22 @@ export class SimInstance {
   }
 
   /** Works on a request, whose sender has this clock. `onReset` is called if the process ends first. */
-  serve(clock: Clock, tookMs: number, ends: { onAnswer(status: number): void; onReset(): void }): void {
+  serve(
+    clock: Clock,
+    tookMs: number,
+    ends: { onAnswer(status: number): void; onReset(): void },
+    route?: Sickness,
+  ): void {
+    const sickness = this.sickness ?? route
     const breakOff = (): void => {
       cancel()
       ends.onReset()
     }
-    const cancel = clock.schedule(tookMs, () => {
+    const cancel = clock.schedule({ fails: 1, hangs: HANGING_ROUTE_MS, none: tookMs }[sickness ?? 'none'], () => {
+      if (this.sickness === 'hangs') return
       this.requests.delete(breakOff)
-      ends.onAnswer(this.program.behaviour === 'good' ? 200 : 500)
+      if (sickness === 'hangs') ends.onReset()
+      else ends.onAnswer(this.program.behaviour === 'good' && sickness === undefined ? 200 : 500)
     })
     this.requests.add(breakOff)
   }

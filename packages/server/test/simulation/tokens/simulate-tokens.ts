@@ -10,6 +10,7 @@ import { Clients } from './clients.ts'
 import { requireAnswers, requireChangesEnded, requireRemoval, requireRest, requireSchedules } from './final-checks.ts'
 import { describeMix, drawMix, type MixChoice } from './mix.ts'
 import { Operator } from './operator.ts'
+import { requireSickReplaced } from './sick-checks.ts'
 import { TOKEN_FAULT_KINDS, type TokenFaultKind, TokenFaults } from './token-faults.ts'
 import type { TokenMutant } from './token-mutants.ts'
 import { TokenWorld } from './token-world.ts'
@@ -69,7 +70,7 @@ export async function simulateTokens(options: TokenSimulationOptions): Promise<T
   return { seed, mix: describeMix(mix), faults, counts, ...(hasDigest && { digest: hash.digest('hex') }), violation }
 }
 
-/** Lets the last changes end, then lets the tokens rest, gives each a bad version, and deletes them. */
+/** Lets the last changes end, then lets the tokens rest, gives each a bad version, and deletes them. A sick instance comes last. */
 async function windDown(world: TokenWorld, users: readonly { operator: Operator; clients: Clients }[]): Promise<void> {
   const { time } = world
   const performAll = async (perform: (operator: Operator) => Promise<void>): Promise<void> => {
@@ -93,4 +94,5 @@ async function windDown(world: TokenWorld, users: readonly { operator: Operator;
   await requireAnswers(world)
   await performAll(operator => operator.perform('remove'))
   await requireRemoval(world)
+  await requireSickReplaced(world)
 }

@@ -1,3 +1,4 @@
+import type { OutcomeRow } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -29,6 +30,8 @@ export interface TokenMutant {
   readonly hostCalls?: Partial<Scheduler>
   /** Replaces the port through which leaders send busy checks. */
   readonly callInstance?: CallInstance
+  /** Changes what routers report about the requests at each instance. */
+  readonly outcomes?: (row: OutcomeRow) => OutcomeRow
   /** Hosts report the end of an instance as soon as they have signalled it. */
   readonly confirmsEndAtSignal?: boolean
 }
@@ -197,6 +200,24 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     actions: ['good'],
     story: 'The leader does not remove the records of services, so their releases are never collected.',
     leaderStore: store => withoutWrites(store, STORE_PREFIXES.services, value => value === undefined),
+  },
+  {
+    name: 'failures-unreported',
+    shownBy: 'sick goes',
+    token: 'plain',
+    faults: [],
+    actions: ['good'],
+    story: 'Routers report every response as a good answer, whatever its status.',
+    outcomes: row => ({ ...row, answered: row.answered + row.failed, failed: 0 }),
+  },
+  {
+    name: 'routes-not-compared',
+    shownBy: 'healthy stays',
+    token: 'plain',
+    faults: [],
+    actions: ['good'],
+    story: "A sibling's answer to any route counts against an instance on which one route hangs.",
+    outcomes: row => ({ ...row, isOvertaken: row.hanging > 0 }),
   },
 ]
 

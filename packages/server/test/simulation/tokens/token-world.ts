@@ -21,6 +21,7 @@ import { WholeRouter } from './whole-router.ts'
 const LEADER_SETTINGS: LeaderSettings = {
   ...SETTINGS,
   drainTimeoutMs: 3_600_000,
+  suspectAfterFailures: 5,
   deploymentError: DEFAULT_DEPLOYMENT_ERROR,
 }
 

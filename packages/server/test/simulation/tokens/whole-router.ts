@@ -126,6 +126,12 @@ export class WholeRouter implements RouterProcess {
       },
     })
     network.listen(routerId, { process, serve: (_kind, call) => router.exchange?.handlers.borrow(call as never) })
+    const change = world.mutant?.outcomes
+    if (change !== undefined) {
+      const collect = router.table.collectLoads.bind(router.table)
+      router.table.collectLoads = all =>
+        collect(all).map(row => ({ ...row, outcomes: (row.outcomes ?? []).map(change) }))
+    }
     const controls = world.controls.map(({ name }) => name)
     this.agent = new RouterAgent({
       locator: new ControlDirectory({ controls, clients, clock, log }),

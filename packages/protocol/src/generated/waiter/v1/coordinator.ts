@@ -215,6 +215,19 @@ export interface ServiceLoad {
    * Trailing zeros are left out. Routers of releases before 0.4.0 send none.
    */
   delayCounts: number[];
+  /** The instances at which requests have ended since the last report, or hang. Empty from routers of releases before 0.4.0. */
+  outcomes: InstanceOutcomes[];
+}
+
+/** See `OutcomeRow` (packages/protocol). */
+export interface InstanceOutcomes {
+  instanceId: string;
+  answered: number;
+  failed: number;
+  otherAnswers: number;
+  hanging: number;
+  hangingMs: number;
+  isOvertaken: boolean;
 }
 
 /** What the instances of a service achieve with one router's requests. See `WorkRow` (packages/protocol). */
@@ -244,7 +257,11 @@ export interface InstanceLoad {
     | number
     | undefined;
   /** How long ago a request of one of the instance's sessions last ended at this router. 0: one runs or waits. */
-  sessionIdleMs?: number | undefined;
+  sessionIdleMs?:
+    | number
+    | undefined;
+  /** None of `consecutive_failures` was a refused connection. Routers of releases before 0.4.0 never set it. */
+  isListening?: boolean | undefined;
 }
 
 /** A request waits for a service that has no instance here: start it if it does not run. */
@@ -395,6 +412,8 @@ export interface AssignedInstance {
   logDirectory: string;
   /** The instance gets only requests of the sessions that it has. */
   isSessionsOnly: boolean;
+  /** The leader tests the instance: it is the first choice, and failed requests do not eject it. */
+  isTested?: boolean | undefined;
 }
 
 /** What `/apps` shows of a service without asking the leader. */
@@ -2011,6 +2030,7 @@ function createBaseServiceLoad(): ServiceLoad {
     isFirst: false,
     work: undefined,
     delayCounts: [],
+    outcomes: [],
   };
 }
 
@@ -2081,6 +2101,9 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    for (const v of message.outcomes) {
+      InstanceOutcomes.encode(v!, writer.uint32(762).fork()).join();
     }
     return writer;
   },
@@ -2272,6 +2295,126 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
 
             break;
           }
+          case 95: {
+            if (tag !== 762) {
+              break;
+            }
+
+            message.outcomes.push(InstanceOutcomes.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInstanceOutcomes(): InstanceOutcomes {
+  return { instanceId: "", answered: 0, failed: 0, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false };
+}
+
+export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
+  encode(message: InstanceOutcomes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.instanceId !== "") {
+      writer.uint32(10).string(message.instanceId);
+    }
+    if (message.answered !== 0) {
+      writer.uint32(16).uint32(message.answered);
+    }
+    if (message.failed !== 0) {
+      writer.uint32(24).uint32(message.failed);
+    }
+    if (message.otherAnswers !== 0) {
+      writer.uint32(32).uint32(message.otherAnswers);
+    }
+    if (message.hanging !== 0) {
+      writer.uint32(40).uint32(message.hanging);
+    }
+    if (message.hangingMs !== 0) {
+      writer.uint32(48).uint64(message.hangingMs);
+    }
+    if (message.isOvertaken !== false) {
+      writer.uint32(56).bool(message.isOvertaken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InstanceOutcomes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInstanceOutcomes();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.answered = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.failed = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.otherAnswers = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hanging = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hangingMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isOvertaken = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2405,6 +2548,7 @@ function createBaseInstanceLoad(): InstanceLoad {
     unansweredMs: undefined,
     asyncMs: undefined,
     sessionIdleMs: undefined,
+    isListening: undefined,
   };
 }
 
@@ -2427,6 +2571,9 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
     }
     if (message.sessionIdleMs !== undefined) {
       writer.uint32(48).uint64(message.sessionIdleMs);
+    }
+    if (message.isListening !== undefined) {
+      writer.uint32(56).bool(message.isListening);
     }
     return writer;
   },
@@ -2490,6 +2637,14 @@ export const InstanceLoad: MessageFns<InstanceLoad> = {
             }
 
             message.sessionIdleMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isListening = reader.bool();
             continue;
           }
         }
@@ -3529,6 +3684,7 @@ function createBaseAssignedInstance(): AssignedInstance {
     expired: false,
     logDirectory: "",
     isSessionsOnly: false,
+    isTested: undefined,
   };
 }
 
@@ -3564,6 +3720,9 @@ export const AssignedInstance: MessageFns<AssignedInstance> = {
     }
     if (message.isSessionsOnly !== false) {
       writer.uint32(72).bool(message.isSessionsOnly);
+    }
+    if (message.isTested !== undefined) {
+      writer.uint32(80).bool(message.isTested);
     }
     return writer;
   },
@@ -3661,6 +3820,14 @@ export const AssignedInstance: MessageFns<AssignedInstance> = {
             }
 
             message.isSessionsOnly = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isTested = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,120 @@
+import type { InstanceId } from '@waiter/base'
+import type { OutcomeRow } from '@waiter/protocol'
+import type { RequestHead } from '@waiter/proxy'
+import { RecentMaximum } from './recent-maximum.ts'
+
+/** Requests hang after twice the time of the slowest recent response head, and after `PATIENCE_MS_MIN` at the earliest. */
+const PATIENCE_FACTOR = 2
+const PATIENCE_MS_MIN = 3_000
+const SLOWEST_KEPT_MS = 600_000
+/** The URLs of this many waiting requests are kept for each instance. */
+const TARGETS_MAX = 8
+/** A body can make a request slow, so the same URL counts only if so many requests hang. */
+const HANGING_WITH_BODY_MIN = 5
+/** The tally of an instance is dropped after so long without a request. */
+const UNUSED_MS = 10_000
+
+class Tally {
+  answered = 0
+  failed = 0
+  otherAnswers = 0
+  /** The requests without a response head that have begun since the instance's last one, and when the first began. */
+  waiting = 0
+  sinceMs = 0
+  readonly targets: string[] = new Array<string>(TARGETS_MAX).fill('')
+  isOvertaken = false
+  usedAtMs = 0
+}
+
+/**
+ * Counts how one service's requests end at each instance, also on borrowed slots, so that the leader can compare the
+ * instances. It allocates nothing for a request.
+ */
+export class InstanceOutcomes {
+  readonly #tallies = new Map<InstanceId, Tally>()
+  readonly #slowestHead: RecentMaximum
+  /** The tallies that had hanging requests in the last report. */
+  #hanging: Tally[] | undefined
+
+  constructor(nowMs: number) {
+    this.#slowestHead = new RecentMaximum(SLOWEST_KEPT_MS, nowMs)
+  }
+
+  begin(instanceId: InstanceId, { target }: RequestHead, nowMs: number): void {
+    const tally = this.#tallyOf(instanceId)
+    if (tally.waiting === 0) {
+      tally.sinceMs = nowMs
+      tally.isOvertaken = false
+    }
+    if (tally.waiting < TARGETS_MAX) tally.targets[tally.waiting] = target
+    tally.waiting += 1
+  }
+
+  /** Records a response head, whatever its status. */
+  noteHead(instanceId: InstanceId, grantedAtMs: number, nowMs: number): void {
+    this.#slowestHead.note(nowMs - grantedAtMs)
+    this.noteLife(instanceId)
+  }
+
+  /** Records that the instance does not hang. */
+  noteLife(instanceId: InstanceId): void {
+    this.#tallyOf(instanceId).waiting = 0
+  }
+
+  /** Records that a request has left the instance without a response head. */
+  drop(instanceId: InstanceId, grantedAtMs: number): void {
+    const tally = this.#tallyOf(instanceId)
+    if (tally.waiting > 0 && grantedAtMs >= tally.sinceMs) tally.waiting -= 1
+  }
+
+  /**
+   * Counts a result.
+   * @param isApart true if it cannot be compared with those of other instances, as in a session; a failure is then ignored
+   */
+  count(instanceId: InstanceId, head: RequestHead, isFailed: boolean, isApart: boolean): void {
+    const tally = this.#tallyOf(instanceId)
+    if (isApart) tally.otherAnswers += isFailed ? 0 : 1
+    else if (isFailed) tally.failed += 1
+    else {
+      tally.answered += 1
+      if (this.#hanging !== undefined)
+        for (const other of this.#hanging) other.isOvertaken ||= other !== tally && waitsFor(other, head)
+    }
+  }
+
+  /** Returns the results since the last call, and the requests that hang at present. */
+  take(nowMs: number): OutcomeRow[] {
+    const patienceMs = Math.max(PATIENCE_MS_MIN, PATIENCE_FACTOR * this.#slowestHead.read(nowMs))
+    const rows: OutcomeRow[] = []
+    this.#hanging = undefined
+    for (const [instanceId, tally] of this.#tallies) {
+      const { answered, failed, otherAnswers, waiting, sinceMs } = tally
+      const hanging = nowMs - sinceMs >= patienceMs ? waiting : 0
+      const hasResults = answered + failed + otherAnswers > 0
+      if (hasResults || waiting > 0) tally.usedAtMs = nowMs
+      else if (nowMs - tally.usedAtMs > UNUSED_MS) this.#tallies.delete(instanceId)
+      if (!hasResults && hanging === 0) continue
+      if (hanging > 0) this.#hanging = [...(this.#hanging ?? []), tally]
+      const hangingMs = hanging > 0 ? Math.round(nowMs - sinceMs) : 0
+      const isOvertaken = hanging > 0 && tally.isOvertaken
+      rows.push({ instanceId, answered, failed, otherAnswers, hanging, hangingMs, isOvertaken })
+      tally.answered = tally.failed = tally.otherAnswers = 0
+    }
+    return rows
+  }
+
+  #tallyOf(instanceId: InstanceId): Tally {
+    const known = this.#tallies.get(instanceId)
+    if (known !== undefined) return known
+    const tally = new Tally()
+    this.#tallies.set(instanceId, tally)
+    return tally
+  }
+}
+
+/** Returns true if one of the waiting requests is like this one. */
+function waitsFor({ waiting, targets }: Tally, { target, bodyKind }: RequestHead): boolean {
+  if (bodyKind !== 'none' && waiting < HANGING_WITH_BODY_MIN) return false
+  const at = targets.indexOf(target)
+  return at >= 0 && at < waiting
+}

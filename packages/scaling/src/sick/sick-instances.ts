@@ -1,0 +1,225 @@
+import { type InstanceId, type Millis, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
+import { type Hang, type Outcomes, Results } from './results.ts'
+import { Trial } from './trial.ts'
+
+const NEVER = Number.POSITIVE_INFINITY
+/** So many failures or hanging requests make an instance a suspect. */
+const SUSPECT_FAILURES = 3
+/** Fewer hanging requests do so after this time, because the instance may have no further slot. */
+const SUSPECT_HANG_MS = 20_000
+/** An instance that has answered at another router within this time does not hang. */
+const SILENCE_MS_MIN = 3_000
+/** An instance is known to fail if it has this many failures, the last of them within `KNOWN_MS`. */
+const KNOWN_FAILURES = 2
+const KNOWN_MS = 10_000
+/** The pause after a trial without a result. */
+const TRIAL_PAUSE_MS = 10_000
+const EXCLUDED_MAX = 2
+/** An instance that has not answered well yet may still warm up for this long. */
+const WARM_UP_MS = 30_000
+/** The pauses after the first, second and further replacements. The count begins again after `CALM_MS` without one. */
+const REPLACEMENT_PAUSES_MS = [0, 60_000, 240_000, 960_000, 3_600_000]
+const CALM_MS = 7_200_000
+
+export interface SickFacts {
+  /** The healthy instances that are reachable and not being removed. */
+  readonly instances: readonly { readonly instanceId: InstanceId; readonly healthyAtMs: Millis | null }[]
+  readonly hangs: ReadonlyMap<InstanceId, Hang>
+  /** True if all instances that the service should have are healthy. */
+  readonly isComplete: boolean
+  readonly isQueueStanding: boolean
+  /** The value of `expiry-threshold`. */
+  readonly failuresMin: number
+  readonly nowMs: Millis
+}
+
+export interface SickInstance {
+  readonly instanceId: InstanceId
+  readonly evidence: string
+  /** When it was found sick. */
+  readonly atMs: Millis
+}
+
+/** Says how routers must treat an instance: it gets no requests, is their first choice, or is their last. */
+export type Treatment = 'rest' | 'test' | 'last-choice'
+
+/** Finds the instances of one service that fail or hang where their siblings do not (rules K1 to K8). */
+export class SickInstances {
+  readonly #results = new Map<InstanceId, Results>()
+  #trial: Trial | undefined
+  #nextTrialMs: Millis = Number.NEGATIVE_INFINITY
+  /** The sick instances that could not be replaced yet. */
+  #kept: ReadonlyMap<InstanceId, SickInstance> = NO_ENTRIES
+  #replaced: SickInstance | undefined
+  #replacements = 0
+  #hasFailures = false
+  /** When `review` is due if no report comes first. */
+  dueMs: Millis = NEVER
+
+  /** The instance that was replaced last. */
+  get replaced(): SickInstance | undefined {
+    return this.#replaced
+  }
+
+  get kept(): ReadonlyMap<InstanceId, SickInstance> {
+    return this.#kept
+  }
+
+  /** A text that changes whenever the treatment of an instance does. */
+  get key(): string {
+    const trial = this.#trial
+    if (trial === undefined && this.#kept.size === 0) return ''
+    return [trial?.step, trial?.suspect, trial?.excluded.size, ...this.#kept.keys()].join()
+  }
+
+  /** Returns true if `review` may have something to do. */
+  needsReview(hasHangs: boolean, nowMs: Millis): boolean {
+    return this.#trial !== undefined || ((hasHangs || this.#hasFailures) && nowMs >= this.#nextTrialMs)
+  }
+
+  treatmentOf(instanceId: InstanceId): Treatment | undefined {
+    if (this.#trial?.suspect === instanceId) return this.#trial.step
+    if (this.#trial?.excluded.has(instanceId)) return 'rest'
+    return this.#kept.has(instanceId) ? 'last-choice' : undefined
+  }
+
+  /** Returns true if a scale-down should stop this instance before the others. */
+  isSuspect(instanceId: InstanceId, hangs: SickFacts['hangs'], nowMs: Millis): boolean {
+    return this.treatmentOf(instanceId) !== undefined || this.#isFailing(instanceId, { hangs, nowMs })
+  }
+
+  add(instanceId: InstanceId, outcomes: Outcomes, nowMs: Millis): void {
+    const results = this.#resultsOf(instanceId)
+    const isOnTrial = this.#trial?.suspect === instanceId
+    this.#trial?.add(instanceId, outcomes)
+    if (!isOnTrial) results.shorten()
+    const isWell = results.add(outcomes, nowMs)
+    this.#hasFailures ||= outcomes.failed > 0 && results.failed >= SUSPECT_FAILURES
+    if (!isWell) return
+    this.#kept = withoutEntry(this.#kept, instanceId)
+    if (isOnTrial) this.#endTrial(nowMs + TRIAL_PAUSE_MS)
+  }
+
+  /** Call this when an instance has ended. */
+  forget(instanceId: InstanceId): void {
+    this.#results.delete(instanceId)
+    this.#kept = withoutEntry(this.#kept, instanceId)
+  }
+
+  /** Begins or continues a trial. @returns the instance that must be replaced now */
+  review(facts: SickFacts): SickInstance | undefined {
+    this.dueMs = NEVER
+    const suspects = facts.instances.filter(
+      ({ instanceId: id }) => this.#kept.has(id) || (this.#isFailing(id, facts) && this.#isKnownToFail(id, facts)),
+    )
+    this.#hasFailures = suspects.length > 0
+    this.#trial ??= this.#beginTrial(suspects, facts)
+    const trial = this.#trial
+    if (trial === undefined) return undefined
+    const { nowMs } = facts
+    const suspect = facts.instances.find(({ instanceId }) => instanceId === trial.suspect)
+    const siblings = this.#siblingsOf(trial.suspect, facts).filter(id => !trial.excluded.has(id))
+    if (suspect === undefined || siblings.length === 0) return this.#endTrial(nowMs + TRIAL_PAUSE_MS)
+    const { step } = trial
+    const doSiblingsHang = step === 'rest' && siblings.some(id => this.#hangs(id, facts))
+    const hang = this.#hangOf(trial.suspect, facts)
+    const verdict = doSiblingsHang ? ({ kind: 'alike' } as const) : trial.advance({ ...facts, hang })
+    switch (verdict.kind) {
+      case 'open':
+        if (step === 'rest' && trial.step === 'test') this.#resultsOf(trial.suspect).clear()
+        this.dueMs = verdict.untilMs
+        return undefined
+      case 'alike':
+        return this.#excludeOrEnd(trial, siblings, facts)
+      case 'undecided':
+        return this.#endTrial(nowMs + TRIAL_PAUSE_MS)
+      case 'sick': {
+        const sick = { instanceId: trial.suspect, evidence: verdict.evidence, atMs: nowMs }
+        return this.#sentence(sick, this.#mayReplace(suspect, facts))
+      }
+    }
+  }
+
+  /** Tries the suspect whose last trial is longest ago. A sick one that was kept is tried again before its replacement. */
+  #beginTrial(suspects: SickFacts['instances'], facts: SickFacts): Trial | undefined {
+    if (facts.nowMs < this.#nextTrialMs) return undefined
+    const [suspect] = suspects
+      .filter(one => !this.#kept.has(one.instanceId) || this.#mayReplace(one, facts))
+      .map(({ instanceId }) => instanceId)
+      .sort((a, b) => Math.sign(this.#resultsOf(a).triedAtMs - this.#resultsOf(b).triedAtMs) || 0)
+    if (suspect === undefined || this.#siblingsOf(suspect, facts).every(id => this.#isKnownToFail(id, facts)))
+      return undefined
+    this.#resultsOf(suspect).triedAtMs = facts.nowMs
+    return new Trial(suspect, facts.nowMs)
+  }
+
+  /** Goes on without a sibling that fails like the suspect, if another one may still be well. */
+  #excludeOrEnd(trial: Trial, siblings: readonly InstanceId[], facts: SickFacts): undefined {
+    const failing = siblings.find(id => this.#isFailing(id, facts))
+    const isAnyLeft = siblings.some(id => id !== failing && !this.#isKnownToFail(id, facts))
+    if (failing === undefined || !isAnyLeft || trial.excluded.size >= EXCLUDED_MAX)
+      return this.#endTrial(facts.nowMs + TRIAL_PAUSE_MS)
+    trial.exclude(failing, facts.nowMs)
+    return undefined
+  }
+
+  #sentence(sick: SickInstance, mayReplace: boolean): SickInstance | undefined {
+    this.#endTrial(sick.atMs)
+    this.#kept = mayReplace ? withoutEntry(this.#kept, sick.instanceId) : withEntry(this.#kept, sick.instanceId, sick)
+    if (!mayReplace) return undefined
+    const isCalm = sick.atMs >= (this.#replaced?.atMs ?? -NEVER) + CALM_MS
+    this.#replacements = isCalm ? 1 : Math.min(REPLACEMENT_PAUSES_MS.length, this.#replacements + 1)
+    this.#replaced = sick
+    return sick
+  }
+
+  #mayReplace({ instanceId, healthyAtMs }: SickFacts['instances'][number], facts: SickFacts): boolean {
+    const { nowMs, isComplete, instances } = facts
+    const hasAnswered = this.#resultsOf(instanceId).answeredAtMs > -NEVER
+    if (!hasAnswered && nowMs < (healthyAtMs ?? nowMs) + WARM_UP_MS) return false
+    if (this.#replaced === undefined) return true
+    const { atMs } = this.#replaced
+    const hasSuccessor = isComplete || instances.some(one => (one.healthyAtMs ?? atMs) > atMs)
+    return hasSuccessor && nowMs >= atMs + REPLACEMENT_PAUSES_MS[this.#replacements - 1]!
+  }
+
+  #endTrial(nextTrialMs: Millis): undefined {
+    this.#trial = undefined
+    this.#nextTrialMs = nextTrialMs
+    return undefined
+  }
+
+  #siblingsOf(suspect: InstanceId, { instances }: SickFacts): readonly InstanceId[] {
+    return instances.map(({ instanceId }) => instanceId).filter(id => id !== suspect && !this.#kept.has(id))
+  }
+
+  #isFailing(instanceId: InstanceId, facts: Pick<SickFacts, 'hangs' | 'nowMs'>): boolean {
+    return (this.#results.get(instanceId)?.failed ?? 0) >= SUSPECT_FAILURES || this.#hangs(instanceId, facts)
+  }
+
+  #isKnownToFail(instanceId: InstanceId, facts: SickFacts): boolean {
+    const { failed, failedAtMs } = this.#resultsOf(instanceId)
+    return (failed >= KNOWN_FAILURES && facts.nowMs < failedAtMs + KNOWN_MS) || this.#hangs(instanceId, facts)
+  }
+
+  #hangs(instanceId: InstanceId, facts: Pick<SickFacts, 'hangs' | 'nowMs'>): boolean {
+    const hang = this.#hangOf(instanceId, facts)
+    return hang !== undefined && (hang.requests >= SUSPECT_FAILURES || facts.nowMs >= hang.sinceMs + SUSPECT_HANG_MS)
+  }
+
+  /** A router knows only its own requests, so the instance's last answer at any router shortens the hang. */
+  #hangOf(instanceId: InstanceId, { hangs, nowMs }: Pick<SickFacts, 'hangs' | 'nowMs'>): Hang | undefined {
+    const hang = hangs.get(instanceId)
+    if (hang === undefined) return undefined
+    const sinceMs = Math.max(hang.sinceMs, this.#results.get(instanceId)?.answeredAtMs ?? -NEVER)
+    return nowMs < sinceMs + SILENCE_MS_MIN ? undefined : { ...hang, sinceMs }
+  }
+
+  #resultsOf(instanceId: InstanceId): Results {
+    const known = this.#results.get(instanceId)
+    if (known !== undefined) return known
+    const results = new Results()
+    this.#results.set(instanceId, results)
+    return results
+  }
+}
