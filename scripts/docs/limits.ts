@@ -277,6 +277,12 @@ export const LIMITS: readonly LimitSection[] = [
         'the next ones start later',
         linkTo('scaling.quanta-constraints'),
       ],
+      [
+        'starts that compute at once on one host',
+        'its free cores, at least 1',
+        'the next ones [start later](../operations/capacity.md#the-cores-of-a-host)',
+        FIXED,
+      ],
       ['memory of an instance', '`mem`', 'it is killed', '`mem` of the token'],
       [
         'stdout of an instance, and its stderr',

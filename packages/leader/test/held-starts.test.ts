@@ -34,10 +34,9 @@ t.test('starts that wait for a core are dropped before an instance is stopped', 
   t.ok(Number(w.scheduler.services.get(held.id)?.requested) > 2)
   const requestedAtStops: unknown[] = []
   w.scheduler.onStop = () => requestedAtStops.push(w.scheduler.services.get(held.id)?.requested)
+  for (let round = 0; round < 4; round++) await w.answer(held)
   const override = { overrides: { 'max-instances': 1 }, 'last-updated-by': 'alice', time: 1 }
   await w.store.compareAndSet(`overrides/${held.id}`, 0, JSON.stringify(override))
-  await w.pass(1_000)
-  await w.answer(held)
   await w.pass(5_000)
   t.strictSame(requestedAtStops, [2])
 })
