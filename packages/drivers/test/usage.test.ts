@@ -30,7 +30,7 @@ t.test('the memory of a cgroup leaves out the cache, and keeps the peak between 
   ] as const) {
     cgroup = { usedBytes: used * MIB, cacheBytes: cache * MIB, peakBytes: peak * MIB }
     const processes = ticks ? [{ pid: -1, cpuTicks: ticks[0], childTicks: ticks[1] } as ProcessStat] : []
-    t.strictSame(meter.read(processes), wanted, story)
+    t.strictSame(meter.read(processes), { ...wanted, cpuWaitMs: 0 }, story)
   }
   t.equal(new UsageMeter(() => null).read([]), null, 'nothing is known of an instance that was never seen')
 })
@@ -152,4 +152,13 @@ t.test('pods are measured by the metrics API, and a namespace without it is prob
     await usage.take()
   }
   t.strictSame(calls, ['open/pods', 'closed/pods', 'open/pods', 'open/pods', 'closed/pods'])
+})
+
+t.test('the wait for a core is reported once', async t => {
+  const { usage, add } = openHost()
+  let cpuWaitMs = 700
+  add('s', () => ({ ...reading(1, 1, 10), cpuWaitMs }))
+  t.equal((await usage.take())[0]?.cpuWaitMs, 700)
+  cpuWaitMs = 750
+  t.equal((await usage.take())[0]?.cpuWaitMs, 50)
 })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ByteWriter } from '../src/history/bytes.ts'
+import { ByteReader, ByteWriter } from '../src/history/bytes.ts'
 import { DEMAND_LIMITS, DemandSeries } from '../src/history/demand-series.ts'
 import { chooseKept, HISTORY_LIMITS, parseNames } from '../src/history/file-plan.ts'
 import { Row, readRows } from '../src/history/row.ts'
@@ -68,6 +68,19 @@ t.test('any changed byte and any cut is noticed', async t => {
   )
   t.strictSame(missed, [])
   t.ok(isNoticed(Buffer.alloc(file.length)), 'a power loss may leave zeros')
+})
+
+t.test('the wait for a core is stored in bits of the mask that earlier releases ignore', async t => {
+  const [plain, waiting] = [0, 2 ** 33].map(cpuWaitMs => {
+    const out = new ByteWriter()
+    Object.assign(createRow(), { cpuWaitMs }).write(out)
+    t.strictSame(readRows(out.bytes), [Object.assign(createRow(), { cpuWaitMs })])
+    const numbers: number[] = []
+    for (const input = new ByteReader(out.bytes); !input.isAtEnd; ) numbers.push(input.number())
+    // The second number is the mask, of which those releases test 17 bits.
+    return numbers.with(1, Number(numbers[1]) & (2 ** 17 - 1))
+  })
+  t.strictSame(waiting, plain)
 })
 
 t.test('a row with too many changes of instances keeps their time and their peak', async t => {

@@ -298,11 +298,19 @@ t.test('a deletion counts although the leader has crashed before recording it', 
 
 t.test('memory and CPU are recorded for active services', async t => {
   const w = await beginKept(t)
-  const usage = { serviceId: kept.id, measuredMs: 10_000, cpuMs: 2_500, memMbMs: 640_000, peakMemMb: 80 }
+  const usage = {
+    serviceId: kept.id,
+    measuredMs: 10_000,
+    cpuMs: 2_500,
+    cpuWaitMs: 7_000,
+    memMbMs: 640_000,
+    peakMemMb: 80,
+  }
   Object.assign(w.scheduler, { takeUsage: async () => [usage] })
   await w.clock.advance(MINUTE)
   const { totals, columns } = await w.read()
   t.strictSame([totals.mem, totals['mem-peak'], totals.cpus, totals['measured-seconds']], [64, 80, 0.25, 10])
+  t.equal(totals['cpu-wait-seconds'], 7)
   t.equal(columns.mem.at(-1), null)
 })
 

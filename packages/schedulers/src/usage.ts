@@ -9,6 +9,8 @@ export interface ServiceUsage {
   /** The instance time that the figures cover. Instances without figures are left out. */
   readonly measuredMs: number
   readonly cpuMs: number
+  /** The time that threads were ready to run, but had no core. Absent if there was none, or it is not known. */
+  readonly cpuWaitMs?: number | undefined
   /** Memory in MiB, multiplied by time. Divided by `measuredMs` it is the mean use of one instance. */
   readonly memMbMs: number
   /** The most memory, in MiB, that one of these instances has used since it started. `mem` limits this figure. */
@@ -27,10 +29,12 @@ export class UsageTotals {
     const sum = this.#byService.get(serviceId)
     if (sum === undefined && this.#byService.size >= SERVICES_MAX)
       this.#byService.delete(this.#byService.keys().next().value as ServiceId)
+    const cpuWaitMs = Math.round(usage.cpuWaitMs ?? 0) + (sum?.cpuWaitMs ?? 0)
     this.#byService.set(serviceId, {
       serviceId,
       measuredMs: Math.round(usage.measuredMs) + (sum?.measuredMs ?? 0),
       cpuMs: Math.round(usage.cpuMs) + (sum?.cpuMs ?? 0),
+      ...(cpuWaitMs > 0 && { cpuWaitMs }),
       memMbMs: Math.round(usage.memMbMs) + (sum?.memMbMs ?? 0),
       peakMemMb: Math.max(Math.ceil(usage.peakMemMb), sum?.peakMemMb ?? 0),
     })

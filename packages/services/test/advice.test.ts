@@ -34,6 +34,7 @@ const WELL_SET: Figures = {
   mem: 100,
   'mem-peak': 128,
   cpus: 0.01,
+  'cpu-wait-seconds': 0,
   'measured-seconds': 1_800,
 }
 const UNMEASURED: Figures = { mem: null, 'mem-peak': null, cpus: null, 'measured-seconds': 0 }
@@ -135,6 +136,7 @@ t.test('each advice needs its evidence, and goes away once it is followed', asyn
     ['more memory may be needed', { steps: times(49, WAITING), keys: { mem: 2_048 } }, ['--concurrency-level 16']],
     ['a higher level', { steps: [WAITING], keys: { 'concurrency-level': 16 } }, []],
     ['instances that compute', { steps: [{ ...WAITING, cpus: 0.4 }] }, []],
+    ['instances that wait for a core', { steps: [{ ...WAITING, 'cpu-wait-seconds': 3_000 }] }, []],
     ['instances at a CPU limit', { steps: [{ ...WAITING, cpus: 0.05 }], keys: { cpus: 0.1 } }, []],
     ['instances that the token asks for', { steps: [WAITING], keys: { 'min-instances': 4 } }, []],
     ['one instance without a queue', { steps: times(48, { 'busy-seconds': 900 }) }, []],

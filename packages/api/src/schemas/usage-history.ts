@@ -18,6 +18,7 @@ const COLUMNS = {
   mem: 'The mean memory of one instance in MiB.',
   'mem-peak': 'The highest memory of one instance in MiB.',
   cpus: 'The mean number of cores that one instance used.',
+  'cpu-wait-seconds': 'The time that the threads of all instances waited for a core. 0 where that cannot be measured.',
   'measured-seconds': 'The instance time for which `mem` and `cpus` were measured.',
 }
 

@@ -198,7 +198,7 @@ for (const [release, isAccepted] of [
     test.teardown(() => control.close())
     const scheduler = new FakeScheduler(Date.now)
     await scheduler.create(SERVICE, 1, FENCE)
-    const usage = [{ serviceId: 's', measuredMs: 10_000, cpuMs: 30, memMbMs: 5e12, peakMemMb: 64 }]
+    const usage = [{ serviceId: 's', measuredMs: 10_000, cpuMs: 30, cpuWaitMs: 7, memMbMs: 5e12, peakMemMb: 64 }]
     control.kept = Object.assign(scheduler, { takeUsage: async () => usage })
     const host = openHost(test, [control.address])
     const abort = new AbortController()

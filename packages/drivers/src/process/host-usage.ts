@@ -22,7 +22,7 @@ export interface MeasuredInstance {
 
 interface Account {
   /** The time and the CPU time up to which the instance is in the totals. An adopted instance begins without them. */
-  counted: { readonly atMs: Millis; readonly cpuMs: number } | undefined
+  counted: { readonly atMs: Millis; readonly cpuMs: number; readonly cpuWaitMs: number } | undefined
   cancelEarly: readonly CancelTimer[]
 }
 
@@ -41,7 +41,8 @@ export class HostUsage {
 
   /** @param isAdopted true if an earlier Waiter has started the instance, and may have reported its use so far */
   follow(instance: MeasuredInstance, isAdopted: boolean): void {
-    const counted = isAdopted ? undefined : { atMs: momentOf(instance.record.startedAtMs, this.#clock), cpuMs: 0 }
+    const atMs = momentOf(instance.record.startedAtMs, this.#clock)
+    const counted = isAdopted ? undefined : { atMs, cpuMs: 0, cpuWaitMs: 0 }
     const ages = isAdopted ? [] : EARLY_AGES_MS
     const cancelEarly = ages.map(ageMs => this.#clock.schedule(ageMs, () => void this.#measure(instance)))
     this.#accounts.set(instance, { counted, cancelEarly })
@@ -99,13 +100,15 @@ export class HostUsage {
     if (reading === null) return
     const { counted } = account
     const atMs = this.#clock.nowMs()
-    account.counted = { atMs, cpuMs: Math.max(reading.cpuMs, counted?.cpuMs ?? 0) }
+    const cpuWaitMs = Math.max(reading.cpuWaitMs ?? 0, counted?.cpuWaitMs ?? 0)
+    account.counted = { atMs, cpuMs: Math.max(reading.cpuMs, counted?.cpuMs ?? 0), cpuWaitMs }
     if (counted === undefined) return
     const measuredMs = Math.max(1, atMs - counted.atMs)
     this.#totals.add({
       serviceId: record.serviceId,
       measuredMs,
       cpuMs: account.counted.cpuMs - counted.cpuMs,
+      cpuWaitMs: cpuWaitMs - counted.cpuWaitMs,
       memMbMs: (measuredMs * reading.memBytes) / BYTES_PER_MIB,
       peakMemMb: reading.peakBytes / BYTES_PER_MIB,
     })

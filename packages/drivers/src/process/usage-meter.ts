@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { CgroupMemory } from './cgroup.ts'
+import { readCpuWaitMs } from './cpu/cpu-activity.ts'
 import { sumOwnBytes } from './memory-use.ts'
 import { type ProcessStat, readStat } from './process-table.ts'
 
@@ -18,6 +19,8 @@ export interface UsageReading {
   readonly peakBytes: number
   /** The CPU time since the instance started. */
   readonly cpuMs: number
+  /** The time that its threads have waited for a core since then. Absent if that cannot be measured. */
+  readonly cpuWaitMs?: number
 }
 
 /** A reading, a promise if it takes time, or null if the workload cannot be measured. */
@@ -33,6 +36,8 @@ export class UsageMeter {
   #last: UsageReading | null = null
   #ticks = 0
   #processes = 0
+  /** The sum of the waits for a core over the threads of the last reading, and over all threads so far. */
+  #waitMs = { living: 0, total: 0 }
   #kernelPeakBytes = 0
   /** The bytes that several processes had in common, and the sum of their own figures at that time. */
   #shared = { bytes: 0, ofBytes: 0 }
@@ -50,6 +55,8 @@ export class UsageMeter {
     const cpuMs = (this.#last?.cpuMs ?? 0) + Math.max(0, ticks - this.#ticks) * MS_PER_TICK
     this.#ticks = ticks
     this.#processes = processes.length
+    const living = readCpuWaitMs(processes)
+    this.#waitMs = { living, total: this.#waitMs.total + Math.max(0, living - this.#waitMs.living) }
     const { ownBytes, fallBytes } = readStatuses(processes)
     const cgroup = this.#readCgroup()
     if (cgroup !== null) {
@@ -83,6 +90,7 @@ export class UsageMeter {
       memBytes,
       peakBytes: Math.max(memBytes, peakBytes, this.#last?.peakBytes ?? 0),
       cpuMs: Math.max(cpuMs, this.#last?.cpuMs ?? 0),
+      cpuWaitMs: this.#waitMs.total,
     }
     return this.#last
   }

@@ -188,8 +188,8 @@ export class History {
     if (rows.size === 0) return
     const usages = (await this.#options.scheduler.takeUsage?.().catch(() => undefined)) ?? []
     const rowById = new Map([...rows].map(([{ id }, row]) => [id, row]))
-    for (const { serviceId, measuredMs, cpuMs, memMbMs, peakMemMb } of usages)
-      Object.assign(rowById.get(serviceId) ?? {}, { measuredMs, cpuMs, memMbMs, memPeakMb: peakMemMb })
+    for (const { serviceId, measuredMs, cpuMs, cpuWaitMs = 0, memMbMs, peakMemMb } of usages)
+      Object.assign(rowById.get(serviceId) ?? {}, { measuredMs, cpuMs, cpuWaitMs, memMbMs, memPeakMb: peakMemMb })
   }
 
   async #stop(): Promise<void> {

@@ -35,6 +35,9 @@ const SUMS = [
 const PEAKS = ['waitingPeak', 'memPeakMb'] as const
 const LATEST = ['outstanding', 'waiting', 'startMs'] as const
 const FIGURES = [...SUMS, ...PEAKS, ...LATEST]
+/** `cpuWaitMs` is stored in the mask, above the bits of the figures, because releases up to 0.3.0 ignore those bits. */
+const MASK_END = 2 ** FIGURES.length
+const CPU_WAIT_MS_MAX = Math.floor(Number.MAX_SAFE_INTEGER / MASK_END)
 
 /** The figures of one service for one step of time. Rows can be added, so it does not matter who has counted what. */
 export class Row {
@@ -52,6 +55,7 @@ export class Row {
   coldStartMs = 0
   measuredMs = 0
   cpuMs = 0
+  cpuWaitMs = 0
   memMbMs = 0
   waitingPeak = 0
   memPeakMb = 0
@@ -73,6 +77,7 @@ export class Row {
   /** Adds the figures and latencies of a later row, or of another service. */
   add(other: Row): void {
     for (const name of SUMS) this[name] += other[name]
+    this.cpuWaitMs += other.cpuWaitMs
     for (const name of PEAKS) this[name] = Math.max(this[name], other[name])
     for (const name of LATEST) this[name] = other[name]
     addCounts(this.latencies, other.latencies, 0)
@@ -101,7 +106,8 @@ export class Row {
   write(out: ByteWriter): void {
     out.number(this.atMs / INTERVAL_MS)
     // A mask says which figures follow, because most of them are 0.
-    out.number(FIGURES.reduce((mask, name, bit) => (this[name] > 0 ? mask | (1 << bit) : mask), 0))
+    const mask = FIGURES.reduce((bits, name, bit) => (this[name] > 0 ? bits | (1 << bit) : bits), 0)
+    out.number(mask + MASK_END * Math.min(CPU_WAIT_MS_MAX, Math.round(this.cpuWaitMs)))
     for (const name of FIGURES) if (this[name] > 0) out.number(this[name])
     out.counts(this.latencies)
     out.counts(this.arrivals)
@@ -120,6 +126,7 @@ export function readRows(bytes: Uint8Array): Row[] {
   for (const input = new ByteReader(bytes); !input.isAtEnd; ) {
     const row = new Row(input.number() * INTERVAL_MS)
     const mask = input.number()
+    row.cpuWaitMs = Math.floor(mask / MASK_END)
     for (let bit = 0; bit < FIGURES.length; bit++) if (mask & (1 << bit)) row[FIGURES[bit]!] = input.number()
     input.addCounts(row.latencies)
     input.addCounts(row.arrivals)

@@ -40,6 +40,7 @@ const COLUMNS: { readonly [Name in keyof HistoryColumns]: (step: Step) => number
   mem: ({ row }) => perInstance(row.memMbMs, row),
   'mem-peak': ({ row }) => (row.measuredMs === 0 ? null : row.memPeakMb),
   cpus: ({ row }) => perInstance(row.cpuMs, row),
+  'cpu-wait-seconds': ({ row }) => (row.measuredMs === 0 ? null : seconds(row.cpuWaitMs)),
   'measured-seconds': ({ row }) => seconds(row.measuredMs),
 }
 

@@ -1,7 +1,10 @@
 import type { AdviceInput, Change } from './advice-input.ts'
 import { holdsAfter, renderCount, renderSeconds, type Step, sumOf } from './steps.ts'
 
-/** Advice begins if instances compute for at most this share of their busy time, and ends above the second share. */
+/**
+ * Advice begins if instances compute, or wait for a core, for at most this share of their busy time. It ends above the
+ * second share.
+ */
 const CPU_SHARE_BEGINS = 0.25
 const CPU_SHARE_ENDS = 0.35
 /** Advice needs so much busy time and so many requests in crowded steps. It ends below half of either. */
@@ -53,7 +56,7 @@ export function adviseConcurrency({ effective }: AdviceInput, week: readonly Ste
 
 function judge(steps: readonly Step[]): boolean | undefined {
   const evidence = Math.min(sumOf(steps, 'busy-seconds') / BUSY_SECS_MIN, sumOf(steps, 'requests') / REQUESTS_MIN)
-  const share = cpuShareOf(steps)
+  const share = cpuShareOf(steps) + cpuWaitShareOf(steps)
   if (evidence < 0.5 || share > CPU_SHARE_ENDS) return false
   return evidence >= 1 && share <= CPU_SHARE_BEGINS ? true : undefined
 }
@@ -62,6 +65,11 @@ function judge(steps: readonly Step[]): boolean | undefined {
 function cpuShareOf(steps: readonly Step[]): number {
   const cpuSecs = steps.reduce((sum, step) => sum + step.cpus * step['instance-seconds'], 0)
   return cpuSecs / sumOf(steps, 'busy-seconds')
+}
+
+/** On a full host, a program that only computes gets little CPU time. Leaders up to 0.3.0 send no such column. */
+function cpuWaitShareOf(steps: readonly Step[]): number {
+  return (sumOf(steps, 'cpu-wait-seconds') || 0) / sumOf(steps, 'busy-seconds')
 }
 
 /** More slots would not shorten the wait for a first instance. */

@@ -30,6 +30,7 @@ const COLUMNS: readonly (keyof HistoryColumns)[] = [
   'mem',
   'mem-peak',
   'cpus',
+  'cpu-wait-seconds',
   'measured-seconds',
 ]
 

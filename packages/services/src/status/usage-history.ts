@@ -43,6 +43,8 @@ export interface HistoryColumns {
   readonly 'mem-peak': HistoryColumn
   /** The mean number of cores that one instance used, which compares with the parameter `cpus`. */
   readonly cpus: HistoryColumn
+  /** The time that the threads of all instances waited for a core. It is 0 where that cannot be measured. */
+  readonly 'cpu-wait-seconds': HistoryColumn
   /** The part of the instance time for which `mem` and `cpus` were measured. */
   readonly 'measured-seconds': HistoryColumn
 }

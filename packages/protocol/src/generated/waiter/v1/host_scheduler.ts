@@ -172,6 +172,8 @@ export interface HostedUsage {
   cpuMs: number;
   memMbMs: number;
   peakMemMb: number;
+  /** The time that threads waited for a core. Hosts up to 0.3.0 do not send it. */
+  cpuWaitMs?: number | undefined;
 }
 
 export interface ListHostedLogsRequest {
@@ -1608,7 +1610,7 @@ export const TakeHostedUsageResponse: MessageFns<TakeHostedUsageResponse> = {
 };
 
 function createBaseHostedUsage(): HostedUsage {
-  return { serviceId: "", measuredMs: 0, cpuMs: 0, memMbMs: 0, peakMemMb: 0 };
+  return { serviceId: "", measuredMs: 0, cpuMs: 0, memMbMs: 0, peakMemMb: 0, cpuWaitMs: undefined };
 }
 
 export const HostedUsage: MessageFns<HostedUsage> = {
@@ -1627,6 +1629,9 @@ export const HostedUsage: MessageFns<HostedUsage> = {
     }
     if (message.peakMemMb !== 0) {
       writer.uint32(41).double(message.peakMemMb);
+    }
+    if (message.cpuWaitMs !== undefined) {
+      writer.uint32(49).double(message.cpuWaitMs);
     }
     return writer;
   },
@@ -1682,6 +1687,14 @@ export const HostedUsage: MessageFns<HostedUsage> = {
             }
 
             message.peakMemMb = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.cpuWaitMs = reader.double();
             continue;
           }
         }
