@@ -13,7 +13,7 @@ t.teardown(() => waiter.stop())
 const moveTag = (version: string) =>
   pushImage(IMAGE, { from: IMAGES.fixedPort, config: { Env: [`VERSION=${version}`] } })
 // A low price of waiting and cheap starts make idle instances stop soon.
-const scaling = { 'max-instances': INSTANCES, price: 1, wear: 0 }
+const scaling = { cpus: 1, 'max-instances': INSTANCES, price: 1, wear: 0 }
 const write = (version: string) =>
   postToken(waiter, 'shop', imageService(IMAGE, { version, env: { PORT: '8080' }, ...scaling }))
 // Waiter must not repeat a POST, so it cannot hide a lost one.
@@ -28,6 +28,10 @@ t.test('an image with a fixed port scales from 0 to 5 and back', async t => {
   await eventually(async () => (await listHealthy(waiter)).length === INSTANCES || undefined, 'five instances')
   await clients.untilOnly('first')
   t.equal((await engine.containers()).length, INSTANCES)
+  await eventually(async () => {
+    const all = await Promise.all((await engine.containers()).map(it => engine.api('GET', `/containers/${it.Id}/json`)))
+    return all.every(({ HostConfig }) => HostConfig.CpuShares === 1024 / 4) || undefined
+  }, 'the containers to divide the weight of their service')
   await clients[Symbol.asyncDispose]()
   t.strictSame([...new Set(clients.answers)], ['first'], `none of ${clients.answers.length} requests failed`)
   await untilContainers(0)

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { CGROUP_PREFIX, Cgroup } from './cgroup.ts'
-import type { CgroupPlace } from './cgroup-place.ts'
+import { type CgroupPlace, readCgroupFacts } from './cgroup-place.ts'
+import { findCpuPlace, ServiceCgroups } from './cpu/service-cgroups.ts'
 import type { UserIdentity } from './accounts.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
@@ -12,7 +13,10 @@ const BYTES_PER_MIB = 1024 * 1024
 /** Creates the cgroups for the instances of one data directory. */
 export class Cgroups {
   readonly version: CgroupPlace['version']
+  /** Null unless `shareCpu` has succeeded. */
+  services: ServiceCgroups | null = null
   readonly #folder: string
+  readonly #owner: string
   readonly #prefix: string
 
   /**
@@ -23,15 +27,32 @@ export class Cgroups {
     this.version = place.version
     this.#folder = place.folder
     const { dev, ino } = statSync(dataDir)
-    const owner = createHash('sha256').update(`${dataDir} ${dev} ${ino}`).digest('hex').slice(0, 10)
-    this.#prefix = `${CGROUP_PREFIX}${owner}-`
+    this.#owner = createHash('sha256').update(`${dataDir} ${dev} ${ino}`).digest('hex').slice(0, 10)
+    this.#prefix = `${CGROUP_PREFIX}${this.#owner}-`
     if (place.version === 2) this.#enableMemory()
     this.create(`trial-${process.pid}`, 1, null).remove()
   }
 
-  create(name: string, limitMb: number, owner: UserIdentity | null): Cgroup {
+  /** Begins to keep cgroups for services, if Waiter may use the CPU controller. */
+  shareCpu(log: Logger): this {
+    const place = findCpuPlace({ version: this.version, folder: this.#folder }, readCgroupFacts())
+    if (place === null) return this
+    const services = new ServiceCgroups(place, `${CGROUP_PREFIX}services-${this.#owner}`)
+    const trial = `trial-${process.pid}`
+    try {
+      services.provide(trial, null)
+      this.services = services
+    } catch (cause) {
+      log.info({ ...place, cause: String(cause) }, 'cannot create cgroups for the CPU; instances get nice values')
+    }
+    services.removeUnused(trial)
+    return this
+  }
+
+  /** @param service the path of the service's cgroup, if it has one */
+  create(name: string, limitMb: number, owner: UserIdentity | null, service?: string): Cgroup {
     return Cgroup.create(
-      join(this.#folder, this.#prefix + name),
+      join(this.version === 2 && service !== undefined ? service : this.#folder, this.#prefix + name),
       this.version,
       Math.ceil(limitMb * BYTES_PER_MIB),
       owner,
@@ -40,9 +61,12 @@ export class Cgroups {
 
   /** Lists the cgroups of this data directory, including those left by an earlier Waiter. */
   list(): readonly string[] {
-    return readdirSync(this.#folder)
-      .filter(name => name.startsWith(this.#prefix))
-      .map(name => join(this.#folder, name))
+    const parents = [this.#folder, ...((this.version === 2 && this.services?.list()) || [])]
+    return parents.flatMap(parent =>
+      readdirSync(parent)
+        .filter(name => name.startsWith(this.#prefix))
+        .map(name => join(parent, name)),
+    )
   }
 
   #enableMemory(): void {

@@ -32,6 +32,8 @@ export interface ShellStart {
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   readonly cgroup: Cgroup | null
+  /** The path of the cgroup in which the service gets its share of the CPU. With version 2, it contains `cgroup`. */
+  readonly serviceCgroup?: string | undefined
 }
 
 /**
@@ -52,7 +54,8 @@ export class InstanceShell {
   }
 
   /** Starts a command. If this throws, the command may still be running. */
-  start({ command, directory, workingDirectory, environment, identity, cgroup }: ShellStart): Promise<Child> {
+  start(start: ShellStart): Promise<Child> {
+    const { command, directory, workingDirectory, environment, identity, cgroup } = start
     if (identity !== null) this.#warnOfBarrier()
     return this.#options.spawner.spawn({
       shell: this.#options.shell,
@@ -62,7 +65,7 @@ export class InstanceShell {
       environment: {
         ...chooseNpmShell(environment, this.#options.shell),
         ...environment,
-        ...describePrelude(environment['BASH_ENV'], cgroup),
+        ...describePrelude(start),
       },
       identity,
       prelude: this.#prelude,
@@ -95,11 +98,13 @@ function chooseNpmShell(environment: ShellStart['environment'], shell: string): 
 }
 
 /** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */
-function describePrelude(ownFile: string | undefined, cgroup: Cgroup | null): Record<string, string> {
+function describePrelude({ environment, cgroup, serviceCgroup }: ShellStart): Record<string, string> {
+  const ownFile = environment['BASH_ENV']
   return {
     BASH_ENV: '/dev/fd/3',
     ...(ownFile === undefined ? {} : { WAITER_BASH_ENV: ownFile }),
     ...(cgroup === null ? {} : cgroup.version === 1 ? { WAITER_CGROUP: cgroup.tasks } : { WAITER_GATE: '4' }),
+    ...(cgroup?.version === 1 && serviceCgroup !== undefined && { WAITER_CPU_CGROUP: join(serviceCgroup, 'tasks') }),
   }
 }
 
@@ -107,8 +112,9 @@ function renderPrelude(openFiles: number | null): string {
   return `# Bash reads this before the command of an instance (BASH_ENV). Written by Waiter.
 exec 3<&-
 ${UNVEIL}if [ -n "$WAITER_CGROUP" ]; then { echo 0 >"$WAITER_CGROUP"; } 2>/dev/null; fi
+if [ -n "$WAITER_CPU_CGROUP" ]; then { echo 0 >"$WAITER_CPU_CGROUP"; } 2>/dev/null; fi
 if [ -n "$WAITER_GATE" ]; then read -r -u 4 _; exec 4<&-; fi
-${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_CGROUP WAITER_GATE
+${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_CGROUP WAITER_CPU_CGROUP WAITER_GATE
 if [ -n "$WAITER_BASH_ENV" ]; then
   export BASH_ENV="$WAITER_BASH_ENV"
   unset WAITER_BASH_ENV

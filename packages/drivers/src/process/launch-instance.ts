@@ -5,6 +5,7 @@ import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
 import { Instance, type InstanceContext } from './instance.ts'
+import type { ShellStart } from './instance-shell.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
 import { ProcessWorkload } from './process-workload.ts'
 import type { Child } from './spawn/spawn-shell.ts'
@@ -97,12 +98,13 @@ async function spawnInstance(
   mkdirSync(allocation.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
   if (identity !== null) chownSync(allocation.directory, identity.uid, identity.gid)
   const before = createRecord(launch, allocation)
-  const cgroup = createCgroup(launch, allocation, identity)
+  const serviceCgroup = provideServiceCgroup(launch, identity)
+  const cgroup = createCgroup(launch, allocation, identity, serviceCgroup)
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
   const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
   const spawnedAtMs = launch.options.clock.wallMs()
-  const child = await startShell(launch, allocation, identity, cgroup)
+  const child = await startShell(launch, allocation, { identity, cgroup, serviceCgroup })
   if (child === null) return null
   const { pid, startTicks } = child
   const record: InstanceRecord = {
@@ -132,16 +134,16 @@ async function spawnInstance(
 async function startShell(
   launch: Launch,
   allocation: InstanceAllocation,
-  identity: UserIdentity | null,
-  cgroup: Cgroup | null,
+  placing: Pick<ShellStart, 'identity' | 'cgroup' | 'serviceCgroup'>,
 ): Promise<Child | null> {
+  const { cgroup } = placing
   const { context, options, definition } = launch
   const { directory } = allocation
   const tree = { pid: null, startTicks: null, sandbox: directory, cgroup, known: new Set<string>() }
   const { environment: added, workingDirectory = directory } = launch.additions
   const environment = computeEnvironment(options, definition, allocation, added)
   const child = await context.shell
-    .start({ command: definition.effective.cmd, directory, workingDirectory, environment, identity, cgroup })
+    .start({ command: definition.effective.cmd, directory, workingDirectory, environment, ...placing })
     .catch(async cause => {
       await endLaunch(context, tree)
       throw cause
@@ -151,15 +153,25 @@ async function startShell(
   return null
 }
 
+function provideServiceCgroup({ context, definition }: Launch, identity: UserIdentity | null): string | undefined {
+  try {
+    return context.cgroups?.services?.provide(definition.id, identity)
+  } catch (cause) {
+    context.log.warn({ serviceId: definition.id, cause: String(cause) }, 'cannot create a cgroup for a service')
+    return undefined
+  }
+}
+
 /** Returns null if no cgroup can be created. The instance's processes are then tracked through `/proc` only. */
 function createCgroup(
   { context, definition }: Launch,
   allocation: InstanceAllocation,
   identity: UserIdentity | null,
+  serviceCgroup: string | undefined,
 ): Cgroup | null {
   const name = allocation.instanceId.slice(definition.id.length + 1)
   try {
-    return context.cgroups?.create(name, definition.effective.mem, identity) ?? null
+    return context.cgroups?.create(name, definition.effective.mem, identity, serviceCgroup) ?? null
   } catch (cause) {
     context.log.warn(
       { instanceId: allocation.instanceId, cause: String(cause) },

@@ -25,6 +25,7 @@ import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
 import { openCgroups } from './cgroups.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
+import { CpuShares } from './cpu/cpu-shares.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
 import { HostStandby } from './host-standby.ts'
 import { HostUsage } from './host-usage.ts'
@@ -86,6 +87,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #containers: ContainerRuntime | null
   readonly #launcher: Launcher
   readonly #standby: HostStandby
+  readonly #cpuShares: CpuShares
   readonly #adoptedIds = new Set<InstanceId>()
   #services = new Map<ServiceId, ServiceState>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
@@ -102,6 +104,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
     this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
+    this.#cpuShares = new CpuShares(options.clock, options.log)
     this.#containers = options.openContainers?.(this.#context, options, () => this.#hub.relist()) ?? null
     this.#launcher = new Launcher(this.#context, options, {
       containers: this.#containers,
@@ -116,6 +119,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async open(): Promise<void> {
     const { services, adopted, lost, doomed } = await adoptServices(this.#context, this.#containers)
     this.#services = services
+    this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const service of services.values())
@@ -123,6 +127,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const instance of adopted) this.#context.usage.follow(instance, true)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
+    for (const { running } of services.values()) this.#cpuShares.divide(running.values())
     this.#containers?.open()
     for (const service of doomed)
       void this.#discard(service, 'Service deleted', computeStopGraceMs(service.definition.effective))
@@ -307,6 +312,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       this.#isClosed = true
       this.#cancelPeriodicChecks()
       this.#launcher.stop()
+      this.#cpuShares.stop()
       this.#standby.stop()
       this.#context.usage.stop()
       this.#output?.stop(() => this.#ownership.isOwner())
@@ -346,7 +352,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       log,
       members: new Members(this.#files.sandboxes.of),
       shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, spawner: this.#spawner, log }),
-      cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log),
+      cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log)?.shareCpu(log) ?? null,
       launchTurns: new Turns(LAUNCHES_PER_TURN),
       ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => clock.nowMs() }),
       files: this.#files,
@@ -488,6 +494,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     // A shutdown leaves containers behind if their engine is down. Watchers must not believe that they have ended.
     if (this.#isClosed || service.running.size > 0) return
     this.#services.delete(id)
+    this.#context.cgroups?.services?.removeUnused(id)
     this.#hub.publish({ kind: 'service-removed', serviceId: id })
   }
 
@@ -517,6 +524,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
     this.#hub.publish({ kind: 'instance', instance: record })
     this.#launcher.noteChange(instance)
+    if (instance.workload.shareCpu !== undefined) this.#cpuShares.divide(service.running.values())
   }
 
   #onFailure(instance: Instance): void {

@@ -3,6 +3,7 @@ import type { StartFindings } from '@waiter/services'
 import { type Cgroup, readCgroupMemory } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
 import { type CpuActivity, readCpuActivity } from './cpu/cpu-activity.ts'
+import { Niceness } from './cpu/niceness.ts'
 import { inspectStart } from './inspect-start.ts'
 import type { InstanceContext } from './instance.ts'
 import { findListeningPorts } from './listening-ports.ts'
@@ -35,6 +36,7 @@ export class ProcessWorkload implements Workload {
   readonly tree: ProcessTree
   readonly memory: MemoryUse
   readonly stored: Workload['stored'] & { readonly pid: number }
+  readonly shareCpu: Workload['shareCpu']
   readonly #context: InstanceContext
   readonly #memMb: number
   readonly #meter: UsageMeter
@@ -55,6 +57,9 @@ export class ProcessWorkload implements Workload {
     this.memory = new MemoryUse(cgroup)
     this.#meter = new UsageMeter(() => cgroup && readCgroupMemory(cgroup.path, cgroup.version))
     this.stored = { pid, startTicks, ...(cgroup === null ? {} : { cgroup: cgroup.path }) }
+    if (cgroup !== null && context.cgroups?.services) return
+    const niceness = new Niceness()
+    this.shareCpu = async divisor => niceness.set(await this.#listProcesses(), divisor)
   }
 
   watch(observer: WorkloadObserver): void {

@@ -58,6 +58,11 @@ export interface Workload {
   readCpuMs(): Promise<number | null>
   /** Returns what the workload asks of the CPU, or null if that cannot be measured. */
   readActivity(): Promise<CpuActivity | null>
+  /**
+   * Gives the workload this fraction (1 / `divisor`) of its service's CPU weight. Resolves with false if that should be
+   * tried again. Absent if the cgroup of the service divides the weight.
+   */
+  readonly shareCpu?: ((divisor: number) => Promise<boolean>) | undefined
   /** Measures memory, its peak and CPU time at once. This is cheap enough to do for all instances. */
   readUsage(): PendingReading
   /**

@@ -88,13 +88,16 @@ export function createContainerSpec(input: ContainerSpecInput): object {
   }
 }
 
+export function computeCpuShares(cpus: number): number {
+  return Math.min(CPU_SHARES.max, Math.max(CPU_SHARES.min, Math.round(cpus * CPU_SHARES.each)))
+}
+
 function renderLimits({ definition: { effective }, facts, pidsMax }: ContainerSpecInput): object {
   const bytes = Math.max(MEM_MB_MIN, Math.ceil(effective.mem)) * BYTES_PER_MIB
-  const shares = Math.min(CPU_SHARES.max, Math.max(CPU_SHARES.min, Math.round(effective.cpus * CPU_SHARES.each)))
   return {
     ...(facts.limitsMemory && { Memory: bytes }),
     ...(facts.limitsMemory && facts.limitsSwap && { MemorySwap: bytes }),
-    ...(facts.sharesCpu && { CpuShares: shares }),
+    ...(facts.sharesCpu && { CpuShares: computeCpuShares(effective.cpus) }),
     ...(facts.limitsPids && { PidsLimit: pidsMax }),
     Ulimits: Object.entries(facts.ulimits).map(([Name, limit]) => ({ Name, Soft: limit, Hard: limit })),
   }

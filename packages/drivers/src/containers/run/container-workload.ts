@@ -9,10 +9,11 @@ import { readLastWords } from '../../process/log-files.ts'
 import type { StoredContainer } from '../../process/state-files.ts'
 import type { PendingReading } from '../../process/usage-meter.ts'
 import type { ProbedHosts, Workload, WorkloadExit, WorkloadObserver } from '../../process/workload.ts'
-import type { EngineClient } from '../api/engine-client.ts'
+import type { EngineCall, EngineClient } from '../api/engine-client.ts'
 import { EngineError, hasStatus, unlessGone } from '../api/engine-error.ts'
 import { type ContainerState, explainContainerExit, isLive, KILLED_CODE, withoutCode } from './container-exit.ts'
 import { copyOutput } from './container-output.ts'
+import { computeCpuShares } from './container-spec.ts'
 import { type ContainerStats, ContainerUsage, cpuMsOf } from './container-usage.ts'
 import { readContainerListeners } from './kernel-facts.ts'
 
@@ -74,11 +75,14 @@ export class ContainerWorkload implements Workload {
   #exitCode: number | null = null
   /** Whether the container has been seen to listen on all its ports. */
   #isListening = false
+  /** By how much the weight of `cpus` is divided. It is unknown for an adopted container. */
+  #divisor: number | undefined
 
   constructor(shared: ContainerShared, setup: ContainerSetup) {
     this.#shared = shared
     this.#setup = setup
     this.#hasRun = setup.hasServed
+    this.#divisor = setup.launch && 1
     this.#path = `/containers/${setup.container.name}`
     this.#usage = new ContainerUsage({
       clock: shared.context.clock,
@@ -153,6 +157,15 @@ export class ContainerWorkload implements Workload {
 
   async readActivity(): Promise<CpuActivity | null> {
     return this.#isMeasurable ? await this.#usage.readActivity() : null
+  }
+
+  /** An engine that cannot change the weight, such as a rootless one, answers with an error. */
+  async shareCpu(divisor: number): Promise<boolean> {
+    if (divisor === this.#divisor) return true
+    const body = { CpuShares: computeCpuShares(this.#setup.definition.effective.cpus / divisor) }
+    await this.#call('POST', '/update', { body })
+    this.#divisor = divisor
+    return true
   }
 
   get #isMeasurable(): boolean {
@@ -316,7 +329,7 @@ export class ContainerWorkload implements Workload {
   #call<Answer = undefined>(
     method: 'GET' | 'POST',
     action: string,
-    more: { readonly query?: Record<string, number | boolean>; readonly timeoutMs?: number } = {},
+    more: Pick<EngineCall, 'query' | 'body' | 'timeoutMs'> = {},
   ): Promise<Answer> {
     return this.#shared.client.json({ method, path: this.#path + action, signal: this.#detached.signal, ...more })
   }
