@@ -46,11 +46,13 @@ export class CpuShares {
 
   #scheduleNext(): void {
     if (this.#isStopped || this.#due.size === 0) return
-    this.#cancelNext ??= this.#clock.schedule(PAUSE_MS, async () => {
-      await this.#changeNext()
-      this.#cancelNext = undefined
-      this.#scheduleNext()
-    })
+    this.#cancelNext ??= this.#clock.schedule(PAUSE_MS, () => void this.#step())
+  }
+
+  async #step(): Promise<void> {
+    await this.#changeNext()
+    this.#cancelNext = undefined
+    this.#scheduleNext()
   }
 
   async #changeNext(): Promise<void> {
