@@ -164,7 +164,7 @@ export {
   type ValidationOptions,
   validateDescription,
 } from './description/validate-description.ts'
-export type { CapacityFinding } from './diagnosis/capacity-finding.ts'
+export { type CapacityFinding, type CapacityLimit, limitOfCapacity } from './diagnosis/capacity-finding.ts'
 export { describeObstacle, type EndCause, type Obstacle, SYMPTOMS, type Symptom } from './diagnosis/causes.ts'
 export { describeCalm } from './diagnosis/describe-calm.ts'
 export {

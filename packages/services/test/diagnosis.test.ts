@@ -51,14 +51,20 @@ const QUOTA = faultOfObstacle({
 })
 const LOST_DATA = DATA_PROBLEMS.hostUnreachable({ token: 'shop', host: 'h.1' } as DataRecord)
 const OVERSIZE = findOversize({ mem: 9 }, 'bob', { capacity: { cpus: 1, memMb: 1 }, quotas: new Map() })!
+const FLAT = { from: 4, to: 16, answersBefore: 80.2, answersAfter: 79.3, hasHelped: false }
+const HELPED = { from: 1, to: 2, answersBefore: 2.04, answersAfter: 4.06, hasHelped: true }
+const CEILING = { slots: 12, slotsBefore: 24, answers: 510.4 }
+const STANDING = { waiting: 9, isQueueStanding: true }
+const LEAVING = { ...STANDING, failures: { 'left-queue': 40 } }
+const SPLIT = { ...failing({}, 'instance'), failures: { 'unknown-session': 14 } }
 const update = (flag: string): string => `waiter update shop --${flag}`
 
 t.test('each incident has its cause, remedy and command', async t => {
   // biome-ignore format: A table is easier to read with one row on each line.
   const rows: readonly (readonly [Changes, cause: string, reason: RegExp, remedy: RegExp, command: string | null])[] = [
-    [{ ...AT_LIMIT, ...LATE, waiting: 9 }, 'max-instances', /max-instances \(2\).* 9 requests wait.* 51 .*queue-timeout-ms \(2000\)/, /concurrency-level.*queue-timeout-ms/, update('max-instances 11')],
+    [{ ...AT_LIMIT, ...LATE, waiting: 9 }, 'max-instances', /max-instances \(2\).* 9 requests wait.* 51 .*queue-timeout-ms \(2000\)/, /concurrency-level.*queue-timeout-ms/, update('max-instances 4')],
     [{ ...AT_LIMIT, ...LATE, overridden: ['max-instances'] }, 'max-instances', /\(2, from an override\)/, /DELETE \/apps\/ID\/override/, null],
-    [{ ...AT_LIMIT, ...LATE, healthy: 1, lastRefusal: { healthy: 2 } }, 'max-instances', /reached/, /Raise/, update('max-instances 4')],
+    [{ ...AT_LIMIT, ...LATE, healthy: 1, lastRefusal: { healthy: 2 } }, 'max-instances', /reached/, /^Try a higher max-instances\. That helps only if/, update('max-instances 4')],
     [{ ...LATE, healthy: 1, settings: { 'max-instances': 1, 'single-instance': true } }, 'concurrency-level', /^single-instance/, /concurrency-level/, update('concurrency-level 2')],
     [{ ...AT_LIMIT, ...LATE, lastRefusal: { healthy: 0 } }, 'queue-timeout-ms', /cold start/, /always-on/, update('queue-timeout-ms 30000')],
     [failing({ 'queue-full': 30 }, 'queue'), 'max-queue-length', /30 found the queue at max-queue-length \(5\)/, /raise max-queue-length/, update('max-queue-length 100')],
@@ -86,12 +92,55 @@ t.test('each incident has its cause, remedy and command', async t => {
     [failing({ broken: 30 }, 'instance'), 'broken-responses', /closed the connection/, /backend-proto/, LOGS],
     [{ ...failing({ status: 30 }, 'instance'), failures: {} }, 'unknown', /30 of 100/, /wrote/, LOGS],
     [{ ...failing({ 'session-wait': 30 }, 'queue'), sessionWaiting: 6 }, 'affinity', /6 requests wait.* 30 waited/, /More instances do not help/, update('concurrency-level 7')],
+    [{ ...STANDING, capacity: { growth: FLAT } }, 'bottleneck', /^Instances grew from 4 to 16, but answers stayed at 79 a second\. 9 requests wait\.$/, /do not help/, LOGS],
+    [{ ...STANDING, capacity: { growth: { ...FLAT, answersAfter: 40 } } }, 'bottleneck', /but answers fell from 80 to 40 a/, /do not help/, LOGS],
+    [{ ...STANDING, capacity: { growth: { ...FLAT, answersAfter: 95 } } }, 'bottleneck', /but answers rose only from 80 to 95 a/, /do not help/, LOGS],
+    [{ ...STANDING, capacity: { growth: HELPED, ceiling: CEILING } }, 'bottleneck', /^The service gets at most 12 requests at once, because 24 gave no more than 510 answers/, /database/, LOGS],
+    [{ ...STANDING, capacity: { growth: FLAT, isStalled: true } }, 'stalled', /^No further instance starts/, /waits for/, LOGS],
+    [{ ...AT_LIMIT, ...STANDING, capacity: { growth: HELPED } }, 'max-instances', /from 1 to 2, and answers rose from 2 to 4\.1 a second/, /^Raise max-instances/, update('max-instances 4')],
+    [{ ...STANDING, capacity: { growth: FLAT }, obstacle: MEMORY }, 'memory', /killed/, /Raise mem/, update('mem 256')],
+    [{ ...LEAVING, capacity: { growth: FLAT }, autoTune: 'possible' }, 'bottleneck', /40 lost their client/, /set auto-tune/, update('auto-tune true')],
+    [{ ...LEAVING, autoTune: 'possible' }, 'concurrency-level', /come faster/, /If more instances help.*set auto-tune/, update('auto-tune true')],
+    [{ ...LEAVING, autoTune: 'on' }, 'concurrency-level', /\(1\) gives/, /raise concurrency-level/, update('concurrency-level 2')],
+    [{ ...LEAVING, autoTune: 'on', settings: { 'concurrency-level': 80 } }, 'concurrency-level', /auto-tune chooses/, /^If more instances help[^.]*\.$/, null],
+    [SPLIT, 'split-sessions', /over 2 instances.* 14 requests/, /affinity/, update('max-instances 1')],
+    [{ ...SPLIT, settings: { 'min-instances': 2 } }, 'split-sessions', /Socket\.IO/, /affinity/, null],
   ]
   for (const [changes, cause, reason, remedy, command] of rows) {
     const [first] = findTroubles(serviceWith(changes), CONTEXT)
     t.match(first, { reason, remedy }, String(reason))
     t.strictSame([first?.cause, first?.command, first?.isUrgent], [cause, command, true], cause)
   }
+})
+
+t.test('where more does not help, nothing advises more', async t => {
+  const full = faultOfObstacle({ cause: 'hosts-full', message: 'No memory.', advice: 'To allow more, lower mem.' })
+  const crowd = { running: 20, recent: { requests: 99, errors: 0, refused: 0, medianMs: 4_900 } }
+  const situations: readonly Changes[] = [
+    STANDING,
+    LATE,
+    crowd,
+    { ...AT_LIMIT, ...LATE, waiting: 100 },
+    { ...STANDING, healthy: 1, settings: { 'max-instances': 1, 'single-instance': true } },
+    { obstacle: full },
+    { ...STANDING, obstacle: QUOTA },
+    { ...LATE, lastRefusal: { healthy: 2, obstacle: full } },
+  ]
+  const textOf = (changes: Changes): string => {
+    const service = serviceWith(changes)
+    return JSON.stringify([findTroubles(service, CONTEXT), describeCalm({ ...service, isScalingDown: false })])
+  }
+  const more = /(max|min)-instances|\bmem\b|concurrency-level|come faster/
+  for (const situation of situations) {
+    t.match(textOf(situation), more)
+    for (const capacity of [{ growth: FLAT }, { ceiling: CEILING }, { isStalled: true }])
+      t.notMatch(textOf({ ...situation, capacity }), more)
+  }
+})
+
+t.test('unknown sessions are not blamed on a split with one instance, with affinity, or if they are few', async t => {
+  for (const changes of [{ healthy: 1 }, { hasAffinity: true }, { failures: { 'unknown-session': 2 } }])
+    t.strictSame(findTroubles(serviceWith({ ...SPLIT, ...changes })), [])
 })
 
 t.test('bursts, ordinary starts and single errors need no attention', async t => {
@@ -114,6 +163,8 @@ t.test('a healthy service gets a plain sentence', async t => {
   const slots = { 'concurrency-level': 10 }
   t.match(describe({ ...crowd, settings: slots }), /over a second.* lower concurrency-level \(10\)/)
   t.equal(describe({ ...crowd, settings: { ...slots, 'max-instances': 2 } }), '2 instances for 20 requests.')
+  t.match(describe({ ...crowd, settings: slots, autoTune: 'possible' }), /over a second.* set auto-tune/)
+  t.equal(describe({ ...crowd, settings: slots, autoTune: 'on' }), '2 instances for 20 requests.')
   t.equal(describe({ running: 20, settings: slots }), '2 instances for 20 requests.')
   t.equal(
     describe({ running: 0, settings: { 'min-instances': 2 } }),

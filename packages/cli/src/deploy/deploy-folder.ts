@@ -15,6 +15,7 @@ import type { Plan } from './plan.ts'
 import { composeFor, makeRelease } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
+import { warnOfSplitSessions } from './session-packages.ts'
 import { openTarget } from './write-version.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
@@ -56,6 +57,8 @@ export async function deployFolder(
   const { stored, ...opened } = await openTarget(context, token)
   const target = { ...opened, project, plan, flagKeys }
   report['cluster'] = target.api.cluster.name
+  const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, composeFor(target, stored))
+  if (warning !== undefined) target.tell(warning)
   const made = await explainingEnd(io, `The token ${token} is unchanged.`, () => makeRelease(target, stored))
   Object.assign(report, made)
   const version: NewVersion = {

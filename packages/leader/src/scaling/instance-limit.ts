@@ -1,6 +1,6 @@
 import { countOf, type InstanceId, type Millis } from '@waiter/base'
 import { chooseSurplus, LINGERING_REQUEST_MS, type ScaleDecision } from '@waiter/scaling'
-import { describeObstacle, findOversize, isParameterSet } from '@waiter/services'
+import { findOversize, isParameterSet } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Removal } from '../services/service-ending.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
@@ -118,5 +118,6 @@ export function describeLimit(
     message: `No host has memory for another instance of ${effective.mem} MiB: the service gets ${countOf(limit, 'instance')}.`,
     advice: 'To allow more, lower mem or set max-instances.',
   }
-  return { reason: describeObstacle(shortage), shortage }
+  // A decision stays in the log, so it leaves the advice to the status, which knows whether more instances help.
+  return { reason: shortage.message, shortage }
 }

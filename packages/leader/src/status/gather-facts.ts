@@ -25,6 +25,8 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     sessionWaiting: loads.sessionWaiting,
     isQueueStanding: loads.waiting > 0 && clocks.nowMs() - loads.waitingSinceMs >= QUEUE_STANDING_MS,
     obstacle: supplyOf(service).obstacle,
+    autoTune: describeAutoTune(service),
+    hasAffinity: service.definition.effective.affinity !== undefined,
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
     symptom: starts.symptom ?? null,
@@ -47,6 +49,12 @@ export function supplyOf(service: ManagedService): Supply {
       ? obstacles.findTrouble(service.staying().length < service.requested, starts)?.fault
       : obstacles.explainProblem(starts.problem, starts.problemKind)
   return obstacle === undefined ? { healthy } : { healthy, obstacle }
+}
+
+function describeAutoTune({ scaler, definition }: ManagedService): LeaderFacts['autoTune'] {
+  const setting = definition.effective['auto-tune']
+  if (scaler.policyName !== 'adaptive' || setting === false) return undefined
+  return setting ? 'on' : 'possible'
 }
 
 function describeStart({ obstacles: { lockWait }, loads, starts }: ManagedService): Fault | undefined {

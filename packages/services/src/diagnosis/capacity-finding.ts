@@ -13,3 +13,12 @@ export interface CapacityFinding {
   /** True while no further instance starts because the instances answer nothing, or work for clients that have left. */
   readonly isStalled?: boolean
 }
+
+/** The reason why more instances would not help. The status and the metrics use these words. */
+export type CapacityLimit = 'bottleneck' | 'stalled'
+
+/** Returns undefined as long as more instances may help. */
+export function limitOfCapacity({ growth, ceiling, isStalled }: CapacityFinding = {}): CapacityLimit | undefined {
+  if (isStalled) return 'stalled'
+  return ceiling !== undefined || growth?.hasHelped === false ? 'bottleneck' : undefined
+}

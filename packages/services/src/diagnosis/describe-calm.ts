@@ -1,4 +1,5 @@
 import { countOf } from '@waiter/base'
+import { limitOfCapacity } from './capacity-finding.ts'
 import type { ServiceCondition } from './facts.ts'
 import { quote, sentences } from './trouble.ts'
 
@@ -20,8 +21,8 @@ export function describeCalm(service: CalmService): string {
   const instances = countOf(healthy, 'instance')
   const lead = load > 0 ? `${instances} for ${countOf(load, 'request')}` : `${instances}, and no request is running`
   if (wanted > healthy) return `${lead}; scaling up to ${wanted}.`
-  if (isCrowded(service))
-    return `${lead}, and most take over a second. If requests slow each other down, lower ${quote(service, 'concurrency-level')}, so that more instances start.`
+  const remedy = isCrowded(service) && adviseOnCrowd(service)
+  if (remedy) return `${lead}, and most take over a second. If requests slow each other down, ${remedy}.`
   const needed = Math.ceil(load / facts.settings['concurrency-level'])
   if (healthy <= needed || hold !== undefined) return sentences(`${lead}.`, hold)
   if (healthy <= facts.settings['min-instances'])
@@ -30,8 +31,15 @@ export function describeCalm(service: CalmService): string {
   return healthy > 1 ? `${lead}; spare ones stop if the load stays low.` : `${lead}.`
 }
 
-/** Waiter cannot see a queue inside an instance, and slow requests may be intended. So a crowd is not a finding. */
-function isCrowded({ healthy, running, recent, facts: { settings } }: ServiceCondition): boolean {
-  const mayGrow = healthy < settings['max-instances'] && settings['single-instance'] !== true
-  return mayGrow && running >= CROWD_MIN * healthy && (recent?.medianMs ?? 0) > SLOW_MS
+/** Slow requests may be intended, so a crowd is not a finding. */
+function isCrowded({ healthy, running, recent }: ServiceCondition): boolean {
+  return running >= CROWD_MIN * healthy && (recent?.medianMs ?? 0) > SLOW_MS
+}
+
+function adviseOnCrowd(service: ServiceCondition): string | false {
+  const { autoTune, capacity, settings } = service.facts
+  if (autoTune !== undefined) return autoTune === 'possible' && 'set auto-tune, so that Waiter finds how many to send'
+  const mayGrow = service.healthy < settings['max-instances'] && settings['single-instance'] !== true
+  if (!mayGrow || limitOfCapacity(capacity) !== undefined) return false
+  return `lower ${quote(service, 'concurrency-level')}, so that more instances start`
 }

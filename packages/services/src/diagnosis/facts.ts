@@ -2,6 +2,7 @@
 import type { ServiceId } from '@waiter/base'
 import type { EffectiveDescription } from '../description/description.ts'
 import type { FailureCounts } from '../versions/failure-kinds.ts'
+import type { CapacityFinding } from './capacity-finding.ts'
 
 /** Requests that ended in about the last minute. */
 export interface RecentTraffic {
@@ -58,6 +59,12 @@ export interface TroubleFacts {
   /** True if the queue has not been empty for several seconds. */
   readonly isQueueStanding?: boolean | undefined
   readonly obstacle?: Fault | undefined
+  /** Only the policy `adaptive` measures it. */
+  readonly capacity?: CapacityFinding | undefined
+  /** Absent if the service has turned `auto-tune` off, or its policy does not support the key. */
+  readonly autoTune?: 'on' | 'possible' | undefined
+  /** True if the service has `affinity`. */
+  readonly hasAffinity?: boolean | undefined
   /** True if requests do not wait for the obstacle to pass, but fail at once. */
   readonly isHopeless?: boolean | undefined
   /** The supply when a request last ended in the queue. */

@@ -30,6 +30,20 @@ const USUAL_REMEDIES: Readonly<Record<string, string>> = {
 /** These causes say only that no instance starts. If the platform lacks resources as well, that is the reason. */
 const VAGUE_CAUSES: ReadonlySet<string> = new Set(['start-refused', 'unschedulable', 'standby-gives-way'])
 
+/** These causes say only that there is no room for further instances. */
+const ROOM_CAUSES: ReadonlySet<string> = new Set([
+  'quota',
+  'quota-exceeded',
+  'cluster-full',
+  'platform-full',
+  'hosts-full',
+  'no-ports',
+])
+
+export function isLackOfRoom({ kind }: Fault): boolean {
+  return ROOM_CAUSES.has(kind)
+}
+
 /**
  * Turns an obstacle into a fault. The fault includes its remedy, because a router of an earlier release may not know
  * the cause.

@@ -1,6 +1,7 @@
 import { countOf } from '@waiter/base'
+import { explainCapacity } from './capacity-troubles.ts'
 import type { ServiceCondition, TokenContext } from './facts.ts'
-import { explainFault } from './faults.ts'
+import { explainFault, isLackOfRoom } from './faults.ts'
 import {
   examineQueue,
   explainColdStart,
@@ -9,6 +10,7 @@ import {
   type Queueing,
 } from './queue-troubles.ts'
 import { explainResponses } from './response-troubles.ts'
+import { explainSplitSessions } from './split-sessions.ts'
 import { areMany, logsCommand, type Patient, sentences, type Trouble } from './trouble.ts'
 
 /** Finds the causes for which the requests of one service wait or fail, the most important first. */
@@ -23,6 +25,7 @@ export function findTroubles(service: ServiceCondition, context?: TokenContext):
     ...explainSupply(patient, queueing, losses),
     explainSessions(patient),
     explainSick(patient),
+    explainSplitSessions(patient),
     ...explainResponses(patient, facts.crash === undefined ? [] : ['broken', 'connect']),
     explainLostPlatform(patient),
   ].filter(one => one !== undefined)
@@ -35,13 +38,18 @@ function explainSupply(
   queueing: Queueing,
   losses: readonly Trouble[],
 ): readonly (Trouble | undefined)[] {
-  const { obstacle, isHopeless } = patient.facts
+  const { obstacle, isHopeless, isQueueStanding } = patient.facts
   const { supply, text, weight, hasManyErrors } = queueing
   const withEffects = (trouble: Trouble): Trouble => ({
     ...trouble,
     reason: sentences(trouble.reason, text),
     weight: trouble.weight + weight,
   })
+  // Room for further instances would be of no use to a service that they do not help.
+  const lack = obstacle ?? supply.obstacle
+  const capacity = supply.healthy > 0 && lack && isLackOfRoom(lack) ? explainCapacity(patient) : undefined
+  if (capacity !== undefined)
+    return [withEffects({ ...capacity, isUrgent: hasManyErrors || isQueueStanding === true, weight: 0 }), ...losses]
   if (obstacle !== undefined) {
     const finding = explainFault(obstacle, patient)
     if (isHopeless) return [{ ...finding, isUrgent: true, weight: Number.MAX_SAFE_INTEGER }, ...losses]

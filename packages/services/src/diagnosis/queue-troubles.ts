@@ -1,5 +1,6 @@
 // Finds out why requests wait for an instance, or have ended in the queue.
 import { countOf } from '@waiter/base'
+import { describeGrowth, explainCapacity, withAutoTune } from './capacity-troubles.ts'
 import type { Supply } from './facts.ts'
 import { explainFault } from './faults.ts'
 import {
@@ -72,13 +73,25 @@ export function explainFullInstances(patient: Patient, queueing: Queueing): Trou
   const { text, isLasting, hasManyErrors, weight, supply } = queueing
   const isAtLimit = supply.healthy >= patient.facts.settings['max-instances']
   if (text === '' || !(isAtLimit || isLasting)) return undefined
-  const finding = isAtLimit ? explainLimit(patient) : explainLag(patient)
-  // A queue at the limit does not go away by itself, whereas one that waits for more instances does.
-  const isUrgent = hasManyErrors || (isAtLimit && patient.facts.isQueueStanding === true)
+  const capacity = explainCapacity(patient)
+  const finding = capacity ?? withAutoTune(patient, isAtLimit ? explainLimit(patient) : explainLag(patient))
+  // A queue at a limit does not go away by itself, whereas one that waits for more instances does.
+  const isUrgent = hasManyErrors || ((isAtLimit || capacity !== undefined) && patient.facts.isQueueStanding === true)
   return { ...finding, reason: sentences(finding.reason, text), isUrgent, weight }
 }
 
+/** Returns true if Waiter itself gives instances fewer requests than `concurrency-level`, so that raising it is useless. */
+function isLevelLearned({ running, healthy, facts }: Patient): boolean {
+  return facts.autoTune === 'on' && running < healthy * facts.settings['concurrency-level']
+}
+
 function describeSlots(patient: Patient): string {
+  return isLevelLearned(patient)
+    ? 'auto-tune chooses how many requests an instance gets at a time'
+    : describeLevel(patient)
+}
+
+function describeLevel(patient: Patient): string {
   const slots = patient.facts.settings['concurrency-level']
   return `${quote(patient, 'concurrency-level')} gives an instance ${countOf(slots, 'request')} at a time`
 }
@@ -88,44 +101,47 @@ function describeStartTime({ facts: { startSeconds = 0 } }: Patient): string | f
 }
 
 function explainLimit(patient: Patient): Finding {
-  const { running, waiting, facts } = patient
-  const { 'max-instances': limit, 'concurrency-level': slots } = facts.settings
+  const { settings, capacity: { growth } = {} } = patient.facts
   const patience = adviseOnQueue(patient)?.remedy
-  if (facts.settings['single-instance'] === true)
+  if (settings['single-instance'] === true)
     return {
       cause: 'concurrency-level',
       reason: `single-instance allows only one instance, and ${describeSlots(patient)}.`,
-      ...raiseConcurrency(patient, sentences(RAISE_CONCURRENCY, 'Otherwise make requests faster.', patience)),
+      ...raiseConcurrency(patient, sentences('Make requests faster.', patience)),
     }
-  const needed = Math.min(INSTANCES_MAX, Math.max(2 * limit, Math.ceil((running + waiting) / slots)))
+  const raise = growth?.hasHelped
+    ? 'Raise max-instances.'
+    : 'Try a higher max-instances. That helps only if the instances share no bottleneck, such as a database.'
+  const remedy = sentences(raise, !isLevelLearned(patient) && RAISE_CONCURRENCY, patience)
   return {
     cause: 'max-instances',
-    reason: `The service has reached ${quote(patient, 'max-instances')}, and ${describeSlots(patient)}.`,
-    ...changing(patient, 'max-instances', needed, sentences('Raise max-instances.', RAISE_CONCURRENCY, patience)),
+    reason: sentences(
+      `The service has reached ${quote(patient, 'max-instances')}, and ${describeSlots(patient)}.`,
+      growth && describeGrowth(growth),
+    ),
+    ...changing(patient, 'max-instances', Math.min(INSTANCES_MAX, 2 * settings['max-instances']), remedy),
   }
 }
 
 function explainLag(patient: Patient): Finding {
-  const { healthy, wanted } = patient
+  const { healthy, wanted, facts } = patient
   const reason = sentences(
     `Requests come faster than instances start, and ${describeSlots(patient)}.`,
     describeStartTime(patient),
     wanted > healthy && `It is scaling up from ${healthy} to ${wanted}.`,
   )
-  const remedy = `${RAISE_CONCURRENCY} To have instances ready for bursts, raise min-instances.`
-  return {
-    reason,
-    ...(adviseOnQueue(patient, remedy) ?? { cause: 'concurrency-level', ...raiseConcurrency(patient, remedy) }),
-  }
+  const keepReady = facts.capacity?.growth?.hasHelped
+    ? 'To have instances ready for bursts, raise min-instances.'
+    : 'If more instances help, min-instances keeps them ready for bursts.'
+  const queue = adviseOnQueue(patient, sentences(!isLevelLearned(patient) && RAISE_CONCURRENCY, keepReady))
+  return { reason, ...(queue ?? { cause: 'concurrency-level', ...raiseConcurrency(patient, keepReady) }) }
 }
 
-function raiseConcurrency(patient: Patient, remedy: string): Pick<Finding, 'remedy' | 'command'> {
-  const { running, waiting, healthy, facts } = patient
-  const needed = Math.max(
-    2 * facts.settings['concurrency-level'],
-    Math.ceil((running + waiting) / Math.max(1, healthy)),
-  )
-  return changing(patient, 'concurrency-level', Math.min(CONCURRENCY_MAX, needed), remedy)
+/** Suggests twice the slots at most, because the length of a queue does not say how many requests an instance can serve. */
+function raiseConcurrency(patient: Patient, more: string): Pick<Finding, 'remedy' | 'command'> {
+  if (isLevelLearned(patient)) return { remedy: more, command: null }
+  const level = Math.min(CONCURRENCY_MAX, 2 * patient.facts.settings['concurrency-level'])
+  return changing(patient, 'concurrency-level', level, sentences(RAISE_CONCURRENCY, more))
 }
 
 /** Names the setting of the queue that has turned waiting into errors. @param more further advice */
@@ -203,7 +219,7 @@ export function explainSessions(patient: Patient): Trouble | undefined {
   return {
     cause: 'affinity',
     reason: sentences(
-      `With affinity, a request can use only the instance of its session, and ${describeSlots(patient)}.`,
+      `With affinity, a request can use only the instance of its session, and ${describeLevel(patient)}.`,
       waiting > 0 && `${countOf(waiting, 'request')} ${waiting === 1 ? 'waits' : 'wait'} for a busy instance.`,
       lost > 0 && `In the last minute, ${lost} waited in vain.`,
     ),
