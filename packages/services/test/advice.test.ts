@@ -104,6 +104,24 @@ const ROBOT = { path: '/', 'user-agent': 'UptimeRobot' }
 const ruleFor = (...rules: object[]): string[] => [`--no-wake '${JSON.stringify(rules)}'`]
 const BROWSER = 'Mozilla/5.0 (X11; Linux x86_64) Chrome/140.0 Safari/537.36'
 
+t.test('auto-tune is suggested only if requests take far longer in a crowd, and the key would work', async t => {
+  const crowd = { 'busy-seconds': 36_000, 'p50-ms': 2_000 }
+  const steps = [...times(47, {}), crowd]
+  const keys = { 'concurrency-level': 20, 'scaling-policy': 'adaptive' } as const
+  t.strictSame(commandsOf({ steps, keys }), ['--auto-tune true'])
+  t.match(adviseOn({ steps, keys })[0]?.evidence, 'with 20 at once, 1,800 requests took about 2,000 ms, against 50 ms')
+  const without: Record<string, Case> = {
+    'it is set': { steps, keys: { ...keys, 'auto-tune': true } },
+    'it is turned off': { steps, keys: { ...keys, 'auto-tune': false } },
+    'the policy ignores it': { steps, keys: { ...keys, 'scaling-policy': 'kpa' } },
+    'requests are slow by nature': { steps: [...times(47, { 'p50-ms': 1_500 }), crowd], keys },
+    'a crowd does no harm': { steps: [...times(47, {}), { ...crowd, 'p50-ms': 60 }], keys },
+    'requests are slow without a crowd': { steps: [...times(47, {}), { 'p50-ms': 2_000 }], keys },
+    'there is no quiet time to compare with': { steps: times(48, crowd), keys },
+  }
+  for (const [why, given] of Object.entries(without)) t.strictSame(commandsOf(given), [], why)
+})
+
 t.test('each advice needs its evidence, and goes away once it is followed', async t => {
   const smallCluster = createServicesConfig({
     resourceLimits: { capacity: { cpus: 8, memMb: 300 }, quotas: new Map() },

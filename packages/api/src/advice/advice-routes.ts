@@ -8,7 +8,7 @@ const adviceSchema = z.lazy(() =>
   z.strictObject({
     suggestions: z.array(
       z.strictObject({
-        kind: z.enum(['lower-mem', 'raise-mem', 'raise-concurrency', 'no-wake', 'standby']),
+        kind: z.enum(['lower-mem', 'raise-mem', 'raise-concurrency', 'auto-tune', 'no-wake', 'standby']),
         summary: z.string(),
         evidence: z.string(),
         caution: z.string().nullable(),

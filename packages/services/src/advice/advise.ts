@@ -2,6 +2,7 @@ import { describeObject } from '../objects/object-names.ts'
 import { objectOfToken } from '../objects/object-token.ts'
 import type { Suggestion } from '../status/suggestion.ts'
 import type { AdviceInput, Change } from './advice-input.ts'
+import { adviseAutoTune } from './advise-auto-tune.ts'
 import { adviseConcurrency } from './advise-concurrency.ts'
 import { adviseMemory } from './advise-memory.ts'
 import { adviseMonitors } from './advise-monitors.ts'
@@ -16,7 +17,7 @@ export function advise(input: AdviceInput): readonly Suggestion[] {
   const changes = [
     // Parallel requests need more memory, so the peak so far is no reason to lower the limit.
     concurrency !== undefined && memory?.kind === 'lower-mem' ? undefined : memory,
-    concurrency,
+    concurrency ?? adviseAutoTune(input),
     // The cold starts that a monitor causes end with its rule, and no user waits for them.
     adviseMonitors(input) ?? adviseStandby(input, week),
   ]
@@ -42,7 +43,7 @@ function toSuggestion({ token, record }: AdviceInput, { key, value, edit, ...tex
  * so no text can end the quotation or control a terminal.
  */
 function quote(value: unknown): string {
-  if (typeof value === 'number') return String(value)
+  if (typeof value === 'number' || typeof value === 'boolean') return String(value)
   const toEscape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
   return `'${JSON.stringify(value).replace(/[^ -&(-~]/g, toEscape)}'`
 }

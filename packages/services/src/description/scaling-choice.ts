@@ -61,14 +61,23 @@ export function chooseDefaultPolicy(description: ServiceDescription, config: Ser
   return WAITER_SETTINGS.some(name => isParameterSet(name, description, config)) ? 'waiter' : 'adaptive'
 }
 
+/** The policy of a service with these tokens that does not set `scaling-policy`. */
+export function chooseUnsetPolicy(
+  description: ServiceDescription,
+  tokens: readonly TokenRecord[],
+  config: ServicesConfig,
+): ScalingPolicyName {
+  const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
+  return isNew ? chooseDefaultPolicy(description, config) : 'waiter'
+}
+
 /** Chooses the scaling policy of a service (rules M9 to M11). */
 export function chooseScaling(input: ScalingChoiceInput): ScalingChoice {
   const { definition, overrides, tokens, config } = input
   const { core, effective } = definition
   const description = { ...core, ...overrides }
   const isSet = (name: keyof DefaultedParameters): boolean => isParameterSet(name, description, config)
-  const isNew = tokens.length > 0 && !tokens.some(datesFromFirstRelease)
-  const policy = effective['scaling-policy'] ?? (isNew ? chooseDefaultPolicy(description, config) : 'waiter')
+  const policy = effective['scaling-policy'] ?? chooseUnsetPolicy(description, tokens, config)
   if (policy === 'waiter') return WAITER_SCALING
   const hasMinimum = isSet('min-instances') && effective['min-instances'] > 0
   return {

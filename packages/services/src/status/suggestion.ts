@@ -1,5 +1,5 @@
 /** The kinds of advice. A later release may add more. */
-export type SuggestionKind = 'lower-mem' | 'raise-mem' | 'raise-concurrency' | 'no-wake' | 'standby'
+export type SuggestionKind = 'lower-mem' | 'raise-mem' | 'raise-concurrency' | 'auto-tune' | 'no-wake' | 'standby'
 
 /**
  * A change that the record of a service supports. Waiter never makes it by itself. All texts are plain text, and may
