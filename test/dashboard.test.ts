@@ -77,11 +77,11 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     await sees('tbody', MARKUP)
     t.notMatch(await sees('tbody', 'broken'), 'sleeper')
     await sees('.idle:not([open])', '1 idle service')
-    await until(`document.querySelectorAll('canvas').length === 6`)
+    await until(`document.querySelectorAll('canvas').length === 7`)
     t.strictSame(await audit(), [])
     await show('a dark phone')
     t.strictSame(await audit(), [])
-    t.match(await page.evaluate(`document.querySelector('tbody tr').innerText`), /failing(\s+(\d+|–)( wanted)?){5}/)
+    t.match(await page.evaluate(`document.querySelector('tbody tr').innerText`), /failing\s+(–|[\d.]+ m?s)(\s+(\d+|–)( wanted)?){4}/)
     await show('a light desktop')
     await click('tbody a', 'broken')
     await sees('.notice .finding:has(p)', 'code 3')
@@ -104,10 +104,11 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     t.notMatch(await sees('.log', `red ${MARKUP}`), '[31m')
     await sees('.timeline', MARKUP)
     await sees('.cold-starts', 'start')
+    await sees('.figures > div', 'Visitors wait')
     t.match(await sees('[aria-label=Advice]', MARKUP), `waiter --url ${waiter.url} update app mem=64`)
     t.match(await sees('.settings', MARKUP), /mem256 MiB.*envKEY/s)
     await sees('[aria-label="Host names"]', 'app.example')
-    await until(`document.querySelectorAll('canvas').length === 6`)
+    await until(`document.querySelectorAll('canvas').length === 7`)
     t.notMatch(await sees('main', 'Instance time'), SECRET)
     t.notMatch((await waiter.request({ path: '/dashboard/stream?service=app', headers: as('alice') })).text, SECRET)
     t.strictSame(await audit(), [])
@@ -123,7 +124,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
         `(({ x, y }) => ({ x: x + 50, y: y + 10 }))(document.querySelector('.u-over').getBoundingClientRect())`,
       )
       await page.call('Input.dispatchMouseEvent', { type: 'mouseMoved', ...(point as object) })
-      const isFollowed = await page.evaluate(`document.querySelectorAll('.u-cursor-x:not(.u-off)').length === 6 &&
+      const isFollowed = await page.evaluate(`document.querySelectorAll('.u-cursor-x:not(.u-off)').length === 7 &&
         [...document.querySelectorAll('.panel > small')].every(one => /:\\d[05]:00$/.test(one.textContent))`)
       return isFollowed || undefined
     }, 'all plots to show the time under the cursor')
@@ -202,7 +203,7 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
   await t.test("after a restart, a service's page shows the traffic from before it", async t => {
     await using restarted = await startWaiter({ dataDirectory: waiter.dataDirectory })
     await page.follow(`location.assign('${restarted.url}/?service=app')`)
-    t.match(await sees('.legend', `all ${REQUESTS}`), `all ${REQUESTS}4xx 0errors 0`)
+    t.match(await sees('.panel:nth-child(2) .legend', `all ${REQUESTS}`), `all ${REQUESTS}4xx 0errors 0`)
     await sees('.instance-time', 'what one instance would use')
     await sees('.history .note', 'second')
   })
@@ -228,7 +229,7 @@ function drive(page: Page) {
       await page.call('Emulation.setDeviceMetricsOverride', { width, height: 800, deviceScaleFactor: 1, mobile })
       await until(`document.documentElement.scrollWidth <= ${width}`)
       await until(`[...document.querySelectorAll('canvas')].map(one => one.getBoundingClientRect())
-        .filter(box => box.width > 200 && box.right <= ${width}).length === 6`)
+        .filter(box => box.width > 200 && box.right <= ${width}).length === 7`)
     },
     /** Resolves with the violations that axe-core finds. Its preloading would break the page's security policy. */
     audit: async () => {

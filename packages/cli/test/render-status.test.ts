@@ -50,6 +50,15 @@ t.test('a degraded service shows its fix, and only a terminal shows another stat
   t.match(renderStatus({ services: [row], total: 1, warnings: [] }, screen).join('\n'), /shop +degraded .*! Why/s)
 })
 
+t.test('only a terminal shows the delay, as the first figure', async t => {
+  const services = [{ ...ROW, 'median-delay-ms': 150, 'p99-delay-ms': 16_000 }]
+  t.strictSame(render(services, Infinity), render([ROW], Infinity))
+  const screen = { columns: 100, style: (_: string, text: string) => text, nowMs: 0, linesMax: Infinity }
+  const [head, figures] = renderStatus({ services, total: 1, warnings: [] }, screen)
+  t.match(head, /VERSION +DELAY +INST/)
+  t.match(figures, / 16(\.0)?s +450\/500 .* 120ms /)
+})
+
 t.test('a long command can be pasted', async t => {
   const name = 'n'.repeat(90)
   const lines = render([{ ...ROW, command: `waiter update ${name} --mem 256` }], Infinity)

@@ -4,7 +4,7 @@ import type { CertificateStatus, Explanation, StatusRow, StatusState } from '@wa
 
 export type Filter = StatusState | 'all' | 'attention'
 export type Figure = 'instances' | 'running-requests' | 'waiting-requests' | 'requests' | 'errors'
-export type SortKey = Figure | 'median-latency-ms'
+export type SortKey = Figure | 'median-latency-ms' | 'p99-delay-ms'
 
 export interface ListView {
   readonly kind: 'list'

@@ -23,6 +23,15 @@ t.test('the rate of the incomplete step does not dip', async t => {
   t.strictSame(valuesOf('all', historyOf({ requests }, {}, 1)), [null, 0, 120, null])
 })
 
+t.test('the first plot has the wait, also of a request that ends in a later step', async t => {
+  const waits = (requests: number[], secs: number[]) =>
+    chartsOf(historyOf({ requests, 'waiting-seconds': secs }))[0]?.lines[0]?.values
+  t.strictSame(waits([0, 2, 10, 0], [10, 6, 0, 0]), [null, 8_000, 0, null])
+  t.strictSame(waits([0, 0, 1, 1], [10, 0, 0, 1]), [null, null, 0, 1_000], 'but not of clients that have left')
+  const cold = historyOf({ 'cold-starts': [0, 2, 0, 0], 'cold-start-seconds': [0, 5, 0, 0] })
+  t.strictSame(valuesOf('cold starts', cold), [null, 2_500, null, null])
+})
+
 t.test('the plots of all services add up their instances', async t => {
   const history = historyOf({ 'instance-seconds': [0, 60, 180, 60], mem: [null, null, 100, 50] })
   t.strictSame(valuesOf('in use', history), [0, null, 300, 100])

@@ -62,7 +62,8 @@ function renderSummary(
 ): readonly string[] {
   const { since, requests, 'median-latency-ms': medianMs, 'last-request': last } = status
   const nowMs = Date.now()
-  const median = medianMs === null ? '' : `, median ${renderMs(medianMs)}`
+  const median =
+    medianMs === null ? '' : `, median ${renderMs(medianMs)}${io.columns === undefined ? '' : ' at the instance'}`
   const outcome = deployment?.state === 'probation' ? 'serving, on probation' : deployment?.state
   const instead = deployment?.instead ? `; requests go to version ${deployment.instead}` : ''
   const age = since === null ? '' : ` since ${renderTime(since, nowMs)} (${renderAge(since, nowMs)})`
@@ -90,6 +91,7 @@ function renderSummary(
     ...(status.schedule ?? []).map(
       (one, index) => [index === 0 ? 'Schedule' : '', describeScheduleEntry(one, nowMs)] as const,
     ),
+    ['Delay', io.columns === undefined ? null : describeDelay(status)],
     ['Instances', `${status.instances} healthy, ${status['wanted-instances']} wanted`],
     ['Standby', status.standby === undefined ? null : describeStandby(status.standby, nowMs)],
     [
@@ -101,6 +103,11 @@ function renderSummary(
   return fields.flatMap(([label, text]) =>
     text === null ? [] : (label === 'Run' ? wrapCommand : wrap)(label.padEnd(LABEL_WIDTH), text, widthOf(io)),
   )
+}
+
+function describeDelay({ 'median-delay-ms': medianMs, 'p99-delay-ms': p99Ms }: StatusRow): string | null {
+  if (medianMs === undefined || p99Ms === undefined) return null
+  return `visitors waited ${renderMs(medianMs)} (median) to ${renderMs(p99Ms)} (p99) in the last minute, including the queue and cold starts`
 }
 
 function describeStandby({ since, place, mem, cpus }: NonNullable<StatusRow['standby']>, nowMs: number): string {

@@ -10,6 +10,8 @@ import { clip, clipMiddle, renderMs, renderTime, widthOf, wrap, wrapCommand } fr
 type ShownState = StatusState | 'degraded'
 
 const HEAD = ['STATE', 'VERSION', 'INST', 'RUN', 'WAIT', 'P50', 'ERR', 'LAST']
+/** Only a terminal shows `DELAY`, because programs read the other columns by their position. */
+const DELAY_AT = 2
 const GAP = '  '
 const STYLES: Readonly<Record<ShownState, Style>> = {
   degraded: 'yellow',
@@ -32,7 +34,10 @@ export interface Screen extends Pick<Io, 'columns' | 'style'> {
 export function renderStatus({ services, total }: Overview, screen: Screen): readonly string[] {
   const width = widthOf(screen)
   const cells = services.map(row => cellsOf(row, Math.floor(width * VERSION_SHARE), screen))
-  const widths = HEAD.map((head, index) => cells.reduce((most, row) => Math.max(most, row[index]!.length), head.length))
+  const heads = withDelay(HEAD, 'DELAY', screen)
+  const widths = heads.map((head, index) =>
+    cells.reduce((most, row) => Math.max(most, row[index]!.length), head.length),
+  )
   const room = widths.reduce((left, one) => left - one - GAP.length, width)
   const nameWidth = services.reduce(
     (most, { name }) => (name.length > room ? most : Math.max(most, name.length)),
@@ -40,7 +45,7 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
   )
   const lineOf = (name: string, row: readonly string[]): string =>
     clip([name.padEnd(nameWidth), ...row.map((cell, index) => cell.padEnd(widths[index]!))].join(GAP).trimEnd(), width)
-  const lines = [screen.style('bold', lineOf('NAME', HEAD))]
+  const lines = [screen.style('bold', lineOf('NAME', heads))]
   let shown = 0
   for (const row of services) {
     // A service name that is too long for its column gets a line of its own instead of being truncated, so that users
@@ -81,17 +86,26 @@ function cellsOf(row: ShownRow, versionWidth: number, screen: Screen): readonly 
     'last-request': last,
   } = row
   const versions = serving === null || serving === wanted ? [wanted] : [serving, wanted]
-  return [
+  const cells = [
     stateOf(row, screen),
     versions.map(version => clipMiddle(version ?? '-', (versionWidth * 2) / versions.length)).join('→'),
     `${row.instances}/${row['wanted-instances']}`,
     String(row['running-requests']),
     String(row['waiting-requests']),
-    medianMs === null ? '-' : renderMs(medianMs).replace(' ', ''),
+    renderCell(medianMs),
     String(row.errors ?? '-'),
     // The router's clock may be ahead of this machine's, so treat a request time in the future as an age of zero.
     last === null ? '-' : renderAge(last, Math.max(nowMs, Date.parse(last))).replaceAll(/ ago| /g, ''),
   ]
+  return withDelay(cells, renderCell(row['p99-delay-ms'] ?? null), screen)
+}
+
+function withDelay(cells: readonly string[], delay: string, { columns }: Screen): readonly string[] {
+  return columns === undefined ? cells : cells.toSpliced(DELAY_AT, 0, delay)
+}
+
+function renderCell(ms: number | null): string {
+  return ms === null ? '-' : renderMs(ms).replace(' ', '')
 }
 
 function detailsOf(row: ShownRow, width: number, screen: Screen): readonly string[] {

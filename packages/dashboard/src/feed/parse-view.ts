@@ -8,6 +8,7 @@ const SORT_KEYS: readonly SortKey[] = [
   'requests',
   'errors',
   'median-latency-ms',
+  'p99-delay-ms',
 ]
 
 export interface Visitor {

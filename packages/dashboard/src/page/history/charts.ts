@@ -55,6 +55,7 @@ export function chartsOf(history: UsageHistory, sizes?: readonly Size[]): readon
   const perMinute = (one: Line): Line => ({ ...one, values: perSecond(history, one.values, 60) })
   const counts = { format: amount, topMin: 2, blank: 'Nothing is recorded.' }
   return [
+    waitChart(history),
     {
       ...counts,
       title: 'Requests per minute',
@@ -68,7 +69,7 @@ export function chartsOf(history: UsageHistory, sizes?: readonly Size[]): readon
     },
     {
       title: 'Latency',
-      caption: 'of all answers',
+      caption: 'without the queue',
       format: duration,
       topMin: 2,
       blank: 'No answer is recorded.',
@@ -93,6 +94,35 @@ export function chartsOf(history: UsageHistory, sizes?: readonly Size[]): readon
     },
     ...resourceCharts(history, sizes),
   ]
+}
+
+function waitChart({ columns, totals }: UsageHistory): Chart {
+  const mean = (secs: keyof typeof columns, per: keyof typeof columns): Pick<Line, 'values' | 'summary'> => ({
+    values: meansOf(columns[secs], columns[per]),
+    summary: meansOf([totals[secs]], [totals[per]])[0] ?? null,
+  })
+  return {
+    title: 'Wait for an instance',
+    caption: 'mean',
+    format: duration,
+    topMin: 2,
+    blank: 'No request is recorded.',
+    lines: [
+      { label: 'all requests', colour: 'amber', shape: 'line', ...mean('waiting-seconds', 'requests') },
+      { label: 'cold starts', colour: 'violet', shape: 'line', ...mean('cold-start-seconds', 'cold-starts') },
+    ],
+  }
+}
+
+/** Returns the milliseconds for each counted thing. Time in a step in which none ended belongs to those that end next. */
+function meansOf(seconds: HistoryColumn, counts: HistoryColumn): HistoryColumn {
+  let carriedSecs = 0
+  return counts.map((ended, at) => {
+    const secs = carriedSecs + (seconds[at] ?? 0)
+    // If the waiting stops and nothing has ended, the clients have left.
+    carriedSecs = ended || !seconds[at] ? 0 : secs
+    return ended ? (1_000 * secs) / ended : null
+  })
 }
 
 function resourceCharts(history: UsageHistory, sizes: readonly Size[] | undefined): readonly Chart[] {

@@ -10,8 +10,8 @@ export function serviceTable(rows: readonly StatusRow[], nowMs: number, sort: st
     link(changed({ sort: key === sort ? '' : key }), title, { 'aria-current': key === sort })
   const figure = (title: string, key: SortKey, tone?: Tone, format = count): Column<StatusRow> => ({
     title: sorter(title, key),
-    class: key === 'running-requests' ? 'number wide' : 'number',
-    cell: row => h('span', { class: row[key] ? tone : 'muted' }, format(row[key])),
+    class: key === 'running-requests' || key === 'median-latency-ms' ? 'number wide' : 'number',
+    cell: row => h('span', { class: row[key] ? tone : 'muted' }, format(row[key] ?? null)),
   })
   return table(rows, row => row.name, [
     { title: 'Service', class: 'name', cell: nameCell },
@@ -25,6 +25,7 @@ export function serviceTable(rows: readonly StatusRow[], nowMs: number, sort: st
       ],
     },
     { title: 'Version', class: 'version wide', cell: versionCell },
+    figure('Delay p99', 'p99-delay-ms', undefined, duration),
     { title: sorter('Instances', 'instances'), class: 'number', cell: instancesCell },
     figure('Running', 'running-requests'),
     figure('Waiting', 'waiting-requests', 'warn'),

@@ -16,12 +16,14 @@ export function figure(name: string, value: string, note?: string | false, tone?
 export function figures(
   load: Record<keyof Listing['totals'], number | null> & { readonly 'wanted-instances'?: number },
   last: ComponentChild,
+  first?: ComponentChild,
 ): ComponentChild {
   const { instances, 'wanted-instances': wanted = instances, 'waiting-requests': waiting, requests, errors } = load
   const share = requests && errors ? `${amount((100 * errors) / requests)} %` : false
   return h(
     'dl',
     { class: 'figures' },
+    first,
     figure('Instances', count(instances), wanted !== instances && `of ${count(wanted)}`),
     figure('Running requests', count(load['running-requests'])),
     figure('Waiting requests', count(waiting), false, waiting ? 'warn' : undefined),

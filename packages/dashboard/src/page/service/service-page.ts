@@ -57,7 +57,7 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
     ),
     findings(status, explanation),
     facts(status, time),
-    figures(status, figure('Median latency', duration(status['median-latency-ms']))),
+    figures(status, figure('Median latency', duration(status['median-latency-ms'])), delayFigure(status)),
     h(Plots, { title: 'History', history, query, sizes: setup.sizes }),
     deployment && h(Advice, { name, etag: deployment.etag }),
     h(
@@ -125,4 +125,8 @@ function instances(all: readonly ExplainedInstance[], nowMs: number): ComponentC
       { title: 'Age', class: 'number', cell: one => age(one.time, nowMs) },
     ]),
   )
+}
+
+function delayFigure({ 'median-delay-ms': medianMs, 'p99-delay-ms': p99Ms }: StatusRow): ComponentChild {
+  return figure('Visitors wait', duration(medianMs ?? null), p99Ms !== undefined && `p99 ${duration(p99Ms)}`)
 }
