@@ -38,7 +38,6 @@ export {
   LINGERING_REQUEST_MS,
   type VictimCandidate,
 } from './choose-victims.ts'
-export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
 export { type DecideBusyInput, decideBusy } from './decide-busy.ts'
 export {
   type DecideExpiredInput,
@@ -57,6 +56,7 @@ export {
   type GarbageVerdict,
   type ServiceUsage,
 } from './decide-garbage.ts'
+export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
 export {
   BUSY_CHECK_MS,
   type BusyFacts,
@@ -78,7 +78,7 @@ export {
 } from './deployment-error.ts'
 export { explainStart, type StartCause } from './explain-start.ts'
 export { type Contender, FULL_PLATFORM_TIMES, FullPlatform } from './full-platform.ts'
-export type { InstanceFacts } from './instance-facts.ts'
+export { type InstanceFacts, isOverMemory } from './instance-facts.ts'
 export { tellingLineOf } from './last-output.ts'
 export { adaptivePolicy, DEFAULT_PRICE, DEFAULT_WEAR } from './policies/adaptive.ts'
 export { decisionOf } from './policies/decision.ts'
@@ -99,6 +99,7 @@ export type {
   Traffic,
 } from './scaling-policy.ts'
 export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
+export { MemoryReplacements } from './sick/memory-replacements.ts'
 export type { Hang } from './sick/results.ts'
 export { type SickFacts, type SickInstance, SickInstances } from './sick/sick-instances.ts'
 export {

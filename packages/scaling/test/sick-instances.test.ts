@@ -1,5 +1,5 @@
 import { createPrng } from '@waiter/base'
-import { type Hang, type SickInstance, SickInstances } from '@waiter/scaling'
+import { type Hang, MemoryReplacements, type SickInstance, SickInstances } from '@waiter/scaling'
 import t from 'tap'
 
 const STEP_MS = 100
@@ -189,4 +189,14 @@ t.test('K8 a new instance may warm up as the last choice, and good answers clear
     if (isCured) failing('', service)
     t.strictSame([service.pass(20_000).replacedIds, service.sick.key], [isCured ? '' : 'a', ''])
   }
+})
+
+t.test('K9 young instances are replaced for their memory three times, and then only after a kill', async t => {
+  const memory = new MemoryReplacements()
+  t.strictSame(
+    Array.from({ length: 5 }, () => memory.admit(MINUTE, false)),
+    [true, true, true, false, false],
+  )
+  t.equal(memory.admit(60 * MINUTE, false), true, 'an old one')
+  t.equal(memory.admit(MINUTE, true), true, 'a proven leak')
 })

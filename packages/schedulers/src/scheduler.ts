@@ -340,6 +340,8 @@ export interface InstanceRecord extends InstanceRef {
   readonly isPlatformDown?: true
   /** Set if the host is about to stop and other hosts are available. The instance should be replaced, then stopped. */
   readonly hostDrains?: true
+  /** Set once the instance has grown near its `mem`. Only Waiter's own hosts set it, from release 0.4.0 on. */
+  readonly nearMemory?: { readonly usedMb: number; readonly limitMb: number }
   /** Set while the instance is on standby, and kept if it ends there. */
   readonly standby?: StandbyRecord
   /** Scheduler-specific details that are shown unchanged, such as `shell-scheduler/pid`. */

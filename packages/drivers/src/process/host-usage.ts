@@ -18,6 +18,8 @@ const LAST_READING_MS_MAX = 250
 export interface MeasuredInstance {
   readonly record: Pick<InstanceRecord, 'serviceId' | 'startedAtMs' | 'flags'>
   readonly workload: Pick<Workload, 'readUsage'>
+  /** Receives each reading of the memory. */
+  noteMemory?(usedBytes: number): void
 }
 
 interface Account {
@@ -96,8 +98,9 @@ export class HostUsage {
     return undefined
   }
 
-  #count({ record }: MeasuredInstance, account: Account, reading: UsageReading | null): void {
+  #count(instance: MeasuredInstance, account: Account, reading: UsageReading | null): void {
     if (reading === null) return
+    instance.noteMemory?.(reading.memBytes)
     const { counted } = account
     const atMs = this.#clock.nowMs()
     const cpuWaitMs = Math.max(reading.cpuWaitMs ?? 0, counted?.cpuWaitMs ?? 0)
@@ -105,7 +108,7 @@ export class HostUsage {
     if (counted === undefined) return
     const measuredMs = Math.max(1, atMs - counted.atMs)
     this.#totals.add({
-      serviceId: record.serviceId,
+      serviceId: instance.record.serviceId,
       measuredMs,
       cpuMs: account.counted.cpuMs - counted.cpuMs,
       cpuWaitMs: cpuWaitMs - counted.cpuWaitMs,

@@ -9,6 +9,7 @@ import { chooseInspectionDelayMs } from './inspect-start.ts'
 import type { InstanceShell } from './instance-shell.ts'
 import { type LastWords, readLastWords } from './log-files.ts'
 import type { Members } from './members.ts'
+import { MemoryGrowth } from './memory-growth.ts'
 import type { PortPool } from './port-pool.ts'
 import type { Exit } from './spawn/spawn-shell.ts'
 import type { StateFiles } from './state-files.ts'
@@ -60,6 +61,7 @@ export interface InstanceSetup {
   readonly streak: number
 }
 
+const BYTES_PER_MIB = 1024 * 1024
 const NO_WORDS: LastWords = { stderrTail: '' }
 
 /** Manages the health checks, the record and the termination of one instance, which is a process or a container. */
@@ -67,6 +69,7 @@ export class Instance {
   setup: InstanceSetup
   readonly workload: Workload
   record: InstanceRecord
+  readonly memoryGrowth: MemoryGrowth = new MemoryGrowth()
   readonly #context: InstanceContext
   readonly #health: HealthMonitor
   readonly #finished = Promise.withResolvers<void>()
@@ -164,6 +167,15 @@ export class Instance {
     if (this.#ending !== null || this.#context.isClosed()) return
     this.#stop(ending, graceMs)
     this.#context.onFailure(this)
+  }
+
+  /** Takes a reading of the instance's memory, and tells the leader if it has grown near its limit. */
+  noteMemory(usedBytes: number): void {
+    const limitMb = this.setup.definition.effective.mem
+    if (this.#ending !== null || this.#context.isClosed()) return
+    if (!this.memoryGrowth.observe(usedBytes, limitMb * BYTES_PER_MIB, this.healthyMs)) return
+    this.record = { ...this.record, nearMemory: { usedMb: Math.ceil(usedBytes / BYTES_PER_MIB), limitMb } }
+    this.#context.onChange(this)
   }
 
   /** Kills the instance without a grace period, in which it would only use more memory. */

@@ -158,7 +158,17 @@ async function checkProcesses(checks: PeriodicCheckOptions, outputs: OutputWatch
     const limitBytes = instance.setup.definition.effective.mem * BYTES_PER_MIB
     const usedBytes = await processes.memory.findOveruse(entries, limitBytes, clock.nowMs())
     if (usedBytes !== null) instance.endForMemory(usedBytes)
+    else await watchGrowth(instance, entries)
   }
+}
+
+/** Measures an instance exactly if it may be near its limit. The readings of `HostUsage` are too rare for a fast leak. */
+async function watchGrowth(instance: Instance, entries: readonly ProcessEntry[]): Promise<void> {
+  let residentBytes = 0
+  for (const entry of entries) residentBytes += entry.rssBytes
+  if (!instance.memoryGrowth.needsReading(residentBytes, instance.healthyMs)) return
+  const reading = await instance.workload.readUsage()
+  if (reading !== null) instance.noteMemory(reading.memBytes)
 }
 
 async function rotateOutputs(checks: PeriodicCheckOptions, outputs: OutputWatch): Promise<void> {

@@ -4,7 +4,7 @@ import { SMALL_LACK_TURNS } from '@waiter/slots'
 import type { Subscriptions } from '../routers/subscriptions.ts'
 import type { Autoscaler } from '../scaling/autoscaler.ts'
 import { calmLoadMaxOf } from '../scaling/decision-gap.ts'
-import { replaceSick } from '../scaling/replace-sick.ts'
+import { replaceGrown, replaceSick } from '../scaling/replace-sick.ts'
 import { changeRequested, RETRY_MS } from '../scaling/scale-actions.ts'
 import { isAlwaysOn } from '../services/is-always-on.ts'
 import type { ManagedService } from '../services/managed-service.ts'
@@ -132,6 +132,7 @@ export class ServiceReviewer {
     const nextUseMs = this.#noteUse(service, nowMs)
     this.#publishSummary(service, nowMs)
     const nextSubscriberMs = Math.min(service.nextPublishMs, this.#subscriptions.review(service, nowMs))
+    replaceGrown(this.#state, service, nowMs)
     const nextTrialMs = replaceSick(this.#state, service, nowMs)
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
     if (service.deletion === undefined) {

@@ -47,6 +47,20 @@ export function replaceSick(state: LeaderState, service: ManagedService, nowMs: 
   return sick.dueMs
 }
 
+/** Lets the instances that have grown near their `mem` expire, one at a time, if a successor can start beside them. */
+export function replaceGrown({ log, settings }: LeaderState, service: ManagedService, nowMs: Millis): void {
+  const { requested, scaler, definition, obstacles } = service
+  for (const record of service.reachable()) {
+    if (record.nearMemory === undefined || record.standby !== undefined) continue
+    const hasRoom =
+      requested < scaler.instanceLimit && obstacles.shortage === null && !definition.effective['single-instance']
+    if (!hasRoom || service.expired(nowMs, settings.suspectAfterFailures).ids.size > 0) return
+    const reason = service.expireForMemory(record, nowMs)
+    if (reason !== undefined)
+      log.warn({ serviceId: service.id, instanceId: record.instanceId, reason }, 'replacing an instance')
+  }
+}
+
 function remove(
   { log, settings }: LeaderState,
   service: ManagedService,

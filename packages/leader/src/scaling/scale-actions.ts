@@ -120,7 +120,7 @@ function remove(
   const mayLinger = hasSessions || effective['busy-check'] !== undefined
   for (const id of victims)
     service.beginRemoval(id, {
-      reason,
+      reason: service.explainMemory(id) ?? reason,
       sinceMs: nowMs,
       isStopping: false,
       // A session's stream may never end by itself, so the drain time-out applies to it.

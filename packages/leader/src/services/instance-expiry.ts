@@ -1,5 +1,14 @@
-import { type InstanceId, type Millis, NO_MEMBERS, withMember, withoutMember } from '@waiter/base'
-import { decideExpired } from '@waiter/scaling'
+import {
+  type InstanceId,
+  type Millis,
+  NO_ENTRIES,
+  NO_MEMBERS,
+  withEntry,
+  withMember,
+  withoutEntry,
+  withoutMember,
+} from '@waiter/base'
+import { decideExpired, isOverMemory, MemoryReplacements } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { SECRETS_REVISION_FIELD } from '@waiter/services'
 import type { TrackedInstance } from './tracked-instance.ts'
@@ -22,6 +31,9 @@ export class InstanceExpiry {
   /** The current revision of the service's secrets, if it is known. Instances with another one expire. */
   secretsRevision: number | undefined
   #requests: ReadonlySet<InstanceId> = NO_MEMBERS
+  /** The instances that have grown near their `mem`, with the reason if they are replaced for that. */
+  #grown: ReadonlyMap<InstanceId, string | undefined> = NO_ENTRIES
+  #memory: MemoryReplacements | undefined
 
   /** Instances that a user wants replaced. */
   get requests(): ReadonlySet<InstanceId> {
@@ -34,14 +46,32 @@ export class InstanceExpiry {
 
   forget(instanceId: InstanceId): void {
     this.#requests = withoutMember(this.#requests, instanceId)
+    this.#grown = withoutEntry(this.#grown, instanceId)
   }
 
-  /** Explains the replacement of an instance, if a user or a change of the secrets has caused it. */
+  /** Decides once whether an instance is replaced for its memory. @returns the reason if it expires now */
+  considerMemory(record: TrackedInstance, all: Iterable<TrackedInstance>, nowMs: Millis): string | undefined {
+    const { instanceId, nearMemory, startedAtMs } = record
+    if (nearMemory === undefined || this.#grown.has(instanceId)) return undefined
+    this.#memory ??= new MemoryReplacements()
+    const reason = this.#memory.admit(nowMs - startedAtMs, [...all].some(isOverMemory))
+      ? `Instance ${instanceId} is replaced, because its memory has grown to ${nearMemory.usedMb} of ${nearMemory.limitMb} MiB.`
+      : undefined
+    this.#grown = withEntry(this.#grown, instanceId, reason)
+    return reason
+  }
+
+  /** Returns why an instance is replaced for its memory, if it is. */
+  explainMemory(instanceId: InstanceId): string | undefined {
+    return this.#grown.get(instanceId)
+  }
+
+  /** Explains the replacement of an instance, if a user, its memory or a change of the secrets has caused it. */
   explain({ instanceId, extra }: InstanceRecord): string | undefined {
     if (this.#requests.has(instanceId)) return 'A user asked to replace it'
     const started = extra[SECRETS_REVISION_FIELD]
     const isOutdated = started !== undefined && this.secretsRevision !== undefined && started !== this.secretsRevision
-    return isOutdated ? 'Its secrets have changed' : undefined
+    return isOutdated ? 'Its secrets have changed' : this.explainMemory(instanceId)
   }
 
   find(input: ExpiryInput): Expired {

@@ -264,6 +264,17 @@ export class ManagedService {
     this.#change()
   }
 
+  /** Lets an instance that has grown near its `mem` expire. @returns the reason if it does so now */
+  expireForMemory(record: TrackedInstance, nowMs: Millis): string | undefined {
+    const reason = this.#expiry.considerMemory(record, this.#instances.values(), nowMs)
+    if (reason !== undefined) this.#change()
+    return reason
+  }
+
+  explainMemory(instanceId: InstanceId): string | undefined {
+    return this.#expiry.explainMemory(instanceId)
+  }
+
   /** Records that a value that is sent to routers has changed. */
   #changeFigures(): void {
     this.#revision += 1

@@ -1,0 +1,65 @@
+import type { ServiceDescription } from '@waiter/services'
+import t, { type Test } from 'tap'
+import { ServiceLoads } from '../src/services/service-loads.ts'
+import { service } from './support/leader-world.ts'
+import { begin } from './support/scaling-world.ts'
+
+/** Starts a service. `grow` reports its first instance as near its limit, and returns whether that is gone afterwards. */
+async function run(t: Test, changes: ServiceDescription) {
+  const definition = service('app', { 'min-instances': 1, ...changes })
+  const w = await begin(t)
+  await w.serve(definition)
+  const seen = { least: w.count(definition) }
+  w.scheduler.machine.subscribe(() => {
+    seen.least = Math.min(seen.least, w.count(definition))
+  })
+  const ids = (): string[] => w.scheduler.running(definition.id).map(({ instanceId }) => instanceId)
+  const grow = async (): Promise<boolean> => {
+    const id = ids()[0]!
+    w.scheduler.setState(id, 'healthy', { nearMemory: { usedMb: 110, limitMb: 128 } })
+    await w.pass(8_000, 500)
+    return !ids().includes(id)
+  }
+  return { w, definition, seen, ids, grow }
+}
+
+for (const policy of ['waiter', 'adaptive', 'kpa'] as const)
+  t.test(`${policy}: an instance that has grown near its mem stops after its successor has started`, async t => {
+    const { w, definition, seen, ids, grow } = await run(t, { 'scaling-policy': policy })
+    const [old] = ids()
+    t.strictSame([await grow(), ids().length, seen.least], [true, 1, 1])
+    const { message } = w.view(definition.id)!.instances.find(({ instanceId }) => instanceId === old)!
+    t.equal(message, `Instance ${old} is replaced, because its memory has grown to 110 of 128 MiB.`)
+  })
+
+t.test('without room for a successor, such an instance stays', async t => {
+  for (const limit of [{ 'max-instances': 1 }, { 'single-instance': true }])
+    t.equal(await (await run(t, limit)).grow(), false, JSON.stringify(limit))
+})
+
+t.test('instances that all grow to the same size are not replaced for ever', async t => {
+  const { grow } = await run(t, {})
+  t.strictSame([await grow(), await grow(), await grow(), await grow()], [true, true, true, false])
+})
+
+t.test(
+  'failures in a row make an instance expire only if it refuses connections, or the router cannot tell',
+  async t => {
+    const loads = new ServiceLoads()
+    const instances = Object.entries({ listening: true, refusing: false, unknown: undefined }).map(
+      ([instanceId, isListening]) => ({ instanceId, inUse: 0, consecutiveFailures: 5, isListening }),
+    )
+    const row = {
+      outstanding: 0,
+      waiting: 0,
+      total: 5,
+      lastRequestMs: 0,
+      finished: 5,
+      failed: 5,
+      latencyCounts: [],
+      instances,
+    }
+    loads.set('r1', row, { nowMs: () => 0, wallMs: () => 0 })
+    t.strictSame([...loads.suspects(5)], ['refusing', 'unknown'])
+  },
+)
