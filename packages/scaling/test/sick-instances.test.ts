@@ -54,7 +54,15 @@ class Service {
     const { instances, hangs, isQueueStanding, nowMs } = this
     if (!this.sick.needsReview(hangs.size > 0, nowMs)) return
     const isComplete = instances.length === this.#count
-    const found = this.sick.review({ instances, hangs, isComplete, isQueueStanding, failuresMin: 5, nowMs })
+    const found = this.sick.review({
+      instances,
+      hangs,
+      isComplete,
+      isQueueStanding,
+      failuresMin: 5,
+      slowestSuccessMs: 0,
+      nowMs,
+    })
     if (found === undefined) return
     this.replaced.push(found)
     this.sick.forget(found.instanceId)
@@ -131,9 +139,9 @@ t.test('K4 a hang needs the answer of a sibling to the same URL, and ten seconds
   const service = hanging(16, true).pass(9_900)
   t.strictSame([service.sick.treatmentOf('a'), service.replacedIds], ['rest', ''])
   t.match(service.pass(200).replaced, [{ evidence: /^Instance a left 16 requests unanswered for up to 10 s, while/ }])
-  const single = hanging(1, true).pass(19_900)
-  t.equal(single.sick.key, '', 'a single request may be a long one')
-  t.equal(single.pass(2_000).replacedIds, 'a')
+  const single = hanging(4, true).pass(59_900)
+  t.equal(single.sick.key, '', 'a few requests may be long ones')
+  t.match(single.pass(2_000).replaced, [{ instanceId: 'a', mayBeBusy: true }])
 })
 
 t.test('K4 an instance does not hang while it answers at another router, or if its siblings hang too', async t => {
@@ -151,10 +159,22 @@ t.test('K4 an instance does not hang while it answers at another router, or if i
 
 t.test('K4 new requests that hang in a test count as failures', async t => {
   const service = new Service()
-  service.hangs.set('a', { requests: 3, sinceMs: 0, isOvertaken: false })
+  service.hangs.set('a', { requests: 5, sinceMs: 0, isOvertaken: false })
   t.equal(service.pass(12_000).sick.treatmentOf('a'), 'test')
-  service.hangs.set('a', { requests: 8, sinceMs: 0, isOvertaken: false })
+  service.hangs.set('a', { requests: 10, sinceMs: 0, isOvertaken: false })
   t.equal(service.pass(2_000).replacedIds, 'a')
+})
+
+t.test('V2 a scale-down prefers an instance that fails or hangs, but not one with long requests', async t => {
+  const isSuspect = ({ sick, hangs, nowMs }: Service): boolean =>
+    sick.isSuspect('a', { hangs, nowMs, slowestSuccessMs: 0 })
+  t.equal(isSuspect(new Service().pass(1_000)), false)
+  for (const ms of [300, 1_500, 2_000]) t.equal(isSuspect(failing('a').pass(ms)), true, `at ${ms} ms of its trial`)
+  for (const isOvertaken of [false, true]) {
+    const service = new Service()
+    service.hangs.set('a', { requests: 16, sinceMs: 0, isOvertaken })
+    t.equal(isSuspect(service.pass(5_000)), isOvertaken)
+  }
 })
 
 t.test('K5 a rest ends without requests, under a standing queue, and with the last sibling', async t => {

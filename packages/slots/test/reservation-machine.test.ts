@@ -717,7 +717,8 @@ t.test(
         [true, true, false],
         loadBalancing,
       )
-      machine.update(all, 0)
+      if (loadBalancing === 'oldest') machine.endTest()
+      else machine.update(all, 0)
       machine.release(slots[0]!, 'instance-busy', 0)
       t.strictSame(machine.counts().ejectedInstanceIds, ['b'], 'after the test')
     }

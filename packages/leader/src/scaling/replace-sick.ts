@@ -40,6 +40,7 @@ export function replaceSick(state: LeaderState, service: ManagedService, nowMs: 
     hangs,
     isComplete: service.healthyCount >= (service.lastDecision?.target ?? 0),
     isQueueStanding: loads.waiting > 0 && nowMs - loads.waitingSinceMs >= QUEUE_STANDING_MS,
+    slowestSuccessMs: loads.slowestSuccessMs,
     failuresMin: state.settings.suspectAfterFailures,
     nowMs,
   })
@@ -64,7 +65,7 @@ export function replaceGrown({ log, settings }: LeaderState, service: ManagedSer
 function remove(
   { log, settings }: LeaderState,
   service: ManagedService,
-  { instanceId, evidence, atMs }: SickInstance,
+  { instanceId, evidence, mayBeBusy, atMs }: SickInstance,
 ): void {
   const reason = `${evidence} It is taken out.`
   log.warn({ serviceId: service.id, instanceId, reason }, 'taking out a sick instance')
@@ -72,13 +73,12 @@ function remove(
   const decision = { ...decisionOf(from, from - 1, reason), target: service.lastDecision?.target ?? from }
   service.decisions.add(new LoggedDecision(decision, service.scaler.policyName, atMs))
   const drainMs = Math.min(settings.drainTimeoutMs, Math.max(DRAIN_MS_MIN, 2 * service.loads.slowestSuccessMs))
-  const drainUntilMs = atMs + drainMs
   service.beginRemoval(instanceId, {
     reason,
     sinceMs: atMs,
     isStopping: false,
     isFinal: true,
     isHurried: true,
-    drainUntilMs,
+    ...(!mayBeBusy && { drainUntilMs: atMs + drainMs }),
   })
 }

@@ -10,7 +10,7 @@ export function victimCandidatesOf(
   nowMs: Millis,
 ): VictimCandidate[] {
   const inUseByInstance = service.loads.inUseByInstance()
-  const hangs = service.loads.hangs()
+  const facts = { hangs: service.loads.hangs(), slowestSuccessMs: service.loads.slowestSuccessMs, nowMs }
   return service.reachable().map(record => {
     // Treat an instance on a draining host as idle, so that it is removed now. Its running requests may still finish.
     const inUse = record.hostDrains ? 0 : (inUseByInstance.get(record.instanceId) ?? 0)
@@ -21,7 +21,7 @@ export function victimCandidatesOf(
       newestRequestStartedAtMs: inUse === 0 ? null : nowMs,
       startedAtMs: record.startedAtMs,
       health: healthOf(record),
-      isEjected: service.sick.isSuspect(record.instanceId, hangs, nowMs),
+      isEjected: service.sick.isSuspect(record.instanceId, facts),
       isExpired: expired.has(record.instanceId),
       isLeaving: false,
       lastSessionMs: service.loads.lastSessionMs(record.instanceId),

@@ -358,6 +358,7 @@ export class ServiceTable implements AgentHost, RuntimeListener {
     this.sessions.lost()
     for (const runtime of this.#runtimes.values()) {
       runtime.machine.noteWaitingElsewhere(0)
+      runtime.machine.endTest()
       runtime.serveNewestFirst(false)
       if (this.#reduced.has(runtime) && !this.#doubted.has(runtime)) runtime.keepInUse()
     }

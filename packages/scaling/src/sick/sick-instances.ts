@@ -1,12 +1,13 @@
 import { type InstanceId, type Millis, NO_ENTRIES, withEntry, withoutEntry } from '@waiter/base'
+import { decideBusy } from '../decide-busy.ts'
 import { type Hang, type Outcomes, Results } from './results.ts'
 import { Trial } from './trial.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
-/** So many failures or hanging requests make an instance a suspect. */
+/** So many failures make an instance a suspect. */
 const SUSPECT_FAILURES = 3
-/** Fewer hanging requests do so after this time, because the instance may have no further slot. */
-const SUSPECT_HANG_MS = 20_000
+/** Fewer hanging requests than this may be long ones, so they get the time that a busy instance gets. */
+const HANGING_MIN = 5
 /** An instance that has answered at another router within this time does not hang. */
 const SILENCE_MS_MIN = 3_000
 /** An instance is known to fail if it has this many failures, the last of them within `KNOWN_MS`. */
@@ -30,12 +31,17 @@ export interface SickFacts {
   readonly isQueueStanding: boolean
   /** The value of `expiry-threshold`. */
   readonly failuresMin: number
+  readonly slowestSuccessMs: number
   readonly nowMs: Millis
 }
+
+type HangFacts = Pick<SickFacts, 'hangs' | 'slowestSuccessMs' | 'nowMs'>
 
 export interface SickInstance {
   readonly instanceId: InstanceId
   readonly evidence: string
+  /** True if only a few requests hang. They may be long ones, and must not be cut short. */
+  readonly mayBeBusy: boolean
   /** When it was found sick. */
   readonly atMs: Millis
 }
@@ -45,7 +51,7 @@ export type Treatment = 'rest' | 'test' | 'last-choice'
 
 /** Finds the instances of one service that fail or hang where their siblings do not (rules K1 to K8). */
 export class SickInstances {
-  readonly #results = new Map<InstanceId, Results>()
+  #results: ReadonlyMap<InstanceId, Results> = NO_ENTRIES
   #trial: Trial | undefined
   #nextTrialMs: Millis = Number.NEGATIVE_INFINITY
   /** The sick instances that could not be replaced yet. */
@@ -83,9 +89,11 @@ export class SickInstances {
     return this.#kept.has(instanceId) ? 'last-choice' : undefined
   }
 
-  /** Returns true if a scale-down should stop this instance before the others. */
-  isSuspect(instanceId: InstanceId, hangs: SickFacts['hangs'], nowMs: Millis): boolean {
-    return this.treatmentOf(instanceId) !== undefined || this.#isFailing(instanceId, { hangs, nowMs })
+  /** Returns true if a scale-down should stop this instance before the others. Long requests alone are no reason. */
+  isSuspect(instanceId: InstanceId, facts: HangFacts): boolean {
+    if (this.#kept.has(instanceId) || (this.#results.get(instanceId)?.failed ?? 0) >= SUSPECT_FAILURES) return true
+    const hang = facts.hangs.get(instanceId)
+    return hang === undefined ? this.#trial?.suspect === instanceId : hang.isOvertaken && this.#hangs(instanceId, facts)
   }
 
   add(instanceId: InstanceId, outcomes: Outcomes, nowMs: Millis): void {
@@ -102,7 +110,7 @@ export class SickInstances {
 
   /** Call this when an instance has ended. */
   forget(instanceId: InstanceId): void {
-    this.#results.delete(instanceId)
+    this.#results = withoutEntry(this.#results, instanceId)
     this.#kept = withoutEntry(this.#kept, instanceId)
   }
 
@@ -122,8 +130,9 @@ export class SickInstances {
     if (suspect === undefined || siblings.length === 0) return this.#endTrial(nowMs + TRIAL_PAUSE_MS)
     const { step } = trial
     const doSiblingsHang = step === 'rest' && siblings.some(id => this.#hangs(id, facts))
-    const hang = this.#hangOf(trial.suspect, facts)
-    const verdict = doSiblingsHang ? ({ kind: 'alike' } as const) : trial.advance({ ...facts, hang })
+    const hang = this.#hangs(trial.suspect, facts) ? this.#hangOf(trial.suspect, facts) : undefined
+    const waiting = facts.hangs.get(trial.suspect)?.requests ?? 0
+    const verdict = doSiblingsHang ? ({ kind: 'alike' } as const) : trial.advance({ ...facts, hang, waiting })
     switch (verdict.kind) {
       case 'open':
         if (step === 'rest' && trial.step === 'test') this.#resultsOf(trial.suspect).clear()
@@ -134,7 +143,8 @@ export class SickInstances {
       case 'undecided':
         return this.#endTrial(nowMs + TRIAL_PAUSE_MS)
       case 'sick': {
-        const sick = { instanceId: trial.suspect, evidence: verdict.evidence, atMs: nowMs }
+        const mayBeBusy = hang !== undefined && hang.requests < HANGING_MIN
+        const sick = { instanceId: trial.suspect, evidence: verdict.evidence, mayBeBusy, atMs: nowMs }
         return this.#sentence(sick, this.#mayReplace(suspect, facts))
       }
     }
@@ -193,7 +203,7 @@ export class SickInstances {
     return instances.map(({ instanceId }) => instanceId).filter(id => id !== suspect && !this.#kept.has(id))
   }
 
-  #isFailing(instanceId: InstanceId, facts: Pick<SickFacts, 'hangs' | 'nowMs'>): boolean {
+  #isFailing(instanceId: InstanceId, facts: HangFacts): boolean {
     return (this.#results.get(instanceId)?.failed ?? 0) >= SUSPECT_FAILURES || this.#hangs(instanceId, facts)
   }
 
@@ -202,13 +212,15 @@ export class SickInstances {
     return (failed >= KNOWN_FAILURES && facts.nowMs < failedAtMs + KNOWN_MS) || this.#hangs(instanceId, facts)
   }
 
-  #hangs(instanceId: InstanceId, facts: Pick<SickFacts, 'hangs' | 'nowMs'>): boolean {
+  #hangs(instanceId: InstanceId, facts: HangFacts): boolean {
     const hang = this.#hangOf(instanceId, facts)
-    return hang !== undefined && (hang.requests >= SUSPECT_FAILURES || facts.nowMs >= hang.sinceMs + SUSPECT_HANG_MS)
+    if (hang === undefined) return false
+    const { nowMs, slowestSuccessMs } = facts
+    return hang.requests >= HANGING_MIN || decideBusy({ unansweredMs: nowMs - hang.sinceMs, slowestSuccessMs }) === 0
   }
 
   /** A router knows only its own requests, so the instance's last answer at any router shortens the hang. */
-  #hangOf(instanceId: InstanceId, { hangs, nowMs }: Pick<SickFacts, 'hangs' | 'nowMs'>): Hang | undefined {
+  #hangOf(instanceId: InstanceId, { hangs, nowMs }: HangFacts): Hang | undefined {
     const hang = hangs.get(instanceId)
     if (hang === undefined) return undefined
     const sinceMs = Math.max(hang.sinceMs, this.#results.get(instanceId)?.answeredAtMs ?? -NEVER)
@@ -219,7 +231,7 @@ export class SickInstances {
     const known = this.#results.get(instanceId)
     if (known !== undefined) return known
     const results = new Results()
-    this.#results.set(instanceId, results)
+    this.#results = withEntry(this.#results, instanceId, results)
     return results
   }
 }

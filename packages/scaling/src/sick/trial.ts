@@ -23,6 +23,8 @@ export interface TrialFacts {
   /** The number of requests that the suspect must fail in a test. */
   readonly failuresMin: number
   readonly hang: Hang | undefined
+  /** The suspect's waiting requests, even if they are too few for a hang. */
+  readonly waiting: number
   readonly isQueueStanding: boolean
   readonly nowMs: Millis
 }
@@ -71,7 +73,7 @@ export class Trial {
     return this.step === 'rest' ? this.#advanceRest(facts) : this.#advanceTest(facts)
   }
 
-  #advanceRest({ failuresMin, hang, isQueueStanding, nowMs }: TrialFacts): Verdict {
+  #advanceRest({ failuresMin, hang, waiting, isQueueStanding, nowMs }: TrialFacts): Verdict {
     const { ended, failed } = this.#siblings
     if (ended < ANSWERS_PER_FAILURE * failuresMin)
       return this.#waitFor(isQueueStanding ? COSTLY_REST_MS_MAX : STEP_MS_MAX, nowMs)
@@ -83,7 +85,7 @@ export class Trial {
     if (nowMs < untilMs) return { kind: 'open', untilMs }
     this.#rests = all
     if (isProven) return { kind: 'sick', evidence: this.#describe(hang, nowMs) }
-    this.#beforeTest = { failures: this.#failures, hanging: hang?.requests ?? 0 }
+    this.#beforeTest = { failures: this.#failures, hanging: waiting }
     return this.#begin('test', nowMs)
   }
 

@@ -133,6 +133,10 @@ export class InstancePool {
     if (isChanged) this.#rebuild()
   }
 
+  endTest(): void {
+    this.#tested = undefined
+  }
+
   /** Takes a slot of the best instance that has one. */
   take(): InstanceEntry | undefined {
     const tested = this.#tested

@@ -263,6 +263,11 @@ export class ReservationMachine {
     this.#serve()
   }
 
+  /** Ends the test of an instance (rule E9). Call it when there is no leader, because nobody else would end it. */
+  endTest(): void {
+    this.#pool.endTest()
+  }
+
   /** Ejects an instance for a while; `suspected` spares the last usable one. Returns false for an unknown instance. */
   eject(instanceId: InstanceId, periodMs: number, nowMs: number, kind: EjectionKind = 'suspected'): boolean {
     const entry = this.#pool.entries.get(instanceId)

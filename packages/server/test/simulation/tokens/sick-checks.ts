@@ -16,15 +16,16 @@ const BAD_ROUTE_MS = 30_000
 /** An instance that was taken out for a route that hangs has stopped after this time. */
 const BAD_ROUTE_ENDS_MS = 60_000
 /** This allows for a change of leader, for a sickness that only a few requests meet, and for the drain. */
-const REPLACEMENT_MS_MAX = 150_000
+const REPLACEMENT_MS_MAX = 240_000
 
 export async function requireSickReplaced(world: TokenWorld): Promise<void> {
-  if (world.mix.room < COUNT) return
+  // The search for another planted bug has no use for this step.
+  if (world.mix.room < COUNT || (world.mutant !== undefined && world.mutant.outcomes === undefined)) return
   const keys = {
     ...COMMON,
     'min-instances': COUNT,
     'max-instances': COUNT,
-    'concurrency-level': world.pick([1, 4, 64]),
+    'concurrency-level': world.pick([1, 6, 64]),
     'load-balancing': world.pick(BALANCINGS),
     ...(world.happens(250) && { affinity: 'cookie' }),
   }
@@ -51,7 +52,7 @@ async function sendBadRoute(world: TokenWorld, trio: Trio): Promise<void> {
   const { time, random } = world
   for (let burst = sickness === 'fails' ? 12 : 1; burst > 0; burst--)
     time.after(random.below(BAD_ROUTE_MS / 2), () => {
-      for (let count = 3 + random.below(8); count > 0; count--) trio.send({ path: '/bad', sickness })
+      for (let count = 5 + random.below(6); count > 0; count--) trio.send({ path: '/bad', sickness })
     })
   const endMs = time.nowMs + (sickness === 'fails' ? BAD_ROUTE_MS : BAD_ROUTE_ENDS_MS)
   await trio.passUntil(() => time.nowMs >= endMs && trio.badRequests === 0, 600_000, 'the bad route is not answered')

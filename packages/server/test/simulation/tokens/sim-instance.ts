@@ -10,6 +10,8 @@ export type Sickness = 'fails' | 'hangs'
 
 /** An application gives up a route that hangs after this time, and closes the connection. */
 const HANGING_ROUTE_MS = 20_000
+/** The same for the requests at an instance that hangs. */
+const HANGING_INSTANCE_MS = 100_000
 
 /** An instance, with the fields that the process scheduler's pure functions read. */
 export class SimInstance {
@@ -87,12 +89,12 @@ export class SimInstance {
     route?: Sickness,
   ): void {
     const sickness = this.sickness ?? route
+    const hangMs = this.sickness === undefined ? HANGING_ROUTE_MS : HANGING_INSTANCE_MS
     const breakOff = (): void => {
       cancel()
       ends.onReset()
     }
-    const cancel = clock.schedule({ fails: 1, hangs: HANGING_ROUTE_MS, none: tookMs }[sickness ?? 'none'], () => {
-      if (this.sickness === 'hangs') return
+    const cancel = clock.schedule({ fails: 1, hangs: hangMs, none: tookMs }[sickness ?? 'none'], () => {
       this.requests.delete(breakOff)
       if (sickness === 'hangs') ends.onReset()
       else ends.onAnswer(this.program.behaviour === 'good' && sickness === undefined ? 200 : 500)

@@ -217,6 +217,7 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     faults: [],
     actions: ['good'],
     story: "A sibling's answer to any route counts against an instance on which one route hangs.",
+    storedKeys: { 'concurrency-level': 5, 'load-balancing': 'oldest' },
     outcomes: row => ({ ...row, isOvertaken: row.hanging > 0 }),
   },
 ]
