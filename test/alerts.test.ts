@@ -208,8 +208,8 @@ t.test('Prometheus watches a cluster', { skip }, async t => {
 
   t.strictSame(
     ALERTS.map(({ alert }) => alert).filter(alert => !fired.has(alert)),
-    ['WaiterSlowDisk'],
-    'only the rule tests have a slow disk',
+    ['WaiterSlowDisk', 'WaiterMoreInstancesDoNotHelp'],
+    'only the rule tests have a slow disk and a lasting overload',
   )
 })
 

@@ -113,6 +113,8 @@ tests:
       - { series: 'waiter_instances_healthy{job="j",service="s"}', values: "0x30" }
       - { series: 'waiter_instance_failures_total{job="j",service="s",reason="memory"}', values: "0+1x30" }
       - { series: 'waiter_version_withdrawn{job="j",service="s"}', values: "1x30" }
+      - { series: 'waiter_service_bottleneck{job="j",service="s"}', values: "1x16 0 1x12" }
+      - { series: 'waiter_service_bottleneck{job="j",service="brief"}', values: "0x15 1 1 1 0x11" }
     promql_expr_test:
       - expr: *firing
         eval_time: 20m
@@ -122,6 +124,7 @@ tests:
           - { labels: '{alertname="WaiterRequestsWaitButNothingStarts",job="j",service="s"}', value: 1 }
           - { labels: '{alertname="WaiterInstancesKeepFailing",job="j",service="s",reason="memory"}', value: 1 }
           - { labels: '{alertname="WaiterVersionWithdrawn",job="j",service="s"}', value: 1 }
+          - { labels: '{alertname="WaiterMoreInstancesDoNotHelp",job="j",service="s"}', value: 1 }
     alert_rule_test:
       - alertname: WaiterQueueTimeouts
         eval_time: 20m

@@ -52,3 +52,9 @@ t.test('counters outlive a service only while an unchanged token leads to it', a
     )
   }
 })
+
+t.test('a bottleneck is listed while it lasts, also of a service that this leader has not started', async t => {
+  const counters = new InstanceCounters({ findService: () => SERVICE, findWrittenAt: () => 1 })
+  t.match(counters.list([], new Set(['s'])), [{ serviceId: 's', isAtBottleneck: true }])
+  t.match(counters.list(), [{ serviceId: 's', isAtBottleneck: false }])
+})

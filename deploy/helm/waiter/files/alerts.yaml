@@ -213,6 +213,11 @@ groups:
           sum by (job, service) (waiter_requests_waiting) > 0
           and max by (job, service) (waiter_instances_healthy) == 0
 
+      # The queue may be empty at some scrapes.
+      - record: waiter:bottlenecks
+        expr: |
+          max by (job, service) (avg_over_time(waiter_service_bottleneck[3m])) > 0.5
+
       - record: waiter:withdrawn_versions
         expr: |
           max by (job, service) (waiter_version_withdrawn) > 0
@@ -248,6 +253,16 @@ groups:
         annotations:
           summary: Requests wait for {{ or $labels.token $labels.service }}, and it has no healthy instance. Run `waiter ping -s {{ $labels.service }}`.
           runbook_url: docs/operations/alerts.md#waiterrequestswaitbutnothingstarts
+
+      - alert: WaiterMoreInstancesDoNotHelp
+        expr: |
+          waiter:bottlenecks * on (job, service) group_left (token) waiter:service_tokens
+          or on (job, service) waiter:bottlenecks
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Requests wait for {{ or $labels.token $labels.service }}, and more instances give no more answers. Run `waiter explain {{ $labels.service }}`.
+          runbook_url: docs/operations/alerts.md#waitermoreinstancesdonothelp
 
       - alert: WaiterInstancesKeepFailing
         expr: |

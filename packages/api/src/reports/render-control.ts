@@ -66,6 +66,7 @@ function addInstanceFigures(page: Page, counts: InstanceCounts): void {
     page.add('waiter_instance_failures_total', count, { service, reason })
   page.add('waiter_instance_memory_kills_total', failures.memory ?? 0, { service })
   page.addDurations('waiter_instance_start_seconds', startTimes, { service })
+  page.add('waiter_service_bottleneck', counts.isAtBottleneck ? 1 : 0, { service })
   if (standby === undefined) return
   page.add('waiter_standby_memory_bytes', standby.memMb * BYTES_PER_MIB, { service })
   page.add('waiter_standby_seconds_total', standby.seconds, { service })

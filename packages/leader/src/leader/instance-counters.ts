@@ -30,6 +30,7 @@ interface Counted extends InstanceCounts {
   /** The number of failed instances that have not been replaced yet. */
   unreplaced: number
   standby?: StandbyCounts
+  isAtBottleneck?: boolean
 }
 
 /**
@@ -70,14 +71,22 @@ export class InstanceCounters {
     if (counted.idleTokens.length === 0) this.#services.delete(id)
   }
 
-  /** @param standby the present figures of the services that have been on standby */
-  list(standby: Iterable<readonly [ServiceId, StandbyCounts]> = []): readonly InstanceCounts[] {
+  /**
+   * @param standby the present figures of the services that have been on standby
+   * @param bottlenecks the services whose requests wait, and which more instances would not help
+   */
+  list(
+    standby: Iterable<readonly [ServiceId, StandbyCounts]> = [],
+    bottlenecks: ReadonlySet<ServiceId> = new Set(),
+  ): readonly InstanceCounts[] {
     const { findService, findWrittenAt } = this.#sources
     for (const [id, counts] of standby) {
       const counted = this.#services.get(id) ?? (findService(id) && this.#open(id))
       if (counted !== undefined) counted.standby = counts
     }
+    for (const id of bottlenecks) if (this.#services.get(id) === undefined) this.#open(id)
     for (const [id, counted] of this.#services) {
+      counted.isAtBottleneck = bottlenecks.has(id)
       const service = findService(id)
       counted.tokens =
         service?.references.tokenNames ??

@@ -12,6 +12,8 @@ export interface InstanceCounts {
   readonly starts: Record<StartReason, number>
   readonly failures: Partial<Record<FailureReason, number>>
   readonly startTimes: Durations
+  /** True if requests wait, and more instances would not help. */
+  readonly isAtBottleneck?: boolean
   /** Absent unless the service has been on standby. */
   readonly standby?: StandbyCounts
 }

@@ -134,6 +134,10 @@ export const LEADER_METRICS = {
     'gauge',
     'Always 1. `token` names the tokens of a `service`, also of one that gets no requests. It needs a login.',
   ],
+  waiter_service_bottleneck: [
+    'gauge',
+    '1 while requests wait for a `service` that [more instances do not help](../guides/causes.md#when-more-does-not-help).',
+  ],
   waiter_instance_starts_total: [
     'counter',
     'Started instances, by `service` and `reason`: `first` (none ran), `replacement` (one had failed) or `scale-up`.',
