@@ -32,6 +32,7 @@ t.test('starts that wait for a core are dropped before an instance is stopped', 
   await w.send(8, held)
   await w.pass(20_000, 1_000)
   t.ok(Number(w.scheduler.services.get(held.id)?.requested) > 2)
+  t.match(w.leader.status.explain([held.id])[0]?.status.reason, /Further instances wait for a free core/)
   const requestedAtStops: unknown[] = []
   w.scheduler.onStop = () => requestedAtStops.push(w.scheduler.services.get(held.id)?.requested)
   for (let round = 0; round < 4; round++) await w.answer(held)

@@ -158,6 +158,7 @@ t.test('a healthy service gets a plain sentence', async t => {
   t.equal(describe({ healthy: 12, running: 3 }, true), '12 instances for 3 requests; scaling down.')
   t.equal(describe({ healthy: 12, running: 3 }), '12 instances for 3 requests; spare ones stop if the load stays low.')
   t.equal(describe({ waiting: 4, wanted: 5 }), '2 instances for 6 requests; scaling up to 5.')
+  t.match(describe({ wanted: 5, waitsForCpu: true }), /scaling up to 5. Further instances wait for a free core/)
   t.equal(describe({}), '2 instances for 2 requests.')
   const crowd = { running: 20, recent: { requests: 99, errors: 0, refused: 0, medianMs: 4_900 } }
   const slots = { 'concurrency-level': 10 }

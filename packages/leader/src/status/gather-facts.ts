@@ -30,6 +30,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
     symptom: starts.symptom ?? null,
+    ...(service.obstacles.waitsForCpu && { waitsForCpu: true }),
     startSeconds: service.scaler.lastStartSeconds,
     isStartLong:
       service.healthyCount === 0 && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,

@@ -1,7 +1,7 @@
 import { countOf } from '@waiter/base'
 import { limitOfCapacity } from './capacity-finding.ts'
 import type { ServiceCondition } from './facts.ts'
-import { quote, sentences } from './trouble.ts'
+import { describeHeldStarts, quote, sentences } from './trouble.ts'
 
 /** From this many requests on each instance, with a median of this length, the requests may be waiting inside it. */
 const CROWD_MIN = 4
@@ -20,7 +20,7 @@ export function describeCalm(service: CalmService): string {
   const load = running + waiting
   const instances = countOf(healthy, 'instance')
   const lead = load > 0 ? `${instances} for ${countOf(load, 'request')}` : `${instances}, and no request is running`
-  if (wanted > healthy) return `${lead}; scaling up to ${wanted}.`
+  if (wanted > healthy) return sentences(`${lead}; scaling up to ${wanted}.`, describeHeldStarts(service))
   const remedy = isCrowded(service) && adviseOnCrowd(service)
   if (remedy) return `${lead}, and most take over a second. If requests slow each other down, ${remedy}.`
   const needed = Math.ceil(load / facts.settings['concurrency-level'])

@@ -73,6 +73,8 @@ export interface TroubleFacts {
   readonly start?: Fault | undefined
   /** How long the latest instance took to become healthy. */
   readonly startSeconds?: number | undefined
+  /** Set if a host holds instances back until it has a core for their start. */
+  readonly waitsForCpu?: true
   readonly isStartLong?: boolean | undefined
   /** The latest end of an instance that had been serving. */
   readonly crash?: Fault | undefined

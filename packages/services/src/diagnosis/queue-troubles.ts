@@ -7,6 +7,7 @@ import {
   areMany,
   areNotable,
   changing,
+  describeHeldStarts,
   type Finding,
   logsCommand,
   type Patient,
@@ -129,6 +130,7 @@ function explainLag(patient: Patient): Finding {
     `Requests come faster than instances start, and ${describeSlots(patient)}.`,
     describeStartTime(patient),
     wanted > healthy && `It is scaling up from ${healthy} to ${wanted}.`,
+    describeHeldStarts(patient),
   )
   const keepReady = facts.capacity?.growth?.hasHelped
     ? 'To have instances ready for bursts, raise min-instances.'

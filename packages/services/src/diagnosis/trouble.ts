@@ -89,3 +89,7 @@ export function changing(
     }
   return { remedy, command: context?.isUpdatable ? commandOn('update', context.token, `--${name} ${value}`) : null }
 }
+
+export function describeHeldStarts({ facts }: ServiceCondition): string | false {
+  return facts.waitsForCpu === true && 'Further instances wait for a free core of their host.'
+}
