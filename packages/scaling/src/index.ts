@@ -101,7 +101,7 @@ export type {
 export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
 export { MemoryReplacements } from './sick/memory-replacements.ts'
 export type { Hang } from './sick/results.ts'
-export { type SickFacts, type SickInstance, SickInstances } from './sick/sick-instances.ts'
+export { type SickInstance, SickInstances } from './sick/sick-instances.ts'
 export {
   chooseStandbyStops,
   NO_SLEEPS,
