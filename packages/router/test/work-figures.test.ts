@@ -2,7 +2,7 @@ import t from 'tap'
 import type { FakeExchange } from './support/fake-exchange.ts'
 import { completed, notSent, unanswered, type World, world } from './support/request-world.ts'
 
-const NOTHING = { pending: 0, pendingMs: 0, abandoned: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 }
+const NOTHING = { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 }
 const ANSWERED = { answers: 1, answerMs: 30, answerSquares: 900 }
 const GONE = { kind: 'client-gone', phase: 'waiting', isBackendBusy: true } as const
 
@@ -19,7 +19,7 @@ t.test('a request is pending until its head, and only a status below 500 is an a
     ['a broken connection', fake => fake.end(unanswered(false)), {}],
     ['a time-out', fake => fake.end({ kind: 'response-timeout' }), {}],
     ['a retry that waits', fake => fake.end(notSent()), {}],
-    ['a client that leaves', fake => fake.leave(), { left: 1 }],
+    ['a client that leaves', fake => fake.leave(), { left: 1, dropped: 1 }],
   ]
   for (const [name, end, expected] of rows) {
     const w = world(t)
@@ -43,7 +43,7 @@ t.test(
     w.nowMs += 30
     sendHead(fake, 200)
     fake.end({ ...GONE, phase: 'response' })
-    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED, pendingMs: 30, abandoned: 1 })
+    t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED, pendingMs: 30 })
     fake.targets[0]?.onBackendFree?.()
     t.strictSame(workOf(w), { ...NOTHING, ...ANSWERED, pendingMs: 30 })
   },
@@ -58,10 +58,10 @@ t.test('an abandoned request is pending until the instance is free, and a late h
     w.nowMs += 10
     fake.end(GONE)
     const [row] = w.table.collectLoads(false)
-    t.strictSame(row?.work, { ...NOTHING, pending: 1, pendingMs: 10, abandoned: 1, left: 1 }, 'it is reported at once')
+    t.strictSame(row?.work, { ...NOTHING, pending: 1, pendingMs: 10, dropped: 1, left: 1 }, 'it is reported at once')
     w.nowMs += 20
     fake.targets[0]?.onBackendFree?.(status)
-    t.strictSame(workOf(w), { ...NOTHING, pendingMs: 30, left: 1, ...(status === 200 && ANSWERED) })
+    t.strictSame(workOf(w), { ...NOTHING, pendingMs: 30, left: 1, dropped: 1, ...(status === 200 && ANSWERED) })
   }
 })
 
@@ -80,8 +80,8 @@ t.test("a client gives up by leaving or by its own deadline, but not by the queu
   running.isBackendSlow = true
   w.settle()
   t.match([running.answers, queued.answers], [[{ status: 504 }], [{ status: Number }]])
-  t.strictSame(workOf(w), { ...NOTHING, pending: 1, abandoned: 1, left: 5 })
+  t.strictSame(workOf(w), { ...NOTHING, pending: 1, dropped: 1, left: 5 })
   running.targets[0]?.onBackendFree?.()
   w.request().end(completed(200))
-  t.strictSame(workOf(w), { ...NOTHING, left: 5 })
+  t.strictSame(workOf(w), { ...NOTHING, dropped: 1, left: 5 })
 })

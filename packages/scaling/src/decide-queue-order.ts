@@ -30,6 +30,8 @@ export interface QueueOrderInput {
   /** The requests that were given up, and the answers, since the last call. */
   readonly left: number
   readonly answers: number
+  /** Those of `left` that an instance already had. */
+  readonly dropped?: number
   readonly waiting: number
   readonly hasHealthyInstance: boolean
   readonly nowMs: Millis
@@ -45,7 +47,9 @@ export function decideQueueOrder(before: QueueOrder, input: QueueOrderInput): Qu
   const kept = before.evidence === 0 ? 0 : before.evidence * 0.5 ** ((nowMs - before.atMs) / EVIDENCE_HALF_LIFE_MS)
   // Without a queue, the order is not the reason why clients give up.
   const evidence = Math.max(0, kept + (waiting > 0 ? left : 0) - answers * ANSWER_WEIGHT)
-  if (waiting > 0 && left > 0 && evidence >= Math.max(EVIDENCE_MIN, waiting * EVIDENCE_QUEUE_SHARE))
+  // Clients that leave just after they got a slot show that the whole queue is too old.
+  const needed = (input.dropped ?? 0) > 1 ? EVIDENCE_MIN : Math.max(EVIDENCE_MIN, waiting * EVIDENCE_QUEUE_SHARE)
+  if (waiting > 0 && left > 0 && evidence >= needed)
     return { isNewestFirst: true, evidence: 0, atMs: nowMs, provenAtMs: nowMs, leftAtMs: nowMs }
   const { provenAtMs } = before
   const leftAtMs = left > 0 ? nowMs : before.leftAtMs

@@ -16,7 +16,7 @@ import {
   type SuccessionRequest,
 } from '@waiter/protocol'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import { limitOfCapacity, type ServiceDefinition } from '@waiter/services'
 import type { HistoryQuery, UsageHistory } from '@waiter/services/status'
 import type { SessionUpdate } from '@waiter/slots'
 import { History } from '../history/history.ts'
@@ -298,7 +298,10 @@ export class Leader {
 
   countInstances(): readonly InstanceCounts[] {
     const { counters, autoscaler } = this.#lifecycle
-    return counters.list(autoscaler.standby.sleeps.count(this.#state.clock.nowMs()))
+    const stuck = new Set<ServiceId>()
+    for (const { id, loads, capacity } of this.#state.services.values())
+      if (loads.waiting > 0 && limitOfCapacity(capacity?.finding) !== undefined) stuck.add(id)
+    return counters.list(autoscaler.standby.sleeps.count(this.#state.clock.nowMs()), stuck)
   }
 
   async probeOutput(queries: readonly OutputQuery[]): Promise<readonly (MergedOutput | null)[]> {

@@ -51,7 +51,7 @@ export class RouterReports {
         outstanding: 0,
         waiting: 0,
         sessionWaiting: 0,
-        work: before.work && { ...before.work, pending: 0, abandoned: 0 },
+        work: before.work && { ...before.work, pending: 0 },
         instances: [],
         lastRequestMs: 0,
       }

@@ -17,6 +17,7 @@ import type { LeaderState } from '../state/leader-state.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
+import { observeCapacity } from './observe-capacity.ts'
 import { NO_INSTANCE, PolicyRunner } from './policy-runner.ts'
 import { RuleFacts } from './rule-facts.ts'
 import { carryOut } from './scale-actions.ts'
@@ -115,8 +116,9 @@ export class Autoscaler {
     if (nowMs < notBeforeMs) return notBeforeMs
 
     const traffic = this.#policies.measure(service, nowMs)
-    const facts = new RuleFacts(this.#state, service, nowMs)
     const snapshot = snapshotOf(service, expired)
+    observeCapacity(service, snapshot, traffic, nowMs)
+    const facts = new RuleFacts(this.#state, service, nowMs)
     const bounds = findBounds(facts)
     const { wish, wishUntilMs } = this.#policies.run(service, facts, bounds, snapshot, traffic)
     if (facts.isOnStandby && wish.scaleTo > 0) {

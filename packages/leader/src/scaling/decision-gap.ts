@@ -33,6 +33,6 @@ export function nextDecisionAtMs(service: ManagedService, lastMs: Millis, settin
 }
 
 /** Returns the highest number of outstanding requests that does not count as a surge. */
-export function calmLoadMaxOf({ requested, definition }: ManagedService): number {
-  return Math.floor(requested * definition.effective['concurrency-level'] * SURGE_LOAD)
+export function calmLoadMaxOf({ requested, level }: ManagedService): number {
+  return Math.floor(requested * level * SURGE_LOAD)
 }

@@ -65,11 +65,16 @@ export class PolicyRunner {
       return { wish: UNUSED, wishUntilMs: Number.POSITIVE_INFINITY }
     // A draining host waits until all its instances are replaced, so start all replacements at once.
     const expiredInstanceRestartRate = service.isAnyEvacuating ? 1 : facts.spec.expiredInstanceRestartRate
-    const spec = { ...facts.spec, minInstances, maxInstances, expiredInstanceRestartRate }
+    const usefulInstances = facts.growthLimit && Math.max(minInstances, facts.growthLimit.atMost)
+    const spec = { ...facts.spec, minInstances, maxInstances, usefulInstances, expiredInstanceRestartRate }
     const wish = scaler.decide(spec, snapshot, traffic, nowMs)
     const isColdStart = hasNone && wish.scaleTo === 1 && lastDecision?.to === 0 && isAskedFor(facts)
     const pauseMs = scaler.policyName === 'waiter' ? this.#state.settings.decisionIntervalMs : 0
-    return { wish: isColdStart ? COLD_START : wish, wishUntilMs: Math.max(nowMs + pauseMs, scaler.nextDecisionMs) }
+    const nextMs = Math.min(
+      scaler.nextDecisionMs,
+      nowMs + 1_000 * (service.capacity?.nextSeconds ?? Number.POSITIVE_INFINITY),
+    )
+    return { wish: isColdStart ? COLD_START : wish, wishUntilMs: Math.max(nowMs + pauseMs, nextMs) }
   }
 
   #prepareMemory(service: ManagedService, nowMs: Millis): void {

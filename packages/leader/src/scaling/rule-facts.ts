@@ -10,6 +10,7 @@ export class RuleFacts implements BoundFacts {
   readonly settledAtMs: Millis
   readonly effective: EffectiveDescription
   readonly spec: ScaleSpec
+  readonly growthLimit: BoundFacts['growthLimit']
   readonly scalesToZero: boolean | undefined
   readonly requested: number
   readonly healthy: number
@@ -36,7 +37,9 @@ export class RuleFacts implements BoundFacts {
     this.nowMs = nowMs
     this.settledAtMs = state.settledAtMs
     this.effective = definition.effective
-    this.spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
+    const spec = scaleSpecOf(definition.effective, { isStale: needs.superseded !== undefined })
+    this.spec = service.level < spec.concurrencyLevel ? { ...spec, concurrencyLevel: service.level } : spec
+    this.growthLimit = service.capacity?.growthLimit
     this.scalesToZero = scaler.isChosen ? scaler.choice.scalesToZero : undefined
     this.requested = service.requested - service.pendingRemovals
     this.healthy = service.healthyCount

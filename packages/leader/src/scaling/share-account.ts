@@ -122,7 +122,7 @@ export class ShareAccount implements TurnClaim {
   #updateClaim(rivalStartMs: number, nowMs: Millis): void {
     const { service, activity } = this
     const { outstanding, waiting } = service.usage()
-    const slots = service.definition.effective['concurrency-level']
+    const slots = service.level
     const needed = service.needs.isTakingOver ? this.wanted : Number(activity.hasWork)
     const isRetired = (this.#isReplaced || service.isWithdrawn) && outstanding === 0
     if (service.deletion !== undefined) this.wanted = 0

@@ -11,7 +11,15 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import { type DeploymentErrorConfig, IN_ORDER, isAskedFor, type QueueOrder, SickInstances } from '@waiter/scaling'
+import {
+  type DeploymentErrorConfig,
+  IN_ORDER,
+  isAskedFor,
+  type QueueOrder,
+  type ServiceCapacity,
+  SickInstances,
+  slotsOfInstance,
+} from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,
@@ -110,6 +118,8 @@ export class ManagedService {
   queueOrder: QueueOrder = IN_ORDER
   readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
+  /** What the instances were seen to achieve. Only `observeCapacity` changes it. */
+  capacity: ServiceCapacity | undefined
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined
   readonly decisions: DecisionLog = new DecisionLog()
@@ -183,6 +193,11 @@ export class ManagedService {
     this.#queueLengthMax = effective['max-queue-length']
     this.#change()
     return true
+  }
+
+  /** The slots of one instance to plan with: `concurrency-level`, or fewer if `auto-tune` has found that. */
+  get level(): number {
+    return Math.min(this.#definition.effective['concurrency-level'], this.capacity?.level ?? Number.POSITIVE_INFINITY)
   }
 
   get instances(): ReadonlyMap<InstanceId, TrackedInstance> {
@@ -482,7 +497,8 @@ export class ManagedService {
   shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
     const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
     const full = findFullInstances(this.definition.effective, this.loads)
-    const fullKey = full.join() + this.sick.key
+    const slotsInAll = this.capacity?.slots ?? Number.POSITIVE_INFINITY
+    const fullKey = `${full.join()} ${this.sick.key} ${slotsInAll}`
     if (this.#ledgerKey === key && this.#fullKey === fullKey && this.lost.isEmpty) return
     this.#fullKey = fullKey
     this.#ledgerKey = key
@@ -496,9 +512,9 @@ export class ManagedService {
     )
     const slots = this.definition.effective['concurrency-level']
     const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
-    const rowOf = (record: TrackedInstance): LedgerInstance =>
+    const rowOf = (record: TrackedInstance, index: number): LedgerInstance =>
       ledgerInstanceOf(record, {
-        slots,
+        slots: slotsOfInstance(slotsInAll, index, shared.length, slots),
         // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
         expired:
           expired.has(record.instanceId) || record.hostContact !== undefined || treatmentOf(record) === 'last-choice',

@@ -6,16 +6,18 @@ import type { LoadFigures } from './router-load.ts'
 /** What has happened to a service's requests since the last look. */
 export interface QueueNews {
   readonly left: number
+  readonly dropped: number
   readonly answers: number
 }
 
-export const NO_NEWS: QueueNews = { left: 0, answers: 0 }
+export const NO_NEWS: QueueNews = { left: 0, dropped: 0, answers: 0 }
 
 /** Returns what a report adds to the router's last one. Totals that an earlier leader may have got are no news. */
 export function readQueueNews(before: LoadFigures | undefined, { work, isFirst }: LoadFigures): QueueNews {
   const known = isFirst === true ? NO_NEWS : before?.work
   if (work === undefined || known === undefined) return NO_NEWS
-  return { left: Math.max(0, work.left - known.left), answers: Math.max(0, work.answers - known.answers) }
+  const added = (key: keyof QueueNews): number => Math.max(0, work[key] - known[key])
+  return { left: added('left'), dropped: added('dropped'), answers: added('answers') }
 }
 
 /** Decides the order of the service's queue. Returns true if it has changed, so that routers must be told. */

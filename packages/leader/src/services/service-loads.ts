@@ -11,6 +11,7 @@ import type { ServiceLoadRow } from '@waiter/protocol'
 import type { Hang } from '@waiter/scaling'
 import { type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
+import { WorkTotals } from './work-totals.ts'
 
 const NO_SUSPECTS: ReadonlySet<InstanceId> = new Set()
 /** Twice the highest `max-instances`. Instances that have ended are the first to be dropped. */
@@ -25,6 +26,9 @@ export class ServiceLoads {
   /** The routers whose last request to some instance failed. */
   #failing: Set<RouterId> | undefined
   readonly #meter = new TrafficMeter()
+  readonly work: WorkTotals = new WorkTotals()
+  /** The routers that do not report their work, because they run a release before 0.4.0. */
+  #unmeasured = 0
   #lastSessionMs: BoundedMap<InstanceId, Millis> | undefined
   #failingRevision = 0
   #outstanding = 0
@@ -32,6 +36,11 @@ export class ServiceLoads {
   #waitingSinceMs: Millis = 0
   #total = 0
   #lastRequestMs: Millis = 0
+
+  /** True if `work` covers all requests. */
+  get isWorkKnown(): boolean {
+    return this.#unmeasured === 0
+  }
 
   get outstanding(): number {
     return this.#outstanding
@@ -119,9 +128,12 @@ export class ServiceLoads {
   set(routerId: RouterId, row: Omit<ServiceLoadRow, 'serviceId'>, clocks: Clocks): void {
     const nowMs = clocks.nowMs()
     const known = this.#rows.get(routerId)
+    const elapsedMs = nowMs - (known?.reportedAtMs ?? nowMs)
     this.#meter.advance(this, nowMs)
     if (known === undefined) this.#meter.addFirst(row, clocks.wallMs())
-    else this.#meter.add(known, row, nowMs - known.reportedAtMs)
+    else this.#meter.add(known, row, elapsedMs)
+    if (row.work !== undefined) this.work.add(known?.work, row.work, row.isFirst === true, elapsedMs, nowMs)
+    this.#unmeasured += Number(row.work === undefined) - Number(known !== undefined && known.work === undefined)
     this.#outstanding += row.outstanding - (known?.outstanding ?? 0)
     if (this.#waiting === 0) this.#waitingSinceMs = nowMs
     this.#waiting += row.waiting - (known?.waiting ?? 0)
@@ -148,6 +160,8 @@ export class ServiceLoads {
     this.#rows.delete(routerId)
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs === 0) this.#noteSession(instanceId, nowMs)
+    if (row.work === undefined) this.#unmeasured -= 1
+    else this.work.drop(row.work, nowMs)
     this.#outstanding -= row.outstanding
     this.#waiting -= row.waiting
     this.#noteFailing(routerId, false)

@@ -92,13 +92,17 @@ export class ServiceScaler {
     this.#starts += 1
   }
 
+  secondsSinceDecision(nowMs: Millis): number {
+    return (nowMs - this.#decidedAtMs) / 1_000
+  }
+
   decide(spec: ScaleSpec, snapshot: ScaleSnapshot, traffic: Traffic | undefined, nowMs: Millis): ScaleDecision {
     const { decision, memory, nextSeconds } = POLICIES[this.policyName].decide({
       spec,
       snapshot,
       // The state of the `waiter` policy is its smoothed target, which starts at the requested count.
       memory: this.#memory ?? (this.policyName === 'waiter' ? snapshot.requested : undefined),
-      elapsedSeconds: (nowMs - this.#decidedAtMs) / 1_000,
+      elapsedSeconds: this.secondsSinceDecision(nowMs),
       traffic,
       startSeconds: this.#starts === 0 ? undefined : this.#startSecondsSum / this.#starts,
       restored: this.#restored,

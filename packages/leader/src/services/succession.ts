@@ -93,7 +93,12 @@ export class Succession {
     const size = computeSuccessorSize({
       predecessor: {
         target: predecessor.lastDecision?.target ?? predecessor.requested,
-        outstanding: predecessor.usage().outstanding,
+        // A queue that more instances could not shorten calls for none.
+        outstanding: Math.min(
+          predecessor.usage().outstanding,
+          (predecessor.capacity?.growthLimit?.atMost ?? Number.POSITIVE_INFINITY) *
+            predecessor.definition.effective['concurrency-level'],
+        ),
         spec: scaleSpecOf(predecessor.definition.effective, { isStale: false }),
       },
       successor: scaleSpecOf(successor.definition.effective, { isStale: false }),

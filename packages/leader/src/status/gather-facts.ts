@@ -26,6 +26,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     isQueueStanding: loads.waiting > 0 && clocks.nowMs() - loads.waitingSinceMs >= QUEUE_STANDING_MS,
     obstacle: supplyOf(service).obstacle,
     autoTune: describeAutoTune(service),
+    capacity: service.capacity?.finding,
     hasAffinity: service.definition.effective.affinity !== undefined,
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),

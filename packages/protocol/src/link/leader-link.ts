@@ -200,15 +200,13 @@ export interface OutcomeRow {
 
 /**
  * What the instances of a service achieve with the requests that one router forwards, also on borrowed slots. It leaves
- * out `no-wake` requests and scheduled calls. `pending` and `abandoned` are gauges, and the others are running totals.
+ * out `no-wake` requests and scheduled calls. `pending` is a gauge, and the others are running totals.
  */
 export interface WorkRow {
   /** The requests at an instance that have no response head yet, even if their client has left. */
   readonly pending: number
   /** The value of `pending` integrated over time (requests × milliseconds). */
   readonly pendingMs: number
-  /** The requests that keep a slot although their client has left, or has been sent a time-out. */
-  readonly abandoned: number
   /** The response heads with a status below 500, even if they came after the client had left. */
   readonly answers: number
   /** The sum of the times from the grant of a slot to such a head. */
@@ -217,6 +215,8 @@ export interface WorkRow {
   readonly answerSquares: number
   /** The requests whose client gave up before a response head, in the queue or at an instance. */
   readonly left: number
+  /** Those of `left` that an instance had. */
+  readonly dropped: number
 }
 
 export interface InstanceLoadRow {

@@ -128,11 +128,10 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
   }
 
   #countLeft(): void {
-    if (this.load.work !== undefined) this.load.work.left += 1
-  }
-
-  #countAbandoned(change: 1 | -1): void {
-    if (this.load.work !== undefined) this.load.work.abandoned += change
+    const { work } = this.load
+    if (work === undefined) return
+    work.left += 1
+    if (this.#isPending) work.dropped += 1
   }
 
   failed(failure: QueueFailure): void {
@@ -275,7 +274,6 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     const unfinished = this.#unfinished
     if (unfinished === undefined) return
     this.#unfinished = undefined
-    this.#countAbandoned(-1)
     this.#count(unfinished.count)
     this.parts.runtime.release(unfinished.slot, unfinished.status)
   }
@@ -487,7 +485,6 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     if (this.#isOver) return
     this.#leave(nowMs)
     if (this.#isAbandoned) {
-      this.#countAbandoned(1)
       this.#unfinished = { slot, status: this.parts.runtime.keepAbandoned(slot, status, nowMs), count }
       return
     }

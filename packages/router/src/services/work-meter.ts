@@ -2,10 +2,10 @@ import type { WorkRow } from '@waiter/protocol'
 
 /** Measures what the instances of a service achieve with this router's requests. The caller supplies all times. */
 export class WorkMeter {
-  /** The requests that keep a slot although nobody waits for them. */
-  abandoned = 0
   /** The requests whose client gave up before a response head. */
   left = 0
+  /** Those of `left` that an instance had. */
+  dropped = 0
   #pending = 0
   #pendingMs = 0
   #countedAtMs = 0
@@ -33,11 +33,11 @@ export class WorkMeter {
     return {
       pending: this.#pending,
       pendingMs: this.#pendingMs,
-      abandoned: this.abandoned,
       answers: this.#answers,
       answerMs: this.#answerMs,
       answerSquares: this.#answerSquares,
       left: this.left,
+      dropped: this.dropped,
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { EffectiveDescription } from '@waiter/services'
+import type { GrowthLimit } from '../capacity/growth-limit.ts'
 import type { ScaleSpec } from '../scaling-policy.ts'
 
 /** What the rules know about one service. All times are on the leader's monotonic clock. */
@@ -8,8 +9,10 @@ export interface BoundFacts {
   /** Until this time the leader is new, and may not have heard from every router. */
   readonly settledAtMs: Millis
   readonly effective: EffectiveDescription
-  /** The scaling parameters as the service describes them. */
+  /** The scaling parameters as the service describes them, but with the level that `auto-tune` has learned. */
   readonly spec: ScaleSpec
+  /** How many instances are known to add answers, or may be tried next. */
+  readonly growthLimit?: GrowthLimit | undefined
   /** Undefined until the leader knows the service's tokens. */
   readonly scalesToZero: boolean | undefined
 

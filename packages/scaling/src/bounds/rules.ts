@@ -4,6 +4,7 @@
  */
 import { countOf } from '@waiter/base'
 import { sessionIdleSecsOf } from '@waiter/services'
+import { GROWTH_REASONS } from '../capacity/growth-limit.ts'
 import { decideStay } from '../decide-stay.ts'
 import { limitFailingStarts } from '../limit-failing-starts.ts'
 import { limitSuperseded } from '../limit-superseded.ts'
@@ -245,6 +246,12 @@ export const POLICY_RULES: readonly Rule[] = [
         ? { atLeast: 1, reason: 'A start goes on until an instance is healthy.' }
         : undefined,
   },
+  {
+    name: 'useful-instances',
+    summary:
+      'With `adaptive`: at most the instances that were seen to add answers, and the next step. No more while they only work for clients that have left.',
+    find: ({ growthLimit }) => growthLimit && { atMost: growthLimit.atMost, reason: GROWTH_REASONS[growthLimit.cause] },
+  },
 ]
 
 export const RULES: readonly Rule[] = [...TOTAL_RULES, ...LAST_INSTANCE_RULES, ...POLICY_RULES]
@@ -258,7 +265,7 @@ function boundSuperseded(facts: BoundFacts): Terms | undefined {
   if (!isRunning(facts) && !isAskedFor(facts)) return { atMost: 0, reason: 'Another version has replaced this one.' }
   const { instancesMax: atMost, untilMs } = limitSuperseded({
     outstanding,
-    concurrencyLevel: facts.effective['concurrency-level'],
+    concurrencyLevel: facts.effective.affinity ? facts.effective['concurrency-level'] : facts.spec.concurrencyLevel,
     keepsSizeUntilMs: Math.max(superseded.quietAtMs, hold.untilMs, facts.expectsRequestUntilMs),
     keepsOneUntilMs: superseded.fallbackEndsAtMs,
     isOutlived: superseded.isOutlived,

@@ -13,8 +13,6 @@ export interface Estimates {
   /** The time that recent requests have spent on instances, unfinished ones included. */
   readonly busySeconds: number
   readonly answers: number
-  /** True until the service has answered a request and has had no queue. Until then, its load is partly a guess. */
-  readonly isNew: boolean
   /** How many requests would be in flight if none had waited. */
   readonly offered: number
   /** A moving average of the outstanding requests. */
@@ -75,7 +73,6 @@ export function learn(before: Estimates, input: PolicyInput<unknown>, traffic: T
     coldSeconds: before.healthy === 0 && before.outstanding > 0 && outstanding > 0 ? before.coldSeconds + seconds : 0,
     busySeconds: (before.busySeconds + busySeconds) * kept,
     answers: answers * kept,
-    isNew: before.isNew && (answers < 1 || outstanding > healthy * input.spec.concurrencyLevel),
     offered: before.offered * Math.exp(-seconds / serviceSeconds) + traffic.arrivals * stillRunning,
     meanLoad: load + (before.meanLoad - load) * meanKept,
     demand: followDemand(before.demand, traffic.arrivals, load, seconds, serviceSeconds),
@@ -107,7 +104,6 @@ export function restoreEstimates({ restored, snapshot, spec, traffic }: PolicyIn
     coldSeconds: 0,
     busySeconds,
     answers,
-    isNew: answers < 1,
     // Leave out the arrivals in the first traffic report, because they are counted as new arrivals afterwards.
     offered: traffic === undefined ? 0 : Math.max(0, snapshot.outstanding - traffic.arrivals),
     meanLoad: 0,

@@ -18,8 +18,6 @@ export interface LoadFacts {
   readonly startCost: number
   /** The account balance of the last wanted instance. */
   readonly balance: number
-  /** True if the queue would get more instances, but the service is new and has not shown that it needs them. */
-  readonly isUnproven: boolean
   /** The forecast load, if the last wanted instance is needed only because the load is rising. */
   readonly forecast: number | undefined
   /** The usual load, if the last instance is kept for its peaks. */
@@ -37,8 +35,6 @@ function describeAccounts(facts: LoadFacts): string {
   const { wanted, wantedBefore, outstanding, meanLoad, slots, worth, startCost, balance, forecast, usualLoad } = facts
   if (forecast !== undefined && wanted >= wantedBefore)
     return `the load is rising to ${forecast.toFixed(1)}, which needs ${countOf(wanted, 'instance')}`
-  if (facts.isUnproven && wanted >= wantedBefore)
-    return `the service is new, so it gets ${wanted} instances until its requests prove slow enough to need more`
   const comparison = `waiting worth ${worth.toFixed(1)} instance-seconds, and a start costs ${startCost.toFixed(1)}`
   if (wanted > wantedBefore)
     return wanted === 1 ? 'the first instance starts at once' : `instance ${wanted} saves ${comparison}`

@@ -1,5 +1,5 @@
 /**
- * The adaptive policy weighs waiting time against running time (rules A1 to A19). The next instance starts when its
+ * The adaptive policy weighs waiting time against running time (rules A1 to A18). The next instance starts when its
  * account has earned the cost of a start, and the last one stops when its account is empty. Past idle periods decide
  * when a single idle instance runs.
  */
@@ -41,10 +41,6 @@ const LASTING_LOAD_FACTOR = 1.25
  * gone by the time they are ready.
  */
 const BACKLOG_SHARE = 0.5
-/** A new service may get this many instances before its requests have shown how long they take. */
-const NEW_INSTANCES_MAX = 16
-/** A new service gets further instances only for a queue that would last longer than this fraction of a start. */
-const NEW_QUEUE_START_TIMES = 0.25
 /** At least this fraction of the slots is assumed to work off a queue, even if new requests would fill them all. */
 const SPARE_SHARE_MIN = 0.1
 /** Some starts are slower than the mean, so a forecast looks this many start times ahead. */
@@ -126,14 +122,14 @@ function firstMemory(input: Input): AdaptiveMemory {
 
 function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
   const { before, accounts, estimates, costs, lasting, hasArrivals } = situation
+  const { usefulInstances = INSTANCES_MAX } = spec
   const wantedBefore = before.wanted
   const { outstanding, healthy } = snapshot
   const slots = spec.concurrencyLevel
   const needed = Math.max(1, Math.ceil(outstanding / slots))
-  const proven = before.estimates.isNew ? countProven(estimates, slots) : INSTANCES_MAX
-  const useful = computeMost(estimates, slots, costs)
-  const most = Math.min(proven, useful)
-  let wanted = Math.max(1, wantedBefore)
+  // One instance beyond the useful ones is enough to show that they hold the service back.
+  const most = Math.min(usefulInstances + 1, computeMost(estimates, slots, costs))
+  let wanted = Math.max(1, Math.min(usefulInstances, wantedBefore))
   let worth = balanceOf(accounts, wanted + 1)
   while (wanted < most) {
     const next = balanceOf(accounts, wanted + 1) + costs.price * foreseeWaiting(estimates, wanted * slots)
@@ -141,10 +137,10 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
     if (pays || wanted === wantedBefore) worth = next
     if (!pays) break
     wanted += 1
-    bookStart(accounts, wanted, wanted <= lasting, costs)
+    if (wanted <= usefulInstances) bookStart(accounts, wanted, wanted <= lasting, costs)
   }
   const forecast = forecastLoad(situation)
-  const coming = Math.min(INSTANCES_MAX, Math.ceil(forecast / slots))
+  const coming = Math.min(INSTANCES_MAX, usefulInstances, Math.ceil(forecast / slots))
   // Start instances ahead of a forecast rise only if the outstanding requests are growing too. More arrivals alone do
   // not show rising demand, because a fixed number of clients sends faster as more instances respond.
   const isAhead = hasArrivals && wanted < coming && outstanding >= before.estimates.demand.peak + 1
@@ -168,13 +164,12 @@ function decideLoad({ spec, snapshot }: Input, situation: Situation): Outcome {
     worth,
     startCost: costs.start,
     balance,
-    isUnproven: wanted >= proven && wanted < useful,
     forecast: isAhead || (wanted === coming && wanted > needed) ? forecast : undefined,
     usualLoad: wanted <= reserve ? usualLoadOf(estimates.demand) : undefined,
   }
   return {
     decision: decideWithinBounds(spec, snapshot, facts, explainLoad),
-    memory: { wanted, accounts, estimates },
+    memory: { wanted: Math.min(wanted, Math.max(1, usefulInstances)), accounts, estimates },
     nextSeconds: wanted > needed ? balance || REVIEW_SECONDS : untilNextStart(situation, wanted, most, slots),
   }
 }
@@ -213,19 +208,6 @@ function computeMost(estimates: Estimates, slots: number, costs: Costs): number 
   const ideal = backlog * Math.sqrt((costs.price * serviceSecondsOf(estimates) * slots) / (2 * costs.start))
   const useful = Math.max(1, offered) + Math.max(healthy * slots, BACKLOG_SHARE * ideal)
   return Math.min(INSTANCES_MAX, Math.ceil(Math.min(outstanding, useful) / slots))
-}
-
-/**
- * Returns the most instances for a new service. Its queue grows with the length of the first start, whether requests
- * take a millisecond or a minute, and too many starts at once slow each other down. So only the time that requests have
- * really spent on instances, finished or not, justifies more than a few.
- */
-function countProven(estimates: Estimates, slots: number): number {
-  const { outstanding, healthy, busySeconds, answers } = estimates
-  const begun = answers + Math.min(outstanding, healthy * slots)
-  const workSeconds = begun > 0 ? (outstanding * busySeconds) / begun : 0
-  const secondsEach = slots * NEW_QUEUE_START_TIMES * startSecondsOf(estimates)
-  return Math.max(NEW_INSTANCES_MAX, Math.ceil(workSeconds / secondsEach))
 }
 
 /**

@@ -1,8 +1,10 @@
 import type { Prng } from '@waiter/base'
+import { ServiceCapacity, slotsOfInstance } from '../capacity/service-capacity.ts'
 import type { ScaleDecision, ScaleSpec, ScalingPolicy } from '../scaling-policy.ts'
 import type { Series } from './series.ts'
 import type { StandbyPool, StandbySetup } from './standby-pool.ts'
 import { TimeHeap } from './time-heap.ts'
+import { WorkCounter } from './work-counter.ts'
 import { drawLogNormal, type Requests } from './workload.ts'
 
 export interface Setup {
@@ -40,7 +42,13 @@ interface Instance {
   /** The instance's index in the list of instances, which is ordered oldest first. */
   index: number
   state: 'starting' | 'ready' | 'stopped'
-  freeSlots: number
+  inUse: number
+}
+
+/** The end of a request, or of a start if it has no duration. */
+interface Event {
+  readonly instance: Instance
+  readonly seconds: number
 }
 
 /** The minimum time between decisions, as in the leader's default settings. */
@@ -55,8 +63,9 @@ export class ServiceRun {
   readonly #totals: Totals
   readonly #prng: Prng
   readonly #standby: StandbyPool | undefined
-  /** The pending events. Each is the end of a start or of a request, depending on the instance's state. */
-  readonly #events = new TimeHeap<Instance>()
+  readonly #events = new TimeHeap<Event>()
+  readonly #work = new WorkCounter()
+  #capacity: ServiceCapacity | undefined
   #instances: Instance[] = []
   #healthy = 0
   /** No instance before this index has a free slot. */
@@ -108,6 +117,7 @@ export class ServiceRun {
       if (next === NEVER) throw new Error(`the policy ${this.#setup.policy.name} lets requests wait for ever`)
       if (next > pauseAt) return next
       this.#traffic.requestSeconds += (this.#arrived - this.#answered) * (next - this.#now)
+      this.#work.pendingSeconds += (this.#assigned - this.#answered) * (next - this.#now)
       this.#now = next
       if (next === eventAt) this.#finish(this.#events.pop())
       else if (next === arrivalAt) this.#arrive()
@@ -134,16 +144,16 @@ export class ServiceRun {
     this.#decideAt = this.#now
   }
 
-  #finish(instance: Instance): void {
+  #finish({ instance, seconds }: Event): void {
     if (instance.state === 'stopped') return
     if (instance.state === 'starting') {
       instance.state = 'ready'
-      instance.freeSlots = this.#setup.spec.concurrencyLevel
       this.#healthy += 1
       this.#startCount += 1
       this.#startSecondsSum += instance.startSeconds
     } else {
-      instance.freeSlots += 1
+      instance.inUse -= 1
+      this.#work.answer(seconds)
       this.#answered += 1
       this.#traffic.answers += 1
       if (this.#answered === this.#arrived) this.#deleteAt = this.#now + this.#setup.idleTimeoutSeconds
@@ -154,14 +164,14 @@ export class ServiceRun {
 
   /** Gives free slots to queued requests, and schedules a scaling decision. */
   #assign(): void {
-    const capacity = this.#healthy * this.#setup.spec.concurrencyLevel
-    while (this.#assigned < this.#arrived && this.#assigned - this.#answered < capacity) {
-      while (this.#instances[this.#firstFree]!.freeSlots === 0) this.#firstFree += 1
-      const instance = this.#instances[this.#firstFree]!
+    while (this.#assigned < this.#arrived) {
+      const instance = this.#findFree()
+      if (instance === undefined) break
       const request = this.#assigned++
       const arrivedAt = this.#requests.starts[request]!
-      instance.freeSlots -= 1
-      this.#events.push(this.#now + this.#requests.durations[request]!, instance)
+      const seconds = this.#requests.durations[request]!
+      instance.inUse += 1
+      this.#events.push(this.#now + seconds, { instance, seconds })
       if (arrivedAt === this.#now) continue
       this.#waits[request] = this.#now - arrivedAt
       this.#totals.longestWait.raise(arrivedAt, this.#now - arrivedAt)
@@ -170,8 +180,45 @@ export class ServiceRun {
     this.#decideAt = Math.min(this.#decideAt, Math.max(this.#now, this.#decidedAt + DECISION_FLOOR_SECONDS))
   }
 
+  #findFree(): Instance | undefined {
+    const inAll = this.#capacity?.slots ?? NEVER
+    for (; this.#firstFree < this.#instances.length; this.#firstFree++) {
+      const instance = this.#instances[this.#firstFree]!
+      const slots = slotsOfInstance(inAll, instance.index, this.#healthy, this.#setup.spec.concurrencyLevel)
+      if (instance.state === 'ready' && instance.inUse < slots) return instance
+    }
+    return undefined
+  }
+
+  /** Returns the parameters for the policy. The instances of `adaptive` are limited to those that add answers. */
+  #observeCapacity(seconds: number): ScaleSpec {
+    const { policy, spec } = this.#setup
+    if (policy.name !== 'adaptive') return spec
+    const seen = {
+      seconds,
+      work: this.#work.take(this.#traffic.arrivals),
+      pending: this.#assigned - this.#answered,
+      streams: 0,
+      waiting: this.#arrived - this.#assigned,
+      healthy: this.#healthy,
+      requested: this.#instances.length,
+      concurrencyLevel: spec.concurrencyLevel,
+      control: 'ceiling',
+    } as const
+    this.#capacity ??= new ServiceCapacity(seen)
+    const { slots } = this.#capacity
+    this.#capacity.observe(seen)
+    if (this.#capacity.slots > slots) {
+      this.#firstFree = 0
+      this.#assign()
+    }
+    return this.#capacity.narrow(spec)
+  }
+
   #decide(): void {
-    const { policy, spec, onChange } = this.#setup
+    const { policy, onChange } = this.#setup
+    const elapsedSeconds = this.#memory === undefined ? undefined : this.#now - this.#decidedAt
+    const spec = this.#observeCapacity(elapsedSeconds ?? 0)
     const requested = this.#instances.length
     const outstanding = this.#arrived - this.#answered
     const { decision, memory, nextSeconds } = policy.decide({
@@ -185,7 +232,7 @@ export class ServiceRun {
         expiredUnhealthy: 0,
       },
       memory: this.#memory,
-      elapsedSeconds: this.#memory === undefined ? undefined : this.#now - this.#decidedAt,
+      elapsedSeconds,
       traffic: this.#traffic,
       startSeconds: this.#startCount > 0 ? this.#startSecondsSum / this.#startCount : undefined,
     })
@@ -194,7 +241,8 @@ export class ServiceRun {
     this.#startCount = 0
     this.#startSecondsSum = 0
     this.#decidedAt = this.#now
-    this.#decideAt = this.#now + Math.max(DECISION_FLOOR_SECONDS, nextSeconds)
+    this.#decideAt =
+      this.#now + Math.max(DECISION_FLOOR_SECONDS, Math.min(nextSeconds, this.#capacity?.nextSeconds ?? NEVER))
     const [oldest] = this.#instances
     if (decision.amount > 0) this.#start(decision.amount - Number(this.#wake()))
     if (decision.amount < 0) this.#stopIdle(-decision.amount)
@@ -209,6 +257,7 @@ export class ServiceRun {
     if (this.#instances.length > 0) this.#totals.changes += 1
     this.#stopIdle(this.#instances.length)
     this.#memory = undefined
+    this.#capacity = undefined
     this.#decideAt = NEVER
     this.#deleteAt = NEVER
   }
@@ -217,15 +266,15 @@ export class ServiceRun {
   #wake(): boolean {
     const startSeconds = this.#standby?.wake(this.#requests.name, this.#now)
     if (startSeconds === undefined) return false
-    const freeSlots = this.#setup.spec.concurrencyLevel
     this.#instances.push({
       requestedAt: this.#now,
       readyAt: this.#now,
       startSeconds,
       index: 0,
       state: 'ready',
-      freeSlots,
+      inUse: 0,
     })
+    this.#firstFree = 0
     this.#healthy += 1
     return true
   }
@@ -240,10 +289,10 @@ export class ServiceRun {
         startSeconds: readyAt - this.#now,
         index: this.#instances.length,
         state: 'starting',
-        freeSlots: 0,
+        inUse: 0,
       }
       this.#instances.push(instance)
-      this.#events.push(readyAt, instance)
+      this.#events.push(readyAt, { instance, seconds: 0 })
     }
     this.#totals.starts += count
   }
@@ -254,7 +303,7 @@ export class ServiceRun {
     for (let index = this.#instances.length - 1; index >= 0 && left > 0; index--) {
       const instance = this.#instances[index]!
       if (instance.state === 'ready') {
-        if (instance.freeSlots < this.#setup.spec.concurrencyLevel) continue
+        if (instance.inUse > 0) continue
         this.#healthy -= 1
       }
       instance.state = 'stopped'

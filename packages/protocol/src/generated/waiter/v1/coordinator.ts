@@ -234,7 +234,7 @@ export interface InstanceOutcomes {
 export interface ServiceWork {
   pending: number;
   pendingMs: number;
-  abandoned: number;
+  dropped: number;
   answers: number;
   answerMs: number;
   answerSquares: number;
@@ -2429,7 +2429,7 @@ export const InstanceOutcomes: MessageFns<InstanceOutcomes> = {
 };
 
 function createBaseServiceWork(): ServiceWork {
-  return { pending: 0, pendingMs: 0, abandoned: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 };
+  return { pending: 0, pendingMs: 0, dropped: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0 };
 }
 
 export const ServiceWork: MessageFns<ServiceWork> = {
@@ -2440,8 +2440,8 @@ export const ServiceWork: MessageFns<ServiceWork> = {
     if (message.pendingMs !== 0) {
       writer.uint32(17).double(message.pendingMs);
     }
-    if (message.abandoned !== 0) {
-      writer.uint32(24).uint32(message.abandoned);
+    if (message.dropped !== 0) {
+      writer.uint32(24).uint64(message.dropped);
     }
     if (message.answers !== 0) {
       writer.uint32(32).uint64(message.answers);
@@ -2492,7 +2492,7 @@ export const ServiceWork: MessageFns<ServiceWork> = {
               break;
             }
 
-            message.abandoned = reader.uint32();
+            message.dropped = longToNumber(reader.uint64());
             continue;
           }
           case 4: {

@@ -1,0 +1,30 @@
+/** A rate lasts if it has held for this many periods, each of at least this length. */
+const PERIODS = 3
+const PERIOD_SECONDS = 0.09
+/** A burst counts as if it were spread over this time, or over the time of one request if that is longer. */
+const BURST_SECONDS = 2
+
+/** Estimates how many requests a second will go on arriving. A single burst of short requests is soon over. */
+export class ArrivalRate {
+  readonly #rates = new Array<number>(PERIODS).fill(0)
+  #next = 0
+  #seconds = 0
+  #arrivals = 0
+  #spread = 0
+
+  add(arrivals: number, seconds: number, requestSeconds: number): void {
+    const spreadSeconds = Math.max(BURST_SECONDS, requestSeconds)
+    this.#spread = this.#spread * Math.exp(-seconds / spreadSeconds) + arrivals / spreadSeconds
+    this.#arrivals += arrivals
+    this.#seconds += seconds
+    if (this.#seconds < PERIOD_SECONDS) return
+    this.#rates[this.#next] = this.#arrivals / this.#seconds
+    this.#next = (this.#next + 1) % PERIODS
+    this.#arrivals = 0
+    this.#seconds = 0
+  }
+
+  get lasting(): number {
+    return Math.max(this.#spread, Math.min(...this.#rates))
+  }
+}

@@ -1,0 +1,19 @@
+const PAUSE_SECONDS_MIN = 5
+const PAUSE_SECONDS_MAX = 160
+
+/** The pause before an experiment is repeated. It doubles each time that the experiment finds nothing. */
+export class Backoff {
+  dueAt = 0
+  /** The pauses since the last reset. */
+  count = 0
+
+  postpone(now: number): void {
+    this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN * 2 ** this.count)
+    this.count += 1
+  }
+
+  reset(): void {
+    this.dueAt = 0
+    this.count = 0
+  }
+}

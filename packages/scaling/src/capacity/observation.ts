@@ -1,0 +1,29 @@
+/** What has happened at the instances of one service since the last decision, summed over all routers. */
+export interface Work {
+  readonly arrivals: number
+  /** The responses with a status below 500, even those whose client has left. A stream counts when it begins. */
+  readonly answers: number
+  /** The sum of the times that instances took for those answers, and the sum of their squares. */
+  readonly answerSeconds: number
+  readonly answerSquares: number
+  /** The requests whose client left while they were pending. */
+  readonly dropped: number
+  /** The integral of `pending` over time. */
+  readonly pendingSeconds: number
+}
+
+/** The state of one service at a decision, and its work since the last one. */
+export interface Observation {
+  readonly seconds: number
+  readonly work: Work
+  /** The requests that an instance has and has not answered yet. */
+  readonly pending: number
+  /** The requests that keep a slot after their answer has begun, such as WebSockets. */
+  readonly streams: number
+  readonly waiting: number
+  readonly healthy: number
+  readonly requested: number
+  readonly concurrencyLevel: number
+  /** `ceiling` limits the requests at instances. `level` also starts instances for the rest, as `auto-tune` asks. */
+  readonly control: 'instances' | 'ceiling' | 'level'
+}

@@ -1,0 +1,143 @@
+/** The instances of one service on one host, with its cores and a dependency that they share. Time passes in steps. */
+import type { Application, Dependency } from './scenario.ts'
+
+/** Less work than this is a rounding error. */
+const NOTHING = 1e-9
+
+/** A request at an instance. */
+export interface Job<Request> {
+  readonly request: Request
+  readonly sentAt: number
+  cpuLeft: number
+  waitLeft: number
+  queryLeft: number
+}
+
+export interface Instance<Request> {
+  state: 'held' | 'starting' | 'ready'
+  /** When the host let it start. */
+  beganAt: number
+  startCpuLeft: number
+  startWaitLeft: number
+  /** Its requests in their order of arrival. The first ones have a worker. */
+  jobs: Job<Request>[]
+  served: number
+  isDraining: boolean
+  sickness: 'fails' | 'hangs' | undefined
+}
+
+export interface MachineEvents<Request> {
+  onReady(instance: Instance<Request>): void
+  onEnd(job: Job<Request>, isAnswered: boolean): void
+}
+
+export class Machine<Request> {
+  instances: Instance<Request>[] = []
+  readonly #application: Application
+  readonly #dependency: Dependency | undefined
+  readonly #cores: number
+  readonly #events: MachineEvents<Request>
+
+  constructor(
+    { application, dependency }: { readonly application: Application; readonly dependency?: Dependency },
+    cores: number,
+    events: MachineEvents<Request>,
+  ) {
+    this.#application = application
+    this.#dependency = dependency
+    this.#cores = cores
+    this.#events = events
+  }
+
+  start(): void {
+    const { startCpuSeconds: startCpuLeft, startWaitSeconds: startWaitLeft = 0 } = this.#application
+    const idle = { jobs: [], served: 0, isDraining: false, sickness: undefined }
+    this.instances.push({ state: 'held', beganAt: 0, startCpuLeft, startWaitLeft, ...idle })
+  }
+
+  /** @param size scales everything that the request needs */
+  send(instance: Instance<Request>, request: Request, size: number, now: number): void {
+    const { cpuSeconds = 0, waitSeconds = 0, warmUp } = this.#application
+    const own = size * (warmUp !== undefined && instance.served < warmUp.requests ? warmUp.factor : 1)
+    const queryLeft = size * (this.#dependency?.querySeconds ?? 0)
+    instance.served += 1
+    instance.jobs.push({ request, sentAt: now, cpuLeft: own * cpuSeconds, waitLeft: own * waitSeconds, queryLeft })
+  }
+
+  advance(seconds: number, dependencySpeed: number, now: number): void {
+    this.#admit(now)
+    const { threads, queries } = this.#countActive()
+    const cpu = seconds * Math.min(1, this.#cores / threads)
+    const query = seconds * dependencySpeed * this.#shareOf(queries)
+    for (const instance of this.instances) {
+      if (instance.state === 'starting') this.#advanceStart(instance, cpu, seconds)
+      if (instance.sickness !== 'hangs') this.#advanceJobs(instance, cpu, seconds, query)
+    }
+    if (this.instances.some(isDrained)) this.instances = this.instances.filter(one => !isDrained(one))
+  }
+
+  /** Counts the threads that want a core, and the queries at the dependency. */
+  #countActive(): { threads: number; queries: number } {
+    const { workers } = this.#application
+    let threads = 0
+    let queries = 0
+    for (const { state, startCpuLeft, jobs, sickness } of this.instances) {
+      if (state === 'starting' && startCpuLeft > 0) threads += 1
+      const working = sickness === undefined ? Math.min(jobs.length, workers ?? jobs.length) : 0
+      let computing = 0
+      for (let index = 0; index < working; index++) {
+        if (jobs[index]!.cpuLeft > NOTHING) computing += 1
+        else if (jobs[index]!.waitLeft <= NOTHING) queries += 1
+      }
+      threads += Math.min(workers ?? 1, computing)
+    }
+    return { threads, queries }
+  }
+
+  #advanceJobs({ jobs, sickness }: Instance<Request>, cpu: number, wait: number, query: number): void {
+    const { workers } = this.#application
+    const working = workers ?? jobs.length
+    let threadsLeft = workers ?? 1
+    let kept = 0
+    for (const [index, job] of jobs.entries()) {
+      if (index < working) {
+        if (job.cpuLeft > NOTHING) job.cpuLeft -= threadsLeft-- > 0 ? cpu : 0
+        else if (job.waitLeft > NOTHING) job.waitLeft -= wait
+        else job.queryLeft -= query
+      }
+      const isDone = Math.max(job.cpuLeft, job.waitLeft, job.queryLeft) <= NOTHING
+      if (isDone || sickness === 'fails') this.#events.onEnd(job, sickness === undefined)
+      else jobs[kept++] = job
+    }
+    jobs.length = kept
+  }
+
+  /** As a real host does, this lets about one start for each core compute at a time. */
+  #admit(now: number): void {
+    const next = this.instances.find(({ state }) => state === 'held')
+    if (next === undefined) return
+    const computing = this.instances.filter(({ state, startCpuLeft }) => state === 'starting' && startCpuLeft > 0)
+    if (computing.length >= Math.round(this.#cores)) return
+    next.state = 'starting'
+    next.beganAt = now
+  }
+
+  #advanceStart(instance: Instance<Request>, cpu: number, seconds: number): void {
+    if (instance.startCpuLeft > 0) instance.startCpuLeft -= cpu
+    else if (instance.startWaitLeft > 0) instance.startWaitLeft -= seconds
+    else {
+      instance.state = 'ready'
+      this.#events.onReady(instance)
+    }
+  }
+
+  /** Returns the speed of each query. */
+  #shareOf(queries: number): number {
+    const { parallel = Number.POSITIVE_INFINITY, loss = 0 } = this.#dependency ?? {}
+    return queries <= parallel ? 1 : parallel / queries / (1 + loss * (queries - parallel))
+  }
+}
+
+function isDrained({ isDraining, jobs }: Instance<unknown>): boolean {
+  return isDraining && jobs.length === 0
+}
