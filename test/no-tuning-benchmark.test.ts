@@ -32,12 +32,12 @@ void t.test('arrivals follow the periods in order, and depend only on the seed',
   t.ok(arrivals.every((each, index) => each.atSeconds >= (arrivals[index - 1]?.atSeconds ?? 0) && each.atSeconds < 40))
   t.ok(Math.abs(arrivals.reduce((sum, { size }) => sum + size, 0) / arrivals.length - 1) < 0.03)
   t.equal(JSON.stringify(drawArrivals(STALL, 1)), JSON.stringify(arrivals))
-  t.notSame(drawArrivals(STALL, 2)[0], arrivals[0])
+  t.strictNotSame(drawArrivals(STALL, 2)[0], arrivals[0])
 })
 
 void t.test('a shortened case keeps the proportions of its stall, relief and sickness', async t => {
   const short = fitTo(STALL, 20)
-  t.same(
+  t.strictSame(
     [4.9, 5, 9.9, 10, 99].map(at => speedAt(short, at)),
     [1, 0, 0, 1, 1],
   )
@@ -47,7 +47,7 @@ void t.test('a shortened case keeps the proportions of its stall, relief and sic
 
 void t.test('only an overload or a stall that ends has a relief', async t => {
   const reliefs = CASES.flatMap(each => (reliefOf(each) === undefined ? [] : `${each.name} ${reliefOf(each)}`))
-  t.same(reliefs, ['cpu-bound 30', 'full-database 30', 'stall 20'])
+  t.strictSame(reliefs, ['cpu-bound 30', 'full-database 30', 'stall 20'])
 })
 
 void t.test('queries beyond the parallel ones share a capacity that falls', async t => {
@@ -58,8 +58,8 @@ void t.test('queries beyond the parallel ones share a capacity that falls', asyn
   ] as const) {
     const queries = new SharedQueries<number>({ querySeconds: 1, parallel: 2, loss: 0.5 })
     for (let index = 0; index < count; index++) queries.add(index)
-    t.same(queries.advance(seconds - 0.01), [])
-    t.same(queries.advance(0.02), [...Array(count).keys()])
+    t.strictSame(queries.advance(seconds - 0.01), [])
+    t.strictSame(queries.advance(0.02), [...Array(count).keys()])
   }
 })
 
@@ -70,7 +70,7 @@ void t.test('a response counts once its whole body has arrived', async t => {
     ['HTTP/1.1 503 Busy\r\nconnection: close\r\ncontent-length: 0\r\n\r\n', { status: 503, closes: true }],
   ] as const
   for (const [text, expected] of responses) {
-    t.same(readResponse(text), expected)
+    t.strictSame(readResponse(text), expected)
     t.equal(readResponse(text.slice(0, -1)), undefined)
   }
 })
@@ -104,7 +104,7 @@ void t.test('a client retries only after it has left, and its request counts onc
       now: () => now,
     })
     await clients.run()
-    t.same(clients.outcomes, [{ atSeconds: 0, kind, seconds, lagSeconds: 0 }])
+    t.strictSame(clients.outcomes, [{ atSeconds: 0, kind, seconds, lagSeconds: 0 }])
     t.equal(tries, script.length)
   }
 })
@@ -136,16 +136,16 @@ void t.test('each goal is met at its bound, and missed beyond it', async t => {
   const fixed = { ...FIGURES, timely: 100, timelyEarly: 100, instanceSeconds: 10 }
   const good = { ...FIGURES, requests: 90, timely: 90, timelyEarly: 70, instanceSeconds: 20, recovered: 0.99, p99: 1.5 }
   const bad = { ...good, timely: 89, timelyEarly: 69, instanceSeconds: 21, recovered: 0.98, p99: 1.6 }
-  t.same(
+  t.strictSame(
     judge('async-burst', good, fixed).map(goal => goal.isMet),
     Array(6).fill(true),
   )
-  t.same(
+  t.strictSame(
     judge('async-burst', bad, fixed).map(goal => goal.isMet),
     Array(6).fill(false),
   )
-  t.same(judge('one-worker', { ...bad, recovered: undefined }, undefined), [])
-  t.same([good, { ...good, lagP99: 0.2 }, { ...good, unsent: 1 }].map(hasFallenBehind), [false, true, true])
+  t.strictSame(judge('one-worker', { ...bad, recovered: undefined }, undefined), [])
+  t.strictSame([good, { ...good, lagP99: 0.2 }, { ...good, unsent: 1 }].map(hasFallenBehind), [false, true, true])
 })
 
 void t.test('the best candidate is the cheapest of those with the most timely answers', async t => {
@@ -157,7 +157,7 @@ void t.test('the best candidate is the cheapest of those with the most timely an
   t.has(chooseBest(candidates.map(([timely, instanceSeconds]) => ({ settings: {}, timely, instanceSeconds }))), {
     timely: 995,
   })
-  t.same(chooseBest([{ settings: { a: 1 } }, { settings: { a: 2 } }]).settings, { a: 1 })
+  t.strictSame(chooseBest([{ settings: { a: 1 } }, { settings: { a: 2 } }]).settings, { a: 1 })
 })
 
 void t.test('every case has fixed settings', async t => {

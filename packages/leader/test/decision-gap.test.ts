@@ -9,8 +9,7 @@ t.test('a service with many routers is scaled less often, except in a surge', as
     [50, 126, 100],
     [300, 0, 1_000],
   ]) {
-    const definition = { effective: { 'concurrency-level': 10 } }
-    const service = { subscribers: { size: routers }, requested: 10, definition, loads: { outstanding } }
+    const service = { subscribers: { size: routers }, requested: 10, level: 10, loads: { outstanding } }
     t.equal(decisionGapMs(service, { decisionFloorMs: 100, decisionIntervalMs: 1_000 }), gapMs)
   }
 })
@@ -23,8 +22,7 @@ t.test('services with many routers get different decision times', async t => {
     [100, 800, 5_230, 6_200],
     [100, 800, 5_190, 5_290],
   ]) {
-    const definition = { effective: { 'concurrency-level': 1 } }
-    const service = { hash, subscribers: { size: routers }, requested: 1, definition, loads: { outstanding: 1 } }
+    const service = { hash, subscribers: { size: routers }, requested: 1, level: 1, loads: { outstanding: 1 } }
     t.equal(nextDecisionAtMs(service, lastMs, { decisionFloorMs: 100, decisionIntervalMs: 1_000 }), nextMs)
   }
 })

@@ -111,6 +111,6 @@ for (const [sentence, byMs] of [
       await w.pass(4 * MINUTE, 5_000)
       t.ok(w.versions().includes('two'), 'the new version stays')
       await w.pass(10 * MINUTE, 5_000)
-      t.same(w.versions(), [])
+      t.strictSame(w.versions(), [])
     },
   )

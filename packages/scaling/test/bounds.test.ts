@@ -67,6 +67,7 @@ const rows: readonly (readonly [string, Changes, wanted: number, to: number, win
   ['an idle service stops', {}, 0, 0],
   ['the policy has its way', { outstanding: 5 }, 5, 5],
   ['the maximum', {}, 11, 10, 'max-instances'],
+  ['instances must add answers', { growthLimit: { atMost: 2, cause: 'no-gain' } }, 5, 2, 'useful-instances'],
   ['a new leader stops nothing', { settledAtMs: LATER, requested: 3 }, 1, 3, 'new-leader', LATER],
   ['a new leader scales up', { settledAtMs: LATER }, 3, 3],
   ['a new leader starts nothing by itself', { ...STOPPED, settledAtMs: LATER }, 1, 0, 'unknown-version', LATER],
