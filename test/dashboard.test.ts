@@ -81,7 +81,10 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     t.strictSame(await audit(), [])
     await show('a dark phone')
     t.strictSame(await audit(), [])
-    t.match(await page.evaluate(`document.querySelector('tbody tr').innerText`), /failing\s+(–|[\d.]+ m?s)(\s+(\d+|–)( wanted)?){4}/)
+    t.match(
+      await page.evaluate(`document.querySelector('tbody tr').innerText`),
+      /failing\s+(–|[\d.]+ m?s)(\s+(\d+|–)( wanted)?){4}/,
+    )
     await show('a light desktop')
     await click('tbody a', 'broken')
     await sees('.notice .finding:has(p)', 'code 3')

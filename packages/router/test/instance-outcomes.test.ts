@@ -38,7 +38,11 @@ t.test('each request counts once for its instance, in one report', async t => {
     const fake = w.request()
     w.nowMs += afterMs
     end(fake)
-    t.strictSame(w.runtime.loadRow().outcomes, expected ? [{ instanceId: `${w.runtime.id}.a`, ...NOTHING, ...expected }] : [], name)
+    t.strictSame(
+      w.runtime.loadRow().outcomes,
+      expected ? [{ instanceId: `${w.runtime.id}.a`, ...NOTHING, ...expected }] : [],
+      name,
+    )
     w.nowMs += 60_000
     if (name !== 'no answer') t.strictSame(w.runtime.loadRow().outcomes, [], `${name}, later`)
   }
