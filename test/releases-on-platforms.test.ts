@@ -83,7 +83,7 @@ for (const platform of REMOTE) {
     const token = `shop-${platform}`
     const server = `const fs = require('fs'); fs.writeFileSync('note', '')
       require('http').createServer((_, s) => s.end(fs.readFileSync('link') + process.env.WAITER_RELEASE))
-        .listen(process.env.PORT, process.env.HOST)`
+        .listen(process.env.PORT, process.env.POD_IP ?? process.env.HOST)`
     const files = { 'server.js': server, start: '#!/bin/sh\nexec node server.js\n', [LONG_NAME]: 'one ' }
     const folder = write(token, platform, files, { cmd: './start' })
     chmodSync(join(folder, 'start'), 0o755)

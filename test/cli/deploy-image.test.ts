@@ -6,7 +6,7 @@ import { createCommandLine } from '../../packages/cli/test/support/command-line.
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
 
 const SERVER =
-  "require('http').createServer((q, s) => s.end(process.env.COLOUR)).listen(process.env.PORT, process.env.HOST)"
+  "require('http').createServer((q, s) => s.end(process.env.COLOUR)).listen(process.env.PORT, process.env.POD_IP)"
 const cluster = await startFakeCluster({ images: { 'team/shop:1': { command: ['node', '-e', SERVER] } } })
 const waiter = await startWaiter({
   args: ['--nodes', '1', '--workers', '1'],
