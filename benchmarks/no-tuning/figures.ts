@@ -7,7 +7,7 @@ import { reliefOf, secondsOf } from './timeline.ts'
 const EARLY_SECONDS = 20
 const RECOVERY_SECONDS = 5
 
-/** What one run brought. README.md defines the figures. */
+/** The results of one run. README.md defines them. */
 export interface Figures {
   readonly requests: number
   readonly timely: number
@@ -17,7 +17,7 @@ export interface Figures {
   readonly unsent: number
   readonly p50: number
   readonly p99: number
-  /** It is missing if no overload or stall ends. */
+  /** The share of timely answers after an overload or a stall has ended. Undefined if none ends. */
   readonly recovered: number | undefined
   readonly instanceSeconds: number
   readonly starts: number

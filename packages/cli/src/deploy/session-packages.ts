@@ -5,7 +5,7 @@ import type { Project } from './plan.ts'
 interface SessionPackage {
   /** The names under which npm and PyPI have it. */
   readonly name: RegExp
-  /** What an instance keeps in its memory. */
+  /** The state that the package keeps in an instance's memory. */
   readonly keeps: string
   /** The packages that move this into a store which all instances share. */
   readonly sharedBy?: RegExp

@@ -24,7 +24,7 @@ export interface Target {
   fitToCluster(body: JsonObject, origin: BodyOrigin): JsonObject
 }
 
-/** What a token's body was composed of. */
+/** The sources from which a token's body was composed. */
 export interface BodyOrigin {
   /** The token as it is stored. Empty for a new token. */
   readonly stored: JsonObject

@@ -118,7 +118,7 @@ export class ManagedService {
   queueOrder: QueueOrder = IN_ORDER
   readonly needs: ServiceNeeds = new ServiceNeeds()
   readonly scaler: ServiceScaler
-  /** What the instances were seen to achieve. Only `observeCapacity` changes it. */
+  /** The learned limits on the service's slots and instances. Only `observeCapacity` changes them. */
   capacity: ServiceCapacity | undefined
   /** Set while the last instance is on standby. Only `StandbyKeeper` changes it. */
   standby: Standby | undefined

@@ -6,7 +6,7 @@ import type { LoadFigures } from './router-load.ts'
  * The usual maximum delay of a load report: a router holds back steady traffic for up to a second. Traffic is
  * extrapolated between reports, and this delay limits how much of an overestimate is deducted from later traffic.
  */
-const REPORT_DELAY_MS = 1_100
+export const REPORT_DELAY_MS = 1_100
 /**
  * A router's first load report has only lifetime totals, so it does not show recent arrivals. Its latest request still
  * counts as one new arrival if it is no older than this.

@@ -1,10 +1,9 @@
 import type { Millis } from '@waiter/base'
 import type { WorkRow } from '@waiter/protocol'
 import type { Work } from '@waiter/scaling'
+import { REPORT_DELAY_MS } from './traffic-meter.ts'
 
 const NO_WORK: WorkRow = { pending: 0, pendingMs: 0, answers: 0, answerMs: 0, answerSquares: 0, left: 0, dropped: 0 }
-/** A router holds back steady traffic for about this long, so no more of an overestimate is deducted later. */
-const REPORT_DELAY_MS = 1_100
 
 /** Turns the routers' running totals of what instances achieve into the work between two decisions. */
 export class WorkTotals {

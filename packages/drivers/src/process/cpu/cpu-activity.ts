@@ -4,7 +4,7 @@ import type { ProcessStat } from '../process-table.ts'
 const NS_PER_MS = 1_000_000
 const MS_PER_TICK = 10
 
-/** What some processes have asked of the CPU since they started. */
+/** The demand of a group of processes for the CPU since they started. */
 export interface CpuActivity {
   readonly cpuMs: number
   /** Whether a thread is running or waits for a core at this moment. */

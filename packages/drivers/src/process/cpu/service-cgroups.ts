@@ -71,7 +71,7 @@ export class ServiceCgroups {
       try {
         rmdirSync(folder)
       } catch {
-        // It is in use, or gone.
+        // The cgroup is in use, or gone.
       }
     }
   }

@@ -99,7 +99,7 @@ export class StartAdmission<Service> {
   #end(start: Start<Service>): void {
     if (!this.#starts.delete(start)) return
     const nowMs = this.#clock.nowMs()
-    // It may have computed ever since it was last measured.
+    // The start may have computed ever since it was last measured.
     if (start.read !== undefined) this.#cheap.noteEnd(start.service, start.cpuMs + nowMs - start.readAtMs, nowMs)
     this.#onNews()
   }
