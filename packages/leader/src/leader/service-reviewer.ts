@@ -223,7 +223,7 @@ export class ServiceReviewer {
   #share(service: ManagedService, nowMs: number): number {
     const { sessions, settings } = this.#state
     // Recompute the expired instances, because the scaling decision just made may have chosen instances to stop.
-    service.shareInstances(service.expired(nowMs, settings.suspectAfterFailures).ids, nowMs)
+    service.shared.update(service, service.expired(nowMs, settings.suspectAfterFailures), nowMs)
     for (const instanceId of service.lost.takeUnreachable())
       this.#state.publishUnreachable({ serviceId: service.id, instanceId })
     const changed = service.ledger.rebalance(turnOf(service, nowMs))

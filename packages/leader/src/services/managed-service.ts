@@ -18,7 +18,6 @@ import {
   type QueueOrder,
   type ServiceCapacity,
   SickInstances,
-  slotsOfInstance,
 } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
@@ -29,13 +28,11 @@ import {
   type Staleness,
   type StatusPage,
 } from '@waiter/services'
-import { type ExpectedRouters, hashText, type LedgerInstance, SlotLedger } from '@waiter/slots'
+import { type ExpectedRouters, hashText, SlotLedger } from '@waiter/slots'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
-import { findFullInstances } from './full-instances.ts'
 import { type Expired, InstanceExpiry } from './instance-expiry.ts'
 import { isSameDescription } from './is-same-description.ts'
-import { ledgerInstanceOf } from './ledger-instance-of.ts'
 import { LenderLists } from './lender-lists.ts'
 import { LostInstances } from './lost-instances.ts'
 import type { Deletion, Removal } from './service-ending.ts'
@@ -44,6 +41,7 @@ import { ServiceNeeds } from './service-needs.ts'
 import { ServiceObstacles } from './service-obstacles.ts'
 import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
+import { SharedInstances } from './shared-instances.ts'
 import type { Standby } from './standby.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
@@ -81,6 +79,7 @@ export class ManagedService {
   /** `hashText` of the id. */
   readonly hash: number
   readonly ledger: SlotLedger
+  readonly shared: SharedInstances = new SharedInstances()
   readonly subscribers: Subscribers = new Subscribers()
   readonly loads: ServiceLoads = new ServiceLoads()
   readonly lost: LostInstances = new LostInstances()
@@ -158,8 +157,6 @@ export class ManagedService {
   #nextPublishMs: Millis = Number.POSITIVE_INFINITY
   #stayingNow: Staying | undefined
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
-  #ledgerKey: unknown
-  #fullKey = ''
   #gone: PromiseWithResolvers<void> | undefined
 
   /** @param expected unattached routers that may still use the service; absent for a new service */
@@ -206,6 +203,10 @@ export class ManagedService {
 
   get removals(): ReadonlyMap<InstanceId, Removal> {
     return this.#removals
+  }
+
+  isFresh(instanceId: InstanceId): boolean {
+    return this.#fresh.has(instanceId)
   }
 
   /** Instances that a user wants replaced. */
@@ -491,40 +492,6 @@ export class ManagedService {
     this.placed = placed
     this.stopping = stopping
     this.#changeFigures()
-  }
-
-  /** Passes the healthy instances to the slot ledger if they have changed. */
-  shareInstances(expired: ReadonlySet<InstanceId>, nowMs: Millis): void {
-    const key = this.#expiredNow?.ids === expired ? this.#expiredNow : expired
-    const full = findFullInstances(this.definition.effective, this.loads)
-    const slotsInAll = this.capacity?.slots ?? Number.POSITIVE_INFINITY
-    const fullKey = `${full.join()} ${this.sick.key} ${slotsInAll}`
-    if (this.#ledgerKey === key && this.#fullKey === fullKey && this.lost.isEmpty) return
-    this.#fullKey = fullKey
-    this.#ledgerKey = key
-    const withSessions = this.lingering.filter(({ removal }) => removal.stay === 'sessions').map(({ record }) => record)
-    const serving = this.deletion === undefined ? [...this.staying(), ...withSessions] : []
-    const treatmentOf = ({ instanceId }: TrackedInstance) => this.sick.treatmentOf(instanceId)
-    // A resting instance keeps its sessions. Without sessions it is withdrawn, which routers of all releases understand.
-    const hasSessions = this.definition.effective.affinity !== undefined
-    const healthy = serving.filter(
-      record => record.state === 'healthy' && (hasSessions || treatmentOf(record) !== 'rest'),
-    )
-    const slots = this.definition.effective['concurrency-level']
-    const shared = this.lost.choose(healthy, slots, this.loads, nowMs)
-    const rowOf = (record: TrackedInstance, index: number): LedgerInstance =>
-      ledgerInstanceOf(record, {
-        slots: slotsOfInstance(slotsInAll, index, shared.length, slots),
-        // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
-        expired:
-          expired.has(record.instanceId) || record.hostContact !== undefined || treatmentOf(record) === 'last-choice',
-        isTested: treatmentOf(record) === 'test',
-        isFresh: this.#fresh.has(record.instanceId),
-        isSessionsOnly:
-          this.#removals.has(record.instanceId) || full.includes(record.instanceId) || treatmentOf(record) === 'rest',
-        known: this.ledger.find(record.instanceId),
-      })
-    this.ledger.setInstances(shared.map(rowOf))
   }
 
   /**

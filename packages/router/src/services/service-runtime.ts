@@ -1,13 +1,6 @@
 import type { Clock, InstanceId, ServiceId } from '@waiter/base'
 import type { InstanceLease, ServiceLoadRow, ServiceSummary, SourceToken } from '@waiter/protocol'
-import {
-  FAILURE_KINDS,
-  type FailureKind,
-  LATENCY_BUCKETS,
-  latencyBucket,
-  type ServiceDefinition,
-  type SuspensionRecord,
-} from '@waiter/services'
+import type { FailureKind, ServiceDefinition, SuspensionRecord } from '@waiter/services'
 import {
   type BorrowedInstance,
   BorrowedSlot,
@@ -26,6 +19,8 @@ import { AsyncHolds } from './async-holds.ts'
 import { InstanceOutcomes } from './instance-outcomes.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
+import { isNearReported, type ReportedLoad } from './reported-load.ts'
+import { RequestResults } from './request-results.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { ServiceSessions } from './service-sessions.ts'
 import { UnreportedRequests } from './unreported-requests.ts'
@@ -37,11 +32,6 @@ const SLOWEST_KEPT_MS = 3_600_000
 const SLOWEST_FACTOR = 2
 /** How long the transfer of part of a body counts as a sign that the instance is alive. It may have hung since. */
 const PROGRESS_COUNTS_MS = 60_000
-/** A load is steady while it is at most this multiple of the reported one, plus `STEADY_EXTRA` requests. */
-const STEADY_FACTOR = 1.25
-const STEADY_EXTRA = 2
-/** A load below this share of the reported one is not steady, because the leader would go on counting ended requests. */
-const STEADY_SHARE_MIN = 0.5
 
 /** The events that a runtime sends to its table. */
 export interface RuntimeListener {
@@ -101,17 +91,12 @@ export class ServiceRuntime implements SharedService {
   }
   /** Counts requests that fell back from this service to an older version (`source`), or to this service (`target`). */
   readonly fallbacks: { source: number; target: number } = { source: 0, target: 0 }
-  readonly #latencyCounts = new Array<number>(LATENCY_BUCKETS).fill(0)
-  readonly #delayCounts: number[] = []
-  #finished = 0
-  #failed = 0
+  readonly #results = new RequestResults()
   /** Requests that got no slot. */
   refused = 0
   /** The answers with a status from 400 to 499. */
   clientErrors = 0
-  /** The figures of the last load report that `isSteady` compares with. */
-  #reported: { readonly load: number; readonly waiting: number; readonly problems: number } | undefined
-  #failureCounts: number[] | undefined
+  #reported: ReportedLoad | undefined
   /** The number of outstanding requests integrated over time (requests × milliseconds), up to `#countedAtMs`. */
   #outstandingMs = 0
   #countedAtMs = 0
@@ -269,22 +254,17 @@ export class ServiceRuntime implements SharedService {
 
   /** Records an instance's response or failure. Tunnels and client disconnects are not recorded. */
   record(isFailed: boolean, tookMs: number): void {
-    this.#finished += 1
-    if (isFailed) this.#failed += 1
-    else this.#slowestSuccess.note(tookMs)
-    this.#latencyCounts[latencyBucket(tookMs)]! += 1
+    this.#results.record(isFailed, tookMs)
+    if (!isFailed) this.#slowestSuccess.note(tookMs)
   }
 
   /** Records how long a client waited for its answer to begin, or in vain. */
   recordDelay(delayMs: number): void {
-    const bucket = latencyBucket(delayMs)
-    while (this.#delayCounts.length <= bucket) this.#delayCounts.push(0)
-    this.#delayCounts[bucket]! += 1
+    this.#results.recordDelay(delayMs)
   }
 
   noteFailure(kind: FailureKind): void {
-    this.#failureCounts ??= FAILURE_KINDS.map(() => 0)
-    this.#failureCounts[FAILURE_KINDS.indexOf(kind)]! += 1
+    this.#results.noteFailure(kind)
   }
 
   /** Records progress on a long body. The instance may be too busy for health checks, but it is not hung. */
@@ -460,15 +440,13 @@ export class ServiceRuntime implements SharedService {
   }
 
   get #problems(): number {
-    return this.#failed + this.refused + this.work.left
+    return this.#results.failed + this.refused + this.work.left
   }
 
   /** True if the next load report can wait: no request waits, has failed or was given up, and the load is near the reported one. */
   get isSteady(): boolean {
-    const reported = this.#reported
-    if (reported === undefined || this.leases.size === 0 || reported.waiting + this.machine.waiting > 0) return false
-    if (reported.problems !== this.#problems) return false
-    return this.#load >= reported.load * STEADY_SHARE_MIN && this.#load <= reported.load * STEADY_FACTOR + STEADY_EXTRA
+    if (this.#reported === undefined || this.leases.size === 0 || this.machine.waiting > 0) return false
+    return isNearReported(this.#reported, this.#load, this.#problems)
   }
 
   loadRow(): ServiceLoadRow {
@@ -496,17 +474,13 @@ export class ServiceRuntime implements SharedService {
       waiting: this.demanding,
       total: this.counts.total,
       lastRequestMs: this.lastRequestMs,
-      finished: this.#finished,
-      failed: this.#failed,
+      ...this.#results.read(),
       refused: this.refused,
       work: this.work.read(nowMs),
       outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
-      ...(this.#failureCounts && { failureCounts: [...this.#failureCounts] }),
       ...(this.#pinnedWaiting > 0 && { sessionWaiting: this.#pinnedWaiting }),
-      latencyCounts: this.#finished === 0 ? [] : [...this.#latencyCounts],
-      ...(this.#delayCounts.length > 0 && { delayCounts: [...this.#delayCounts] }),
       // The leader lets an instance stay silent for a multiple of `slowestSuccessMs`. Raise the value to cover the
       // timeouts that open requests have set, so that leaders of earlier releases honour those timeouts too.
       slowestSuccessMs: Math.ceil(

@@ -1,0 +1,56 @@
+import type { InstanceId, Millis } from '@waiter/base'
+import { slotsOfInstance } from '@waiter/scaling'
+import type { LedgerInstance } from '@waiter/slots'
+import { findFullInstances } from './full-instances.ts'
+import type { Expired } from './instance-expiry.ts'
+import { ledgerInstanceOf } from './ledger-instance-of.ts'
+import type { ManagedService } from './managed-service.ts'
+import type { TrackedInstance } from './tracked-instance.ts'
+
+/** Tells one service's slot ledger which instances may get requests, and with how many slots. */
+export class SharedInstances {
+  /** What the ledger's instances were derived from. Each change of an instance gives a new `Expired`. */
+  #expired: Expired | undefined
+  #key = ''
+
+  /** Passes the healthy instances to the slot ledger if they have changed. */
+  update(service: ManagedService, expired: Expired, nowMs: Millis): void {
+    const { definition, loads, sick, lost, ledger } = service
+    const full = findFullInstances(definition.effective, loads)
+    const slotsInAll = service.capacity?.slots ?? Number.POSITIVE_INFINITY
+    const key = `${full.join()} ${sick.key} ${slotsInAll}`
+    if (this.#expired === expired && this.#key === key && lost.isEmpty) return
+    this.#key = key
+    this.#expired = expired
+    const slots = definition.effective['concurrency-level']
+    const shared = lost.choose(listServing(service), slots, loads, nowMs)
+    const rowOf = (record: TrackedInstance, index: number): LedgerInstance => {
+      const { instanceId } = record
+      const treatment = sick.treatmentOf(instanceId)
+      return ledgerInstanceOf(record, {
+        slots: slotsOfInstance(slotsInAll, index, shared.length, slots),
+        // Mark instances on lost hosts as expired too, because routers choose an expired instance last.
+        expired: expired.ids.has(instanceId) || record.hostContact !== undefined || treatment === 'last-choice',
+        isTested: treatment === 'test',
+        isFresh: service.isFresh(instanceId),
+        isSessionsOnly: service.removals.has(instanceId) || full.includes(instanceId) || treatment === 'rest',
+        known: ledger.find(instanceId),
+      })
+    }
+    ledger.setInstances(shared.map(rowOf))
+  }
+}
+
+/** Lists the healthy instances that stay, or that still serve their sessions. */
+function listServing(service: ManagedService): TrackedInstance[] {
+  if (service.deletion !== undefined) return []
+  const withSessions = service.lingering
+    .filter(({ removal }) => removal.stay === 'sessions')
+    .map(({ record }) => record)
+  // A resting instance keeps its sessions. Without sessions it is withdrawn, which routers of all releases understand.
+  const hasSessions = service.definition.effective.affinity !== undefined
+  const isWithdrawn = (instanceId: InstanceId) => !hasSessions && service.sick.treatmentOf(instanceId) === 'rest'
+  return [...service.staying(), ...withSessions].filter(
+    ({ state, instanceId }) => state === 'healthy' && !isWithdrawn(instanceId),
+  )
+}
