@@ -10,6 +10,14 @@ export type AddCommand = (
   parent?: Command,
 ) => Command
 
+/** Lets a command whose first argument is `[token]` take the token of the working directory. */
+export function orFolderToken(run: Parameters<AddCommand>[2]): Parameters<AddCommand>[2] {
+  return async (context, named, ...rest) => {
+    const { chooseToken } = await import('./commands/choose-token.ts')
+    return await run(context, await chooseToken(context, named), ...rest)
+  }
+}
+
 /** Adds the flags for machine-readable output to a command. */
 export function withFormats(command: Command): void {
   command

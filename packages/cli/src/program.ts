@@ -1,5 +1,5 @@
 import { Command, CommanderError, Option } from 'commander'
-import { type AddCommand, collect, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
 import { addClientCommands, addSelfCommands } from './client-commands.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
@@ -386,12 +386,12 @@ function addPing(add: AddCommand): void {
 
 function addLogs(add: AddCommand): void {
   add(
-    'logs <token-or-id>',
+    'logs [token-or-id]',
     'show the output of all instances, also of those that have ended',
-    async (context, name, options) => {
+    orFolderToken(async (context, name, options) => {
       const { showLogs } = await import('./commands/logs.ts')
       return await showLogs(context, name, options)
-    },
+    }),
   )
     .option('-s, --service-id', 'the name is the id of a service')
     .option('-i, --instance <id>', 'only this instance; the end of its id is enough')

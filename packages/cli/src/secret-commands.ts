@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, seconds, withFormats } from './add-command.ts'
+import { type AddCommand, orFolderToken, seconds, withFormats } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 /** Adds `waiter secrets`. @returns its subcommands */
@@ -11,27 +11,28 @@ export function addSecretCommands(program: Command, add: AddCommand): readonly C
       .option('--no-wait', 'do not wait until new instances have replaced the old ones')
       .option('--wait-timeout <seconds>', 'wait with a limit other than 300', seconds())
   // Further arguments are allowed so that the command can explain where the value goes, without repeating it.
-  const set: Command = addChange(
-    'set <token> <name>',
-    'set a secret to the value on standard input',
-    async (context, token, name, options) =>
-      (await load()).setSecret(context, { token, name, hasMoreArguments: set.args.length > 2 }, options),
-  ).allowExcessArguments()
-  addChange('unset <token> <names...>', 'remove secrets', async (context, token, names, options) =>
-    (await load()).unsetSecrets(context, { token, names }, options),
+  const set: Command = addChange('set [token] [name]', 'set a secret to the value on standard input', async context =>
+    (await load()).setSecret(context, set.args, set.opts()),
   )
+    .usage('[options] [token] <name>')
+    .allowExcessArguments()
+  const unset: Command = addChange('unset [token] [names...]', 'remove secrets', async context =>
+    (await load()).unsetSecrets(context, unset.args, unset.opts()),
+  ).usage('[options] [token] <names...>')
   withFormats(
     add(
-      'list <token>',
+      'list [token]',
       'list the names of the secrets',
-      async (context, token, options) => (await load()).listSecrets(context, token, options),
+      orFolderToken(async (context, token, options) => (await load()).listSecrets(context, token, options)),
       secrets,
     ).alias('ls'),
   )
   addChange(
-    'import <token> [file]',
+    'import [token] [file]',
     'set all variables of a .env file, or of standard input',
-    async (context, token, file, options) => (await load()).importSecrets(context, { token, file }, options),
+    orFolderToken(async (context, token, file, options) =>
+      (await load()).importSecrets(context, { token, file }, options),
+    ),
   )
   withExamples(
     secrets,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
 
 const INTERVAL_S = 2
 const ENTRIES = 10
@@ -31,8 +31,12 @@ export function addStatusCommands(add: AddCommand): void {
       .option('-n, --entries <count>', 'entries of each list', wholeNumber(1, ENTRIES_MAX), ENTRIES),
   )
   const addAction = (name: 'history' | 'rollback' | 'retry' | 'restart' | 'unlock', meaning: string): Command =>
-    add(`${name} <token>`, meaning, async (context, token, options) =>
-      (await import('./status/versions.ts'))[name](context, token, options),
+    add(
+      `${name} ${name === 'unlock' ? '<token>' : '[token]'}`,
+      meaning,
+      orFolderToken(async (context, token, options) =>
+        (await import('./status/versions.ts'))[name](context, token, options),
+      ),
     )
   withFormats(addAction('history', 'list the versions of a token, and what became of them'))
   const rollback = addAction('rollback', 'go back to the last good version, and print the keys that change')

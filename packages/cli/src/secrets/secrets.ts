@@ -1,5 +1,6 @@
 import { countOf } from '@waiter/base'
 import { ENV_VALUE_BYTES_MAX, isEnvName } from '@waiter/services'
+import { chooseTokenAndNames } from '../commands/choose-token.ts'
 import { findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
@@ -29,10 +30,12 @@ interface Target {
 /** `waiter secrets set`: sets one secret to the value on standard input. */
 export async function setSecret(
   context: CommandContext,
-  { token, name, hasMoreArguments }: { token: string; name: string; hasMoreArguments: boolean },
+  words: readonly string[],
   options: WaitOptions,
 ): Promise<number> {
-  if (hasMoreArguments || name.includes('=')) {
+  const { token, names } = await chooseTokenAndNames(context, words)
+  const [name = ''] = names
+  if (names.length > 1 || name.includes('=')) {
     const [bare = ''] = name.split('=')
     throw cliError(
       'usage',
@@ -49,9 +52,10 @@ export async function setSecret(
 /** `waiter secrets unset`: removes secrets. */
 export async function unsetSecrets(
   context: CommandContext,
-  { token, names }: { token: string; names: readonly string[] },
+  words: readonly string[],
   options: WaitOptions,
 ): Promise<number> {
+  const { token, names } = await chooseTokenAndNames(context, words)
   const { api } = await findToken(context, token)
   return await change(context.io, { api, token }, { unset: names }, options)
 }

@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
+import { chooseToken } from '../commands/choose-token.ts'
 import { askAll, type ClusterAnswer, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
@@ -30,11 +31,12 @@ const SUGGESTIONS_MAX = 3
 /** `waiter status`: lists the state of tokens and services. */
 export async function status(
   context: CommandContext,
-  names: readonly string[],
+  given: readonly string[],
   options: StatusOptions,
 ): Promise<number> {
   const { io } = context
   const format = formatOf(options)
+  const names = await Promise.all(given.map(name => chooseToken(context, name)))
   const query = { owner: options.owner ?? (options.all ? '*' : undefined), name: names.join(',') || undefined }
   if (options.watch) return await watch(context, query, options)
   const { answers } = await askAll(context, api => ask(api, 'GET /overview', query))
