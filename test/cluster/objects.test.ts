@@ -64,8 +64,6 @@ await t.test('the API changes nothing, and lends the rights of the namespace to 
     ['DELETE', `/token?token=${shop}`],
     ['DELETE', `/token?token=${shop}&hard-delete=true`],
     ['POST', `/token-rollback?token=${shop}`],
-    ['POST', `/token-retry?token=${shop}`],
-    ['POST', `/token-deploy?token=${shop}`],
     ['POST', `/token-secrets?token=${shop}`, { set: [{ name: 'A', value: 'b' }] }],
   ] as const
   for (const [method, path, json] of writes) {

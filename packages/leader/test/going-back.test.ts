@@ -112,3 +112,19 @@ t.test('routers learn that a superseded version fails only when they have had ti
   await w.pass(3 * SECOND, SECOND)
   t.equal(stateOf(w, broken), undefined)
 })
+
+t.test('a version that does not start is recorded although it is not withdrawn, until it serves', async t => {
+  const w = await beginWithToken(t)
+  const failedStarts = async () => JSON.parse((await w.store.get('rollouts/shop'))?.value ?? '{}').failedStarts?.length
+  await w.write('1')
+  await w.visit()
+  await w.write('2', { 'withdraw-bad-versions': false, 'min-instances': 1 })
+  const broken = w.resolve()
+  await start(w, broken)
+  t.equal(await failedStarts(), undefined)
+  for (let count = 0; count < 2; count++) await crash(w, broken)
+  t.equal(await failedStarts(), 1)
+  w.scheduler.setState(w.scheduler.running(broken.serviceId)[0]?.instanceId ?? '', 'healthy')
+  await w.pass(SECOND, SECOND)
+  t.equal(await failedStarts(), undefined)
+})

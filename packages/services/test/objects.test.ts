@@ -4,14 +4,20 @@ import {
   decideTokenDelete,
   type JsonObject,
   listLaterKeys,
+  nextRollout,
   planBuild,
+  type RolloutObservation,
+  type RolloutRecord,
   type TokenRecord,
+  tokenEtag,
   validateOverrides,
+  type WithdrawalCode,
 } from '@waiter/services'
 import {
   awaitsStart,
   computeObjectStatus,
   findStatusGapMs,
+  hasRecovered,
   OBJECT_ENTITLEMENTS,
   type ObjectPlanInput,
   type ObjectRefusal,
@@ -267,4 +273,34 @@ t.test('a status is written only if it changes, and the number of instances can 
     gapOf({ state: 'failing' }),
   ]
   t.strictSame([...gaps, gapOf(RUNNING, 3)], [undefined, 10_000, 10_000, 1_000, 0])
+})
+
+t.test('an administrator may retry the token of an object, but cannot change it that way', async t => {
+  const body = bodyOf({ ...IMAGE, version: 'two' })
+  const retry = { token, existing: two, body, isRetry: true, requester: root, entitlements, config, nowMs: NOW_MS }
+  const { record: written } = posted(retry)
+  t.match(written, { 'kubernetes-object': 'u1', cluster: two.cluster, previous: { version: 'one' } })
+  t.equal(plan({ object: objectOf({ ...IMAGE, version: 'two' }), stored: written }).kind, 'keep')
+  t.match(post({ ...retry, body: { ...body, cmd: 'other' } }), { error: { status: 409 } })
+  t.match(post({ ...retry, requester: 'alice' }), { error: { status: 403 } })
+})
+
+t.test('a withdrawn version has recovered only if it did not start, and has a healthy pod now', async t => {
+  const versions = listVersions(two, undefined, { token, config, requester: undefined })
+  const [etag, serviceId] = [tokenEtag(two), versions[0]!.serviceId!]
+  const recovers = (code: WithdrawalCode, hasTakenOver: boolean, healthy: number): boolean => {
+    const withdrawal = { token, version: etag, serviceId, predecessorId: '', code, reason: 'Why.', atMs: 0 }
+    const step = (record: RolloutRecord | undefined, observation?: RolloutObservation) =>
+      nextRollout({ record, token: two, withdrawals: undefined, observation, config, nowMs: two['last-update-time'] })
+        .record
+    const started = step(undefined, hasTakenOver ? { kind: 'serving', etag, serviceId } : undefined)
+    const rollout = step(started, { kind: 'bad', withdrawal })
+    const services = [{ id: serviceId, healthy, successions: [] } as unknown as ServiceStatus]
+    const rest = { findSuspension: () => undefined, config, nowMs: NOW_MS }
+    return hasRecovered(computeStanding({ token, record: two, versions, services, rollout, ...rest }))
+  }
+  t.equal(recovers('crash-loop', false, 1), true)
+  t.equal(recovers('crash-loop', false, 0), false, 'the pod still fails')
+  t.equal(recovers('crash-loop', true, 1), false, 'it crashed under requests')
+  t.equal(recovers('error-rate', true, 1), false)
 })

@@ -14,6 +14,7 @@ import {
   tokenEtag,
   type Withdrawal,
 } from '@waiter/services'
+import { planRollback } from '@waiter/services/status'
 import fc from 'fast-check'
 import t from 'tap'
 import { complete, config as defaultConfig, posted, record as tokenOf } from './fixtures.ts'
@@ -330,4 +331,19 @@ t.test('RO1 RO4 RO9 a good version can serve after any writes, whatever the leng
     return true
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 20_261_226, numRuns: process.env.TEST_LONG ? 2_000 : 25 }))
+})
+
+t.test('RO20 a rollback skips the versions that have failed to start and have never served', async t => {
+  const viewer = { requester: 'alice', entitlements: createSimpleEntitlements() }
+  const notStarting = (story: Story) => story.step({ kind: 'not-starting', etag: tokenEtag(story.token!) })
+  const targetOf = ({ token, record }: Story, to?: string) => {
+    const plan = planRollback({ token: 'app', latest: token!, rollout: record, to, viewer })
+    return plan.ok ? plan.value['version'] : plan.error.status
+  }
+  const failed = notStarting(good().write('2')).write('3').serves().pass(PROBATION_MS).step()
+  t.strictSame([targetOf(failed), targetOf(failed, '2'), failed.actions], ['1', '2', ['store']])
+  t.equal(targetOf(good().write('2').write('3')), '2', 'a version that was never tried has not failed')
+  t.equal(targetOf(notStarting(good().write('2')).serves().write('3')), '2', 'it has started after all')
+  t.equal(targetOf(notStarting(good()).write('2')), '1', 'it had served before')
+  t.equal(targetOf(notStarting(new Story().write('1')).write('2')), 409)
 })

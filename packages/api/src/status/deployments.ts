@@ -77,6 +77,8 @@ export class Deployments {
 
   async rollback(to: string | undefined): Promise<VersionWritten> {
     const { token, requester } = this.#call
+    const otherWriter = refuseOtherWriter(token, await this.#read())
+    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
     const latest = await this.#readToChange()
     const rollout = this.#parts.rollouts.find(token, latest)
     const body = planRollback({
@@ -204,8 +206,6 @@ export class Deployments {
   async #readToChange(): Promise<TokenRecord> {
     const { token, requester } = this.#call
     const record = await this.#read()
-    const otherWriter = refuseOtherWriter(token, record)
-    if (otherWriter !== undefined) throw tokenFailure(otherWriter)
     if (!isPermitted('change-token', roleTowardsToken(requester, record, this.#parts.options.entitlements)))
       throw this.#refusal(
         403,

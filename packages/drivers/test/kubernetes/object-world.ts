@@ -32,6 +32,9 @@ export class ObjectWorld implements Disposable {
   /** The healthy instances of every service. */
   instances = 0
   statusWrites = 0
+  /** True while the latest version of every token is withdrawn because it did not start. */
+  isWithdrawnAtStart = false
+  retries = 0
   #version = 0
   #namespaces = ['team']
   #onPolicy = (): void => undefined
@@ -135,7 +138,13 @@ export class ObjectWorld implements Disposable {
         const service = { id: versions[0]?.serviceId, state: 'running', healthy: this.instances, successions: [] }
         const services = this.instances > 0 ? [service as unknown as ServiceStatus] : []
         const rest = { rollout: undefined, findSuspension: () => undefined, config, nowMs: clock.wallMs() }
-        return computeStanding({ token, record, versions, services, ...rest })
+        const { isWithdrawnAtStart } = this
+        return { ...computeStanding({ token, record, versions, services, ...rest }), isWithdrawnAtStart }
+      },
+      retry: async (_standing, confirm) => {
+        await confirm()
+        this.isWithdrawnAtStart = false
+        this.retries += 1
       },
       write: async ({ token, uid, body }, confirm) => {
         await confirm()

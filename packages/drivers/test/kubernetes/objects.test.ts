@@ -156,3 +156,14 @@ t.test("only an object's service may use what its namespace has", async t => {
     t.match(findDenial(effective, { ...usual, ...policy }) ?? 'allowed', expected, title)
   }
 })
+
+t.test('a version that did not start is retried once its kept pod is healthy', async t => {
+  using world = await openWorld()
+  world.isWithdrawnAtStart = true
+  world.lead()
+  await world.clock.advance(LONG_MS)
+  t.equal(world.retries, 0)
+  world.instances = 1
+  await world.clock.advance(LONG_MS)
+  t.strictSame([world.retries, world.reasonOf('shop')], [1, 'Serving'])
+})

@@ -9,6 +9,8 @@ import type { TokenKnowledge } from './token-knowledge.ts'
 /** The limit on router messages that wait for the leader to see their token's write. */
 const POSTPONED_MAX = 1_000
 
+type Phase = 'healthy' | 'failing' | 'starting' | 'idle'
+
 export interface RolloutReconcilerParts {
   readonly knowledge: TokenKnowledge
   readonly successions: SuccessionController
@@ -22,7 +24,7 @@ export class RolloutReconciler {
   readonly #state: LeaderState
   readonly #parts: RolloutReconcilerParts
   /** The phase in which each service was last reconciled. Other events of a service need no reconciliation. */
-  readonly #phases = new WeakMap<ManagedService, 'healthy' | 'starting' | 'idle'>()
+  readonly #phases = new WeakMap<ManagedService, Phase>()
   readonly #postponed = new BoundedMap<string, { sources: readonly SourceToken[]; task: () => void }>(POSTPONED_MAX)
 
   constructor(state: LeaderState, parts: RolloutReconcilerParts) {
@@ -36,7 +38,7 @@ export class RolloutReconciler {
   }
 
   review(service: ManagedService): void {
-    const phase = service.healthyCount > 0 ? 'healthy' : isStarting(service) ? 'starting' : 'idle'
+    const phase = phaseOf(service)
     if (this.#phases.get(service) === phase || !this.#parts.knowledge.isLoaded) return
     this.#phases.set(service, phase)
     this.#parts.successions.showWithdrawals(service)
@@ -44,6 +46,9 @@ export class RolloutReconciler {
       if (sources.every(({ token }) => this.#parts.knowledge.isAtRest(token))) continue
       this.#watch(service, sources)
       if (phase === 'healthy') this.#reportServing(service, sources)
+      if (phase !== 'failing') continue
+      for (const { token, version: etag } of sources)
+        this.#parts.knowledge.observe(token, { kind: 'not-starting', etag })
     }
   }
 
@@ -133,6 +138,13 @@ export class RolloutReconciler {
       if (!mustGrow) knowledge.observe(token, { kind: 'serving', etag, serviceId: service.id })
     }
   }
+}
+
+function phaseOf(service: ManagedService): Phase {
+  if (service.healthyCount > 0) return 'healthy'
+  // A version that only waits for room on its platform has not failed.
+  if (service.problem !== null && !service.obstacles.isBlockedByPlatform) return 'failing'
+  return isStarting(service) ? 'starting' : 'idle'
 }
 
 /** A service that was refused has no requested instance, but its start has been tried. */

@@ -13,6 +13,7 @@ import {
 import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import {
   computeStanding,
+  editableOf,
   listVersions,
   planSuccession,
   resolveVersion,
@@ -86,6 +87,10 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
     },
     write: async ({ token, uid, body }, confirm) => {
       await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)
+    },
+    retry: async ({ token, record, latest }, confirm) => {
+      const same = { body: editableOf(record), ifMatch: latest.etag, isRetry: true }
+      await writer.post({ token, ...same, requester: record.owner, nowMs: Date.now() }, confirm)
     },
     delete: async ({ token, uid }, confirm) => {
       const requester = replica.find(token)?.record.owner ?? ''

@@ -3,6 +3,7 @@ export {
   awaitsStart,
   computeObjectStatus,
   findStatusGapMs,
+  hasRecovered,
   type ObjectStatus,
   STATUS_GAP_MS,
 } from './object-status.ts'

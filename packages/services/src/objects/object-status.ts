@@ -91,6 +91,14 @@ export function awaitsStart({ latest, versions, obstacle }: TokenStanding): bool
   return !isTried && versions.some(({ isHealthy }) => isHealthy)
 }
 
+/**
+ * Returns true if the latest version was withdrawn because it did not start, and its kept pod is healthy now. Waiter then
+ * retries it, as a Deployment finishes its rollout when the cause has gone.
+ */
+export function hasRecovered({ latest, isWithdrawnAtStart }: TokenStanding): boolean {
+  return isWithdrawnAtStart && latest.isHealthy
+}
+
 /** Returns how long after its last write a status may be replaced by the wanted one, or undefined if they are equal. */
 export function findStatusGapMs(present: ObjectStatus, wanted: ObjectStatus): number | undefined {
   if (canonicalJson(present) === canonicalJson(wanted)) return undefined

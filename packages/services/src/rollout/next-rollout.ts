@@ -18,7 +18,7 @@ import {
   usesFallback,
 } from './rollout-record.ts'
 
-/** The limit on the etags that are kept for each version, and on the services that are kept for a takeover. */
+/** The limit on the etags that are kept for each version, on the services of a takeover, and on failed starts. */
 const IDS_MAX = 32
 /** How many of the newest withdrawals keep their write. A write may have 64 KiB, and a stored value 1 MiB. */
 const WITHDRAWN_WRITES_MAX = 5
@@ -29,6 +29,8 @@ const UNRECORDED_MS = 10_000
 export type RolloutObservation =
   /** A service of the write with this etag is healthy, and large enough to get its requests. */
   | { readonly kind: 'serving'; readonly etag: string; readonly serviceId: ServiceId }
+  /** No instance of a service of the write with this etag can start. */
+  | { readonly kind: 'not-starting'; readonly etag: string }
   /** A service was judged bad. */
   | { readonly kind: 'bad'; readonly withdrawal: Withdrawal }
 
@@ -64,15 +66,15 @@ export interface RolloutStep {
   readonly actions: readonly RolloutAction[]
 }
 
-/** Computes a token's next rollout record, and the actions that the leader must take (rules RO1 to RO11). */
+/** Computes a token's next rollout record, and the actions that the leader must take (rules RO1 to RO11, and RO20). */
 export function nextRollout(input: RolloutInput): RolloutStep {
   const writes = writesOf(input.token)
   if (writes.length === 0) return { record: undefined, actions: ['remove'] }
   const written = catchUp(writes, input) ?? derive(writes, input)
   const record = observe(written, input)
   const actions: RolloutAction[] = []
-  if (record.withdrawn.length > 0 || (record.fallback !== undefined && !isSettled(record, input.nowMs)))
-    actions.push('store')
+  const hasFailures = record.withdrawn.length > 0 || record.failedStarts !== undefined
+  if (hasFailures || (record.fallback !== undefined && !isSettled(record, input.nowMs))) actions.push('store')
   if (input.observation?.kind === 'bad' && record !== written) actions.push('go-back')
   return { record, actions }
 }
@@ -159,7 +161,7 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, co
     .map(one => (one.key === key ? { ...one, version: latest.etags[0]! } : one))
   // A version takes over anew when its share of the requests changes, and when it is retried.
   const goesOn = isSame && !usesFallback(record) && !splitsTraffic(write)
-  return { latest, parentEtag, takeover: goesOn ? record.takeover : undefined, fallback, withdrawn }
+  return { ...record, latest, parentEtag, takeover: goesOn ? record.takeover : undefined, fallback, withdrawn }
 }
 
 /** Chooses the fallback for the version that a write describes. */
@@ -179,10 +181,24 @@ function chooseFallback(record: RolloutRecord, written: RecordedVersion): Rollou
 
 function observe(record: RolloutRecord, { observation, config, nowMs }: RolloutInput): RolloutRecord {
   if (observation === undefined) return record
-  if (observation.kind === 'serving') return noteServing(record, observation, nowMs)
+  if (observation.kind === 'serving') return noteStart(noteServing(record, observation, nowMs), observation)
+  if (observation.kind === 'not-starting') return noteStart(record, observation)
   const { withdrawal } = observation
   const isCurrent = record.latest.etags.includes(withdrawal.version)
   return isCurrent && mayGoBack(record, config, nowMs) ? withdraw(record, withdrawal) : record
+}
+
+/** A version may have services that start and others that do not. It counts as started once one of them has served. */
+function noteStart(record: RolloutRecord, { kind, etag }: Exclude<RolloutObservation, { kind: 'bad' }>): RolloutRecord {
+  const { latest, fallback, takeover, failedStarts = [] } = record
+  const version = [latest, fallback].find(one => one?.etags.includes(etag))
+  if (version === undefined) return record
+  const hasServed = version.isGood || (version === latest && takeover !== undefined)
+  if (hasServed ? failedStarts.length === 0 : kind === 'serving') return record
+  const key = keyWithoutSecrets(version.token)
+  if (failedStarts.includes(key) !== hasServed) return record
+  const keys = hasServed ? failedStarts.filter(one => one !== key) : [key, ...failedStarts].slice(0, IDS_MAX)
+  return { ...record, failedStarts: keys.length === 0 ? undefined : keys }
 }
 
 function noteServing(

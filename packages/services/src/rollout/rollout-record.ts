@@ -38,6 +38,8 @@ export interface RolloutRecord {
   readonly fallback?: (RecordedVersion & { readonly supersededAtMs: Millis }) | undefined
   /** Newest first. */
   readonly withdrawn: readonly WithdrawnVersion[]
+  /** The `keyWithoutSecrets` of the versions that have failed to start and have never served, newest first. */
+  readonly failedStarts?: readonly string[] | undefined
 }
 
 /** Looks up the rollout record of a token. Returns undefined if the token is deleted or absent. */

@@ -54,6 +54,8 @@ export interface TokenStanding {
   readonly percent: number
   /** True if the latest version would be withdrawn if it were bad. */
   readonly withdrawsBadVersions: boolean
+  /** True if the latest version was withdrawn because it did not start, before it had taken over. */
+  readonly isWithdrawnAtStart: boolean
   /** The reason why requests cannot reach any service of the token, if there is one. */
   readonly obstacle: Finding | undefined
   readonly timeouts: TokenContext['timeouts']
@@ -96,6 +98,9 @@ export function computeStanding(input: StandingInput): TokenStanding {
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,
     percent,
     withdrawsBadVersions: rollout !== undefined && mayGoBack(rollout, config, nowMs),
+    isWithdrawnAtStart:
+      rollout?.takeover === undefined &&
+      rollout?.withdrawn.find(({ serviceId }) => serviceId === latest.serviceId)?.code === 'crash-loop',
     obstacle: findObstacle(input, chosen),
     timeouts: metadata,
     justRaised: findJustRaised(input, metadata),

@@ -97,7 +97,7 @@ const KEPT_KEYS: ReadonlySet<string> = new Set(['owner', 'editor', 'hosts', 'mai
 
 /**
  * Returns the token body to write for a rollback. The default target is the newest write that describes a different
- * service and that Waiter has not withdrawn as a bad version.
+ * service, was not withdrawn as a bad version, and has not failed to start.
  */
 export function planRollback({ token, latest, rollout, to, viewer }: RollbackInput): Result<JsonObject, TokenError> {
   const writes = writesOf(latest)
@@ -127,7 +127,7 @@ function findLastGood(
 ): PreviousToken | undefined {
   // A rollback keeps the secrets, so versions that differ only in having them count as the same.
   const withdrawn = (rollout?.withdrawn ?? []).map(({ key, write }) => (write ? keyWithoutSecrets(write) : key))
-  const unwanted = new Set([keyWithoutSecrets(latest), ...withdrawn])
+  const unwanted = new Set([keyWithoutSecrets(latest), ...withdrawn, ...(rollout?.failedStarts ?? [])])
   return earlier.find(record => !unwanted.has(descriptionKey(record)) && !unwanted.has(keyWithoutSecrets(record)))
 }
 

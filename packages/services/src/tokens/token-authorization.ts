@@ -35,7 +35,8 @@ export function authorizeTokenPost(input: TokenAuthorizationInput): TokenError |
   if (refusal !== undefined) return refusal
   const runAsUser = concreteRunAsUser(input)
   if (runAsUser === undefined) return undefined
-  if (!entitlements.mayRunAs(owner, runAsUser))
+  // An object runs as its owner, the user of its namespace, whom the entitlements for logins do not know.
+  if (input.objectUid === undefined && !entitlements.mayRunAs(owner, runAsUser))
     return tokenError(403, `Owner '${owner}' cannot run as user '${runAsUser}'`, { token })
   const { live, requester } = input
   const isEditor = live !== undefined && !isPermitted('hand-over', roleTowardsToken(requester, live, entitlements))

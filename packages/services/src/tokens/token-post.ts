@@ -79,7 +79,8 @@ const SPLIT_WITH_SINGLE_INSTANCE =
   'traffic-split would run this version beside the previous one, which has single-instance. Remove single-instance in a write of its own first.'
 
 /** Decides a `POST /token` in this order: mode, writer, keys, validation, authorization, version, no-op. */
-export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision, TokenError> {
+export function decideTokenPost(given: TokenPostInput): Result<TokenPostDecision, TokenError> {
+  const input = withObjectOfRetry(given)
   const { updateMode, config } = input
   if (updateMode !== undefined && updateMode !== 'admin') {
     return err(tokenError(400, 'Invalid update-mode', { 'update-mode': updateMode.slice(0, 64), supported: ['admin'] }))
@@ -137,6 +138,14 @@ export function decideTokenPost(input: TokenPostInput): Result<TokenPostDecision
     ...(history === undefined ? {} : { previous: history }),
   } as TokenRecord
   return ok(describe(live === undefined ? 'created' : 'updated', record, input, hostWarnings.value))
+}
+
+/** A retry changes nothing that an object manages, so it is written in the object's name and for the object's cluster. */
+function withObjectOfRetry(input: TokenPostInput): TokenPostInput {
+  const { existing, isRetry, body } = input
+  const objectUid = existing?.['kubernetes-object']
+  if (!isRetry || objectUid === undefined || existing?.deleted === true || !isSame(existing!, body)) return input
+  return { ...input, objectUid, host: undefined }
 }
 
 /** Returns the key that links a token to its secrets. A new owner does not get them. */

@@ -6,6 +6,7 @@ import {
   computeObjectStatus,
   findOwnUid,
   findStatusGapMs,
+  hasRecovered,
   type ObjectRefusal,
   planObject,
 } from '@waiter/services/objects'
@@ -182,11 +183,16 @@ export class ObjectReconciler {
 
   /** Writes the status if it has changed, and its last write is long enough ago. */
   async #report(object: KnownObject, refusal: ObjectRefusal | undefined): Promise<number> {
-    const { api, tokens, clock, times } = this.#options
+    const { api, tokens, clock, times, log } = this.#options
     const { token, generation, status: present } = object
     const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
     const standing = hasToken ? tokens.standingOf(token) : undefined
     if (standing === undefined && (hasToken || refusal === undefined)) return NEXT_ROUND
+    if (standing !== undefined && refusal === undefined && hasRecovered(standing)) {
+      await tokens.retry(standing, () => this.#confirmPresent(object))
+      log.info({ token, generation }, 'retrying a withdrawn version, because its pod is healthy')
+      return NEXT_ROUND
+    }
     const memo = this.#memoOf(token)
     if (standing !== undefined && awaitsStart(standing) && memo.startedEtag !== standing.latest.etag) {
       memo.startedEtag = standing.latest.etag

@@ -21,6 +21,8 @@ export interface ObjectTokens {
   listMembers(): readonly MemberRelease[]
   /** @throws WaiterError with a status below 500 if the rules for tokens refuse the write */
   write(change: { token: string; uid: string; body: JsonObject }, confirm: Confirm): Promise<void>
+  /** Ends the withdrawal of the latest version, as `waiter retry` does, but keeps its pod. */
+  retry(standing: TokenStanding, confirm: Confirm): Promise<void>
   delete(change: { token: string; uid: string }, confirm: Confirm): Promise<void>
   /** Starts the latest version of a token without a request. */
   start(standing: TokenStanding): void
