@@ -90,6 +90,7 @@ export {
   toUse,
 } from './link/wire.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
+export { serveTasks, TaskClients } from './rpc/task-calls.ts'
 export { type BuildCall, callBuild, serveBuilds } from './rpc/build-calls.ts'
 export {
   type ClientCall,

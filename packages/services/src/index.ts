@@ -435,3 +435,22 @@ export {
   type WithdrawalCode,
   type WithdrawalRecord,
 } from './versions/withdrawal.ts'
+export {
+  isTaskOver,
+  reportTaskState,
+  TASK_ENDS,
+  TASK_ID,
+  TASK_MS_MAX,
+  TASK_SIGNALS,
+  TASK_WAIT_MS_MAX,
+  type TaskEnd,
+  type TaskInput,
+  type TaskOrder,
+  type TaskOutput,
+  type TaskQuery,
+  type TaskReceipt,
+  type TaskRef,
+  type TaskReport,
+  type TaskState,
+  type TerminalSize,
+} from './tasks/task.ts'

@@ -6,6 +6,7 @@ import {
   type FleetHost,
   FleetScheduler,
   type HostReport,
+  type HostTasks,
 } from '@waiter/schedulers'
 import { RemoteHost } from '../remote/remote-host.ts'
 
@@ -32,6 +33,7 @@ export interface ClusterFleetOptions {
   readonly auth: NodeAuth
   readonly limits: ContactLimits
   readonly dataRecords?: DataRecordSource
+  readonly hostTasks?: HostTasks
   /** Whether this host is draining because it is about to stop. Call `ClusterFleet.review` when the result changes. */
   readonly drains: () => boolean
   /** A leaving host is removed after this time, even if it still runs instances. */
@@ -53,7 +55,8 @@ export class ClusterFleet {
 
   constructor(options: ClusterFleetOptions) {
     this.#options = options
-    this.scheduler = new FleetScheduler({ limits: options.limits, dataRecords: options.dataRecords, log: options.log })
+    const { limits, dataRecords, hostTasks, log } = options
+    this.scheduler = new FleetScheduler({ limits, dataRecords, hostTasks, log })
     this.#unsubscribe = options.source.onMembersChange(() => this.#follow())
     this.#follow()
   }

@@ -1,6 +1,5 @@
 import { schedulerError } from '@waiter/schedulers'
 import { HOW_TO_RUN_IMAGES, listUnsupported, type ServiceDefinition } from '@waiter/services'
-import type { ResolvedProcessOptions } from './process-options.ts'
 
 /** Service ids are used in file names, which must stay below 255 bytes including the instance suffix and `.json`. */
 const SERVICE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
@@ -12,7 +11,7 @@ const SERVICE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
  */
 export function assertRunnable(
   definition: ServiceDefinition,
-  { openContainers, allowsCommands }: Pick<ResolvedProcessOptions, 'openContainers' | 'allowsCommands'>,
+  { openContainers, allowsCommands }: { readonly openContainers: object | null; readonly allowsCommands: boolean },
 ): void {
   const { effective, id } = definition
   const { image } = effective

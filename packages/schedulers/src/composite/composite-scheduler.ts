@@ -18,6 +18,7 @@ import type {
   SilentHost,
 } from '../scheduler.ts'
 import type { StandbyNote } from '../standby.ts'
+import { noTasks, type TaskRunner } from '../tasks.ts'
 import { joinUsage, type ServiceUsage } from '../usage.ts'
 import { choosePlatform, type PlatformChoices } from './choose-platform.ts'
 import { CompositeView } from './composite-view.ts'
@@ -33,8 +34,8 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
   readonly signal: AbortSignal
   readonly log: Logger
   readonly clock?: Clock
-  /** The scheduler of Waiter's own hosts, which reports on their container engines. */
-  readonly hosts?: Pick<Scheduler, 'watchPlatforms'>
+  /** The scheduler of Waiter's own hosts, which reports on their container engines and runs tasks. */
+  readonly hosts?: Pick<Scheduler, 'watchPlatforms' | 'tasks'>
   passwordFor(id: ServiceId): string
 }
 
@@ -44,6 +45,7 @@ export interface CompositeSchedulerOptions extends PlatformChoices {
  */
 export class CompositeScheduler implements Scheduler {
   readonly name = 'composite'
+  readonly tasks: TaskRunner | undefined
   readonly #options: CompositeSchedulerOptions
   readonly #links: ReadonlyMap<string, PlatformLink>
   readonly #view: CompositeView
@@ -62,6 +64,8 @@ export class CompositeScheduler implements Scheduler {
     const links = platforms.map(platform => this.#createLink(platform))
     this.#links = new Map(links.map(link => [link.platform.name, link]))
     this.#view = new CompositeView({ links, log, choose: definition => this.#choose(definition) })
+    const tasks = options.hosts?.tasks
+    this.tasks = tasks && { ...tasks, place: definition => this.#placeTask(tasks, definition) }
     signal.addEventListener('abort', () => this.#view.close(), { once: true })
     for (const link of links) void link.run()
   }
@@ -217,6 +221,13 @@ export class CompositeScheduler implements Scheduler {
     if (term < this.#term) throw fencedError(term, this.#term)
     this.#term = term
     return this.#view.ownerOf(id)
+  }
+
+  /** No driver of a remote platform has tasks yet. */
+  async #placeTask(hostTasks: TaskRunner, definition: ServiceDefinition): Promise<string> {
+    const { name, isRemote } = (this.#view.ownerOf(definition.id) ?? this.#choose(definition)).platform
+    if (isRemote) throw noTasks(name)
+    return await hostTasks.place(definition)
   }
 
   #place(definition: ServiceDefinition): PlatformLink {

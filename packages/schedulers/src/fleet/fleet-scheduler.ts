@@ -20,12 +20,14 @@ import type {
 } from '../scheduler.ts'
 import { serviceIdOf } from '../scheduler-mirror.ts'
 import type { StandbyNote } from '../standby.ts'
+import type { HostTasks, TaskRunner } from '../tasks.ts'
 import { joinUsage, type ServiceUsage } from '../usage.ts'
 import { AwaitedReports } from './awaited-reports.ts'
 import { DataPlacement, type DataRecordSource } from './data-placement.ts'
 import { DataReconciler } from './data-reconciler.ts'
 import { EngineReport } from './engine-hosts.ts'
 import { FleetLimit, type FleetLimitOptions } from './fleet-limit.ts'
+import { createFleetTasks } from './fleet-tasks.ts'
 import { FleetView } from './fleet-view.ts'
 import { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './host-contact.ts'
 import { type FleetHost, HostFollower, type HostReport } from './host-follower.ts'
@@ -48,6 +50,8 @@ export interface FleetSchedulerOptions {
   readonly firstWordMsMax?: number
   /** Without these records, no service with a data directory starts. */
   readonly dataRecords?: DataRecordSource | undefined
+  /** Reaches the tasks of each host. Without it, the fleet has no tasks. */
+  readonly hostTasks?: HostTasks | undefined
   readonly log?: Logger
 }
 
@@ -61,6 +65,7 @@ export interface FleetSchedulerOptions {
  */
 export class FleetScheduler implements Scheduler {
   readonly name: string
+  readonly tasks: TaskRunner | undefined
   readonly #clock: Clock
   readonly #limits: ContactLimits
   readonly #firstWordMsMax: number
@@ -104,6 +109,7 @@ export class FleetScheduler implements Scheduler {
       log: this.#log,
     }
     this.#placement = new Placement(shared)
+    this.tasks = options.hostTasks && createFleetTasks(options.hostTasks, this.#placement, data, this.#ready.promise)
     const parts: FleetLimitOptions = {
       ...shared,
       view: this.#view,

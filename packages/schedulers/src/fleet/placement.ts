@@ -60,6 +60,16 @@ export class Placement {
     return chosen.host.hostId
   }
 
+  /** Lists the hosts that may run a task of a service, the best one first. */
+  rankHosts(definition: ServiceDefinition): readonly string[] {
+    const left = new Set(this.#candidates(definition))
+    return [...left].map(() => {
+      const { follower } = this.#choose([...left], definition, 1)[0]!
+      left.delete(follower)
+      return follower.host.hostId
+    })
+  }
+
   /** Returns the next host in round-robin order, skipping hosts on which the service has failed recently. */
   findNext(after: HostFollower, id: ServiceId): HostFollower | undefined {
     const { followers, failedPlaces } = this.#options
@@ -246,7 +256,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof WaiterError && (!error.retryable || error.code === 'WTR_STATE_NOT_WRITTEN')
 }
 
-function noHost(): WaiterError {
+export function noHost(): WaiterError {
   return schedulerError(
     'WTR_NO_HOST',
     'No host of the cluster can be told to start instances at present; it is tried again.',

@@ -38,9 +38,17 @@ import {
   type RpcService,
   serveBuilds,
   serveHistory,
+  serveTasks,
   startRpcServer,
+  TaskClients,
 } from '@waiter/protocol'
-import { callInstance, type HostCapacity, type HostScheduler, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
+import {
+  callInstance,
+  type HostCapacity,
+  type HostScheduler,
+  type HostTasks,
+  STOP_GRACE_MS_MIN,
+} from '@waiter/schedulers'
 import { DATA_FOLDER, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
@@ -58,6 +66,7 @@ import { openHistory } from './open-history.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
+import { openHostTasks } from './open-host-tasks.ts'
 import { checkLeaderScheduler, openLeaderScheduler } from './open-leader-scheduler.ts'
 import { openTokenStore, withTokenStore } from './open-token-store.ts'
 import { keepLoginsRenewed } from './renew-logins.ts'
@@ -128,6 +137,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         )
   const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, secrets.startStep]
   const hostParts: HostParts = { forwarder, startSteps, containers }
+  const ownTasks = openHostTasks(message, runner.host, hostParts)
+  const hostTasks = new TaskClients(auth, () => member.places())
   const keeper = new HostKeeper({
     hostId,
     capacity,
@@ -149,6 +160,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           auth,
           drains,
           hostParts,
+          hostTasks,
           secrets,
           dataRecords,
           keepCertificates,
@@ -188,6 +200,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       },
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
       serveHistory(history.local),
+      serveTasks(hostId, ownTasks),
       serveBuilds({
         hostId,
         drains,
@@ -214,6 +227,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       stopFormatWatch()
       departure.stop()
       const buildsEnded = runner.close()
+      const tasksEnded = ownTasks.close({ stopsTasks: stopsInstances })
       releases.stop()
       hostData.stop()
       stopping.abort()
@@ -224,6 +238,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       const announce = (withinMs: number): void => parent.tell({ kind: 'stops-instances', withinMs })
       // Stop the instances before closing the server, so that a leader on another host is told that they have ended.
       if (session === undefined && stopsInstances) await keeper.stopAll(instanceGraceMs, announce)
+      await tasksEnded
       keeper.close()
       server.close()
       session?.leader.stop()
@@ -239,6 +254,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       await member.close()
       await buildsEnded
       calls.close()
+      hostTasks.close()
       await forwarder?.close()
     },
   }
@@ -280,6 +296,7 @@ interface SessionParts {
   readonly history: HistoryHosts
   readonly keeper: HostKeeper
   readonly hostParts: HostParts
+  readonly hostTasks: HostTasks
   readonly accessFiles: AccessFiles
   readonly dataRecords: DataRecords
   readonly secrets: SecretsReader
@@ -314,6 +331,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     auth,
     limits: toContactLimits(settings),
     dataRecords,
+    hostTasks: parts.hostTasks,
     drains,
     moveMsMax: settings['scheduler-config'].hosts['move-timeout-ms'],
     log,

@@ -12,6 +12,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import { SchedulerView } from './scheduler-view.ts'
 
 export { createExampleDefinition } from './example-definition.ts'
+export { followTask, taskContract } from './task-contract.ts'
 export { SchedulerView }
 
 /**

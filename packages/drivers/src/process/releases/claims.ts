@@ -1,23 +1,15 @@
-import { execFile } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
-import { systemClock } from '@waiter/base/node'
 import type { UserIdentity } from '../accounts.ts'
 import { Cgroup } from '../cgroup.ts'
-import { removeWhenEmpty } from '../cgroups.ts'
+import { endTree, removeTree } from '../clean-up.ts'
 import { Members } from '../members.ts'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
-import type { ProcessTree } from '../process-tree.ts'
 import { makePassable } from '../state-files.ts'
-import { stopTree } from '../stop-tree.ts'
 
 const POLL_MS = 100
-/** How long killed processes may take to exit. Only one that is stuck in the kernel takes longer. */
-const KILL_MS_MAX = 10_000
-/** Root needs no second attempt. Other users cannot empty a read-only directory, such as Go's module cache. */
-const REMOVE = 'rm -rf -- "$1" || { [ "$(id -u)" != 0 ] && chmod -R u+rwX -- "$1" && rm -rf -- "$1"; }'
 
 let claimCount = 0
 
@@ -97,7 +89,7 @@ export class Claims {
 
   /** Ends the processes and removes the temporary files that crashed control processes have left. */
   async clearAbandoned(): Promise<void> {
-    for (const name of readdirSync(this.#trash)) this.#remove(join(this.#trash, name))
+    for (const name of readdirSync(this.#trash)) removeTree(join(this.#trash, name), this.#log)
     for (const name of readdirSync(this.#folder)) if (!this.#isLive(name)) await this.#clear(name)
   }
 
@@ -109,7 +101,7 @@ export class Claims {
   async #clear(claimName: string): Promise<void> {
     const claim = new Claim(join(this.#folder, claimName))
     const tree = { pid: null, startTicks: null, sandbox: claim.sandbox, cgroup: findCgroup(claim) }
-    await killTree({ ...tree, known: new Set() }, new Members(() => null), this.#log)
+    await endTree({ ...tree, known: new Set() }, new Members(() => null), this.#log)
     this.#discard(claim)
   }
 
@@ -125,33 +117,12 @@ export class Claims {
     const trashed = join(this.#trash, basename(path))
     try {
       renameSync(path, trashed)
-      this.#remove(trashed)
+      removeTree(trashed, this.#log)
     } catch (cause) {
       // The rename fails on a full disk, and if another process has cleared the same abandoned claim.
-      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') this.#remove(path)
+      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') removeTree(path, this.#log)
     }
   }
-
-  /** Removes a tree in the background. Unlike Node's `rm`, the program cannot be led astray by swapping in a link. */
-  #remove(path: string): void {
-    execFile('/bin/sh', ['-c', REMOVE, 'sh', path], { env: { PATH: process.env['PATH'] } }, cause => {
-      if (cause !== null) this.#log.warn({ path, cause: String(cause) }, 'cannot remove the files of a release')
-    })
-  }
-}
-
-/** Kills all processes of a tree without a grace period, and removes its cgroup. */
-export async function killTree(tree: ProcessTree, members: Members, log: Logger): Promise<void> {
-  const giveUpAtMs = performance.now() + KILL_MS_MAX
-  const isEnded = await stopTree(tree, 0, {
-    findMembers: members.of,
-    clock: systemClock,
-    log,
-    exited: new Promise(() => undefined),
-    isClosed: () => performance.now() > giveUpAtMs,
-  })
-  if (!isEnded) log.error({ sandbox: tree.sandbox }, 'some processes of a build survived SIGKILL')
-  if (tree.cgroup != null) await removeWhenEmpty(tree.cgroup, log)
 }
 
 function findCgroup(claim: Claim): Cgroup | null {

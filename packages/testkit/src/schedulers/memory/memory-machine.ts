@@ -16,6 +16,7 @@ import {
 import { computeStopGraceMs, countAllowed, keepNewestEnded } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import { createInstanceRecord } from './instance-record.ts'
+import { MemoryTasks } from './memory-tasks.ts'
 
 /** The behaviour of the instances of a {@link MemoryMachine}. */
 export interface MemoryProgram {
@@ -57,6 +58,7 @@ export interface MemoryService {
  */
 export class MemoryMachine {
   readonly services: Map<ServiceId, MemoryService> = new Map()
+  readonly tasks: MemoryTasks
   program: MemoryProgram
   readonly #clock: Clock
   readonly #host: string
@@ -73,6 +75,7 @@ export class MemoryMachine {
   constructor(options: MemoryMachineOptions = {}) {
     this.#clock = options.clock ?? schedulerClock
     this.#host = options.host ?? '127.0.0.1'
+    this.tasks = new MemoryTasks(this.#host, this.#clock)
     this.#idPrefix = options.idPrefix ?? ''
     this.program = options.program ?? { startsAs: () => 'healthy' }
     this.#restartMs = options.restartMs ?? 0

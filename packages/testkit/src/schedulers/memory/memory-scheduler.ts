@@ -12,6 +12,7 @@ import {
   type SchedulerEvent,
   type StandbyNote,
   schedulerError,
+  type TaskRunner,
 } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { MemoryMachine } from './memory-machine.ts'
@@ -34,10 +35,12 @@ const OUTPUT = Buffer.from('abc')
 export class MemoryScheduler implements Scheduler {
   readonly name = 'memory'
   readonly machine: MemoryMachine
+  readonly tasks: TaskRunner
   #hub: EventHub
 
   constructor(machine: MemoryMachine = new MemoryMachine()) {
     this.machine = machine
+    this.tasks = machine.tasks
     this.#hub = this.#createHub()
     machine.subscribe(event => this.#hub.publish(event))
   }

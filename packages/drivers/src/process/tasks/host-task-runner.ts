@@ -1,0 +1,280 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join, resolve } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { CancelTimer } from '@waiter/base'
+import { type HostTasks, schedulerError } from '@waiter/schedulers'
+import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
+import {
+  reportTaskState,
+  type ServiceDefinition,
+  TASK_ENDS,
+  TASK_ID,
+  TASK_MS_MAX,
+  type TaskInput,
+  type TaskOrder,
+  type TaskQuery,
+  type TaskReceipt,
+  type TaskRef,
+  type TaskReport,
+} from '@waiter/services'
+import { assertRunnable } from '../assert-runnable.ts'
+import { isAlive, readBootId, readStat } from '../process-table.ts'
+import type { ReleaseHost } from '../releases/release-host.ts'
+import { runStartSteps, type StartStep } from '../start-steps.ts'
+import { callKeeper, type KeeperCall, type KeeperPlan } from './keeper-link.ts'
+import type { TaskDriver, TaskStart } from './task-driver.ts'
+import { TaskLog } from './task-log.ts'
+import { type TaskClaim, TaskRecords } from './task-records.ts'
+
+/** The limit on tasks that run on a host at once. */
+export const TASKS_RUNNING_MAX = 64
+/** How long the outcome of a task is kept. The output of one with a client is nobody else's concern, so it goes soon. */
+const KEPT_MS = { withClient: 5 * 60_000, alone: 7 * 24 * 3_600_000 }
+const RECORDS_MAX = 2_000
+/** How often, and for how long, a keeper that lives but does not answer is called. */
+const KEEPER_CALLS = { everyMs: 20, forMs: 8_000 }
+/** How long a host that stops waits for its tasks to end. Their keepers end them without it, too. */
+const CLOSE_MS_MAX = 5_000
+
+export interface HostTaskOptions {
+  readonly host: Pick<ReleaseHost, 'hostId' | 'findIdentity' | 'clock' | 'log'>
+  /** The directory of the host's scheduler. */
+  readonly dataDir: string
+  readonly startSteps: readonly StartStep[]
+  readonly processes: TaskDriver
+  readonly containers: TaskDriver | undefined
+  readonly allowsCommands: boolean
+  environmentFor(definition: ServiceDefinition): Readonly<Record<string, string>>
+}
+
+/**
+ * Runs the tasks of this host. It runs a task's start steps, claims its id on disk, and leaves the rest to a keeper
+ * (`keepTask`). So every control process of the host can answer for every task.
+ */
+export class HostTaskRunner implements HostTasks {
+  readonly #options: HostTaskOptions
+  readonly #records: TaskRecords
+  readonly #bootId = readBootId()
+  readonly #preparing = new Map<string, { readonly user: string | undefined; readonly done: Promise<void> }>()
+  #cancelSweep: CancelTimer | undefined
+  #isClosed = false
+
+  constructor(options: HostTaskOptions) {
+    this.#options = options
+    this.#records = new TaskRecords(join(resolve(options.dataDir), 'tasks'))
+    this.#sweepAfter(0)
+  }
+
+  async check(_place: string, definition: ServiceDefinition): Promise<void> {
+    const { host, containers, allowsCommands } = this.#options
+    assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
+    this.#requireRoom()
+    await this.#options[driverOf(definition)]?.check?.()
+    if (definition.effective.image === undefined) await host.findIdentity(definition.effective['run-as-user'])
+    for (const step of this.#stepsOf(definition)) await step.checkHost?.(definition)
+  }
+
+  async start({ id }: TaskRef, order: TaskOrder): Promise<void> {
+    if (this.#findClaim(id) !== undefined || this.#preparing.has(id)) return
+    this.#requireRoom()
+    const done = this.#begin(id, order)
+      .catch(err => this.#options.host.log.error({ err, task: id }, 'cannot store a task'))
+      .finally(() => this.#preparing.delete(id))
+    this.#preparing.set(id, { user: order.client?.user, done })
+    this.#sweepAfter(KEPT_MS.withClient)
+  }
+
+  async read({ id }: TaskRef, query: TaskQuery): Promise<TaskReport> {
+    const preparing = this.#preparing.get(id)
+    if (preparing !== undefined && this.#findClaim(id, query.user) === undefined) {
+      requireUser(id, preparing, query.user)
+      await waitAtMost(this.#options.host.clock, query.waitMs, preparing.done)
+      if (this.#preparing.has(id)) return reportTaskState({ kind: 'preparing' }, query)
+      return await this.read({ id, place: '' }, { ...query, waitMs: 0 })
+    }
+    const claim = this.#findClaim(id, query.user)
+    if (claim === undefined) return reportTaskState({ kind: 'unknown' }, query)
+    const report = await this.#call<TaskReport>(id, claim, { kind: 'read', query })
+    if (report !== undefined) return report
+    const { state, log } = this.#records.readResult(id) ?? { state: { kind: 'lost' } }
+    return new TaskLog(log).report(state, query.from)
+  }
+
+  async send({ id }: TaskRef, input: TaskInput): Promise<TaskReceipt> {
+    const claim = this.#findClaim(id, input.user)
+    const preparing = this.#preparing.get(id)
+    if (claim !== undefined) return (await this.#call<TaskReceipt>(id, claim, { kind: 'send', input })) ?? { taken: 0 }
+    if (preparing !== undefined && input.signal !== undefined) {
+      requireUser(id, preparing, input.user)
+      this.#records.claim(id, { user: preparing.user }, { state: TASK_ENDS.barred(`it got ${input.signal}`) })
+    }
+    return { taken: 0 }
+  }
+
+  async stop({ id }: TaskRef, why: string): Promise<void> {
+    const user = this.#preparing.get(id)?.user
+    if (this.#findClaim(id) === undefined && this.#records.claim(id, { user }, { state: TASK_ENDS.barred(why) })) return
+    await this.#call(id, this.#findClaim(id) ?? {}, { kind: 'stop', why })
+  }
+
+  /** Starts no more tasks. Those that run go on, unless the whole host stops. */
+  async close({ stopsTasks }: { readonly stopsTasks: boolean }): Promise<void> {
+    this.#isClosed = true
+    this.#cancelSweep?.()
+    if (!stopsTasks) return
+    const stops = this.#listRunning().map(async id => {
+      await this.stop({ id, place: '' }, 'its host is stopping')
+      await this.read({ id, place: '' }, { from: Number.MAX_SAFE_INTEGER, waitMs: CLOSE_MS_MAX })
+    })
+    await Promise.allSettled(stops)
+  }
+
+  async #begin(id: string, order: TaskOrder): Promise<void> {
+    const { definition, client } = order
+    try {
+      const start = await this.#prepare(id, order)
+      if (!this.#isClosed) await this.#launch(start)
+    } catch (cause) {
+      // The steps fail when this process stops. The task is then unknown again, and another process may start it.
+      if (this.#isClosed) return
+      this.#options.host.log.warn({ err: cause, task: id, serviceId: definition.id }, 'cannot start a task')
+      this.#records.claim(id, { user: client?.user }, { state: TASK_ENDS.notStarted((cause as Error).message) })
+    }
+  }
+
+  async #prepare(id: string, order: TaskOrder): Promise<TaskStart> {
+    const { host, containers, allowsCommands, environmentFor } = this.#options
+    const { definition, client } = order
+    assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
+    const identity = await host.findIdentity(definition.effective['run-as-user'])
+    const additions = await runStartSteps(this.#stepsOf(definition), { definition, identity })
+    const environment = {
+      ...environmentFor(definition),
+      ...additions.environment,
+      ...(client?.terminal && { TERM: client.terminal.type }),
+      WAITER_TASK: id,
+    }
+    return { id, order, identity, environment, additions }
+  }
+
+  /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
+  async #launch(start: TaskStart): Promise<void> {
+    const { id, order } = start
+    const name = driverOf(order.definition)
+    const driver = this.#options[name]!
+    const args = [driver.program, this.#records.folder, id]
+    const env = { PATH: process.env['PATH'] }
+    const child = spawn(process.execPath, args, { cwd: '/', detached: true, env, stdio: ['pipe', 'ignore', 'ignore'] })
+    if (child.pid === undefined) throw (await once(child, 'error'))[0]
+    child.unref()
+    child.stdin.on('error', () => undefined) // The keeper has died, so the task is lost.
+    let plan: KeeperPlan<object> | undefined
+    try {
+      const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
+      if (!this.#records.claim(id, { keeper, driver: name, user: order.client?.user })) return
+      plan = await this.#plan(driver, start)
+    } finally {
+      child.stdin.end(plan && JSON.stringify(plan))
+    }
+  }
+
+  async #plan(driver: TaskDriver, start: TaskStart): Promise<KeeperPlan<object> | undefined> {
+    const { definition, timeMsMax, client } = start.order
+    try {
+      return {
+        launch: await driver.describe(start),
+        timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
+        graceMs: computeStopGraceMs(definition.effective),
+        hasClient: client !== undefined,
+      }
+    } catch (cause) {
+      this.#records.finish(start.id, { state: TASK_ENDS.notStarted((cause as Error).message) })
+      await driver.clear(start.id)
+      return undefined
+    }
+  }
+
+  /** Calls a task's keeper. Returns undefined if the task is over, and then its result is stored. */
+  async #call<Answer>(id: string, claim: TaskClaim, call: KeeperCall): Promise<Answer | undefined> {
+    const { clock, hostId } = this.#options.host
+    const untilMs = clock.nowMs() + KEEPER_CALLS.forMs
+    while (!this.#records.isFinished(id) && this.#isKept(claim)) {
+      if (clock.nowMs() > untilMs)
+        throw schedulerError('WTR_HOST_UNREACHABLE', `The task ${id} on the host ${hostId} does not answer.`)
+      const answer = await callKeeper<Answer>(this.#records.pathOf(id), call)
+      if (answer !== undefined) return answer
+      await pause(KEEPER_CALLS.everyMs)
+    }
+    await this.#settle(id, claim)
+    return undefined
+  }
+
+  /** Records a task as lost if its keeper has gone without a result. Before that, it ends what is left of the task. */
+  async #settle(id: string, claim: TaskClaim): Promise<void> {
+    if (this.#isKept(claim) || this.#records.isFinished(id)) return
+    if (claim.driver !== undefined) await this.#options[claim.driver]?.clear(id)
+    this.#records.finish(id, { state: { kind: 'lost' } })
+    this.#options.host.log.warn({ task: id }, 'a task has ended without an outcome')
+  }
+
+  #isKept({ keeper }: TaskClaim): boolean {
+    return keeper?.bootId === this.#bootId && isAlive(keeper.pid, keeper.startTicks)
+  }
+
+  #findClaim(id: string, user?: string): TaskClaim | undefined {
+    if (!TASK_ID.test(id)) throw noSuchTask(id)
+    const claim = this.#records.readClaim(id)
+    if (claim !== undefined) requireUser(id, claim, user)
+    return claim
+  }
+
+  #stepsOf(definition: ServiceDefinition): readonly StartStep[] {
+    return this.#options.startSteps.filter(step => step.appliesTo(definition))
+  }
+
+  #listRunning(): readonly string[] {
+    return this.#records.list().flatMap(({ id }) => (TASK_ID.test(id) && !this.#records.isFinished(id) ? [id] : []))
+  }
+
+  #requireRoom(): void {
+    const { hostId } = this.#options.host
+    if (this.#isClosed) throw schedulerError('WTR_SCHEDULER_STOPPED', `The host ${hostId} is stopping.`)
+    if (this.#listRunning().length + this.#preparing.size >= TASKS_RUNNING_MAX)
+      throw schedulerError('WTR_START_FAILED', `The host ${hostId} runs ${TASKS_RUNNING_MAX} tasks. Try again later.`)
+  }
+
+  #sweepAfter(delayMs: number): void {
+    const { clock, log } = this.#options.host
+    if (this.#isClosed) return
+    this.#cancelSweep ??= clock.schedule(delayMs, () => {
+      this.#cancelSweep = undefined
+      this.#sweep().catch(err => log.warn({ err }, 'cannot clean up after tasks'))
+    })
+  }
+
+  /** Ends what lost tasks have left, and removes old records. It repeats while there are records. */
+  async #sweep(): Promise<void> {
+    const newestFirst = this.#records.list().toSorted((a, b) => b.changedAtMs - a.changedAtMs)
+    if (newestFirst.length > 0) this.#sweepAfter(KEPT_MS.withClient)
+    for (const [rank, { id, changedAtMs }] of newestFirst.entries()) {
+      const claim = TASK_ID.test(id) ? this.#records.readClaim(id) : undefined
+      const keptMs = claim !== undefined && claim.user === undefined ? KEPT_MS.alone : KEPT_MS.withClient
+      const isOld = this.#options.host.clock.wallMs() - changedAtMs > keptMs || rank >= RECORDS_MAX
+      if (claim !== undefined && !this.#records.isFinished(id)) await this.#settle(id, claim)
+      else if (isOld) this.#records.remove(id)
+    }
+  }
+}
+
+function driverOf({ effective }: ServiceDefinition): NonNullable<TaskClaim['driver']> {
+  return effective.image === undefined ? 'processes' : 'containers'
+}
+
+function requireUser(id: string, task: Pick<TaskClaim, 'user'>, user: string | undefined): void {
+  if (user !== undefined && user !== task.user) throw noSuchTask(id)
+}
+
+function noSuchTask(id: string): Error {
+  return schedulerError('WTR_NO_SUCH_TASK', `You have no task ${id}.`)
+}

@@ -1,0 +1,50 @@
+import { open } from 'node:fs/promises'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { text } from 'node:stream/consumers'
+import type { TaskInput, TaskQuery } from '@waiter/services'
+import { KEEPER_SOCKET } from './task-records.ts'
+
+/** How long a keeper may take to answer, besides the time that it is asked to wait. */
+const ANSWER_MS_MAX = 8_000
+
+/** What a keeper gets on its stdin. It includes secrets, so it is never stored. */
+export interface KeeperPlan<Launch> {
+  readonly launch: Launch
+  readonly timeMsMax: number
+  readonly graceMs: number
+  readonly hasClient: boolean
+}
+
+export type KeeperCall =
+  | { readonly kind: 'read'; readonly query: TaskQuery }
+  | { readonly kind: 'send'; readonly input: TaskInput }
+  | { readonly kind: 'stop'; readonly why: string }
+
+/** Answers one call on each connection to the socket in the working directory. */
+export function listenAsKeeper(answer: (call: KeeperCall) => Promise<object>): Server {
+  const serve = (socket: Socket): void => {
+    const pieces: Buffer[] = []
+    socket.on('error', () => undefined).on('data', (piece: Buffer) => pieces.push(piece))
+    socket.once('end', async () => {
+      try {
+        socket.end(JSON.stringify(await answer(JSON.parse(Buffer.concat(pieces).toString()))))
+      } catch {
+        socket.destroy() // The caller has died in the middle of its call.
+      }
+    })
+  }
+  return createServer({ allowHalfOpen: true }, serve).listen(KEEPER_SOCKET)
+}
+
+/** Calls the keeper of a task's directory. Returns undefined if it does not answer, as at its start and its end. */
+export async function callKeeper<Answer>(directory: string, call: KeeperCall): Promise<Answer | undefined> {
+  try {
+    // The path of a socket has at most 107 bytes, which the data directory alone may exceed.
+    await using handle = await open(directory)
+    const signal = AbortSignal.timeout(ANSWER_MS_MAX + (call.kind === 'read' ? call.query.waitMs : 0))
+    const socket = connect({ path: `/proc/self/fd/${handle.fd}/${KEEPER_SOCKET}`, signal })
+    return JSON.parse(await text(socket.end(JSON.stringify(call)))) as Answer
+  } catch {
+    return undefined
+  }
+}

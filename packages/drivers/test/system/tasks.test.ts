@@ -1,0 +1,87 @@
+import { randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { createExampleDefinition, followTask, taskContract } from '@waiter/testkit/scheduler-contract'
+import { readStat } from '../../src/process/process-table.ts'
+import { type HostTaskOptions, HostTaskRunner } from '../../src/process/tasks/host-task-runner.ts'
+import { ProcessTasks } from '../../src/process/tasks/process-tasks.ts'
+import { defineService, FakeReleases, openHost } from '../support/release-host.ts'
+
+const releases = new FakeReleases(t)
+const { runner, dataDir } = openHost(t, releases)
+const definition = createExampleDefinition('s-shop', 'true', { env: { GREETING: 'hello' } })
+
+function open(changes: Partial<HostTaskOptions> = {}): HostTaskRunner {
+  const tasks = new HostTaskRunner({
+    host: runner.host,
+    dataDir,
+    startSteps: [runner.startStep],
+    processes: new ProcessTasks(runner.host, dataDir),
+    containers: undefined,
+    allowsCommands: true,
+    environmentFor: ({ effective }) => effective.env,
+    ...changes,
+  })
+  t.teardown(() => tasks.close({ stopsTasks: false }))
+  return tasks
+}
+
+async function start(tasks: HostTaskRunner, command: string, service = definition) {
+  const task = { id: randomUUID(), place: 'host-a' }
+  await tasks.start(task, { definition: service, command, timeMsMax: 60_000 })
+  return task
+}
+
+function isRunning(pid: string): boolean {
+  return readStat(Number.parseInt(pid, 10))?.isZombie === false
+}
+
+for (const { title, run } of taskContract({ definition, place: 'host-a', open })) t.test(title, () => run())
+
+t.test('a task runs in the directory of its release, and leaves no process behind', async t => {
+  const tasks = open()
+  const service = defineService(await releases.upload({ 'note.txt': 'the code' }))
+  const { stdout } = await followTask(tasks, await start(tasks, 'setsid sleep 60 & echo $!; cat note.txt', service))
+  t.match(stdout, /^\d+\nthe code$/)
+  t.notOk(isRunning(stdout))
+})
+
+t.test('a task whose start step fails says that it has not begun', async t => {
+  const tasks = open()
+  const { state } = await followTask(tasks, await start(tasks, 'true', defineService(`sha256:${'0'.repeat(64)}`)))
+  t.match(state, { cause: 'not-started', message: /release/ })
+})
+
+t.test('a task is held to the memory of its service', async t => {
+  const tasks = open()
+  const small = createExampleDefinition('s-small', 'true', { mem: 32 })
+  const task = await start(tasks, 'x=$(head -c 80000000 /dev/zero | tr "\\0" a); sleep 50; echo', small)
+  t.match((await followTask(tasks, task)).state, { cause: 'memory-limit' })
+})
+
+t.test('a task whose keeper was killed is lost, and nothing of it runs', async t => {
+  const tasks = open()
+  const task = await start(tasks, 'setsid sleep 60 & echo $! ready; wait')
+  const { stdout } = await followTask(tasks, task, { until: 'ready' })
+  process.kill(JSON.parse(readFileSync(join(dataDir, 'tasks', task.id, 'task.json'), 'utf8')).keeper.pid, 'SIGKILL')
+  t.strictSame((await followTask(open(), task)).state, { kind: 'lost' })
+  t.notOk(isRunning(stdout))
+})
+
+t.test('a task outlives the process that has started it, but not its host', async t => {
+  const [first, second] = [open(), open()]
+  const task = await start(first, 'echo ready; sleep 60')
+  await followTask(first, task, { until: 'ready' })
+  await first.close({ stopsTasks: false })
+  t.equal((await second.read(task, { from: 0, waitMs: 0 })).state.kind, 'running')
+  await second.close({ stopsTasks: true })
+  t.match((await followTask(open(), task)).state, { cause: 'stopped', message: /its host is stopping/ })
+})
+
+t.test('a host refuses what it cannot run, and an id that is a path', async t => {
+  await t.rejects(open({ allowsCommands: false }).check('host-a', definition), { code: 'WTR_UNFIT_HOST' })
+  await t.rejects(open().read({ id: '../instances', place: 'host-a' }, { from: 0, waitMs: 0 }), {
+    code: 'WTR_NO_SUCH_TASK',
+  })
+})

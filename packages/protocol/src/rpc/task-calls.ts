@@ -1,0 +1,126 @@
+import { WaiterError } from '@waiter/base'
+import type {
+  ServiceDefinition,
+  TaskInput,
+  TaskOrder,
+  TaskQuery,
+  TaskReceipt,
+  TaskRef,
+  TaskReport,
+} from '@waiter/services'
+import {
+  type CallTaskResponse,
+  TaskServiceClient,
+  type TaskServiceServer,
+  TaskServiceService,
+} from '../generated/waiter/v1/tasks.ts'
+import { callUnary, isUnimplemented, toServiceError } from './call-unary.ts'
+import { channelOptions } from './channel-options.ts'
+import { ClientPool } from './client-pool.ts'
+import type { NodeAuth } from './node-auth.ts'
+import type { RpcService } from './rpc-server.ts'
+
+/** The time for a call, besides the time that it asks the host to wait. */
+const CALL_MS_MAX = 10_000
+const METHODS = ['check', 'start', 'read', 'send', 'stop'] as const
+
+type Method = (typeof METHODS)[number]
+
+/** The host and address of a control node. An unknown value is empty. */
+interface ControlPlace {
+  readonly hostId: string
+  readonly address: string
+}
+
+/** Serves the tasks of this host. */
+export function serveTasks(hostId: string, tasks: Pick<TaskClients, Method>): RpcService {
+  const handlers: TaskServiceServer = {
+    callTask: ({ request }, respond) => {
+      const carryOut = async (): Promise<unknown> => {
+        if (request.hostId !== hostId) throw unreachable(request.hostId)
+        const method = METHODS.find(name => name === request.method)
+        if (method === undefined) throw outdated(hostId)
+        return await Reflect.apply(tasks[method], tasks, JSON.parse(request.argumentsJson))
+      }
+      carryOut().then(
+        result => respond(null, { resultJson: JSON.stringify(result ?? null) }),
+        error => respond(toServiceError(error)),
+      )
+    },
+  }
+  return { definition: TaskServiceService, handlers }
+}
+
+/** Calls the tasks of any host, through the first of its control processes that answers. It needs no leader. */
+export class TaskClients {
+  readonly #clients: ClientPool<TaskServiceClient>
+  readonly #listControls: () => readonly ControlPlace[]
+
+  constructor(auth: NodeAuth, listControls: () => readonly ControlPlace[]) {
+    this.#clients = new ClientPool(to => new TaskServiceClient(to, auth.channelCredentials, channelOptions(auth)))
+    this.#listControls = listControls
+  }
+
+  async check(place: string, definition: ServiceDefinition): Promise<void> {
+    await this.#call(place, 'check', [place, definition])
+  }
+
+  async start(task: TaskRef, order: TaskOrder): Promise<void> {
+    await this.#call(task.place, 'start', [task, order])
+  }
+
+  read(task: TaskRef, query: TaskQuery): Promise<TaskReport> {
+    return this.#call(task.place, 'read', [task, query], query.waitMs)
+  }
+
+  send(task: TaskRef, input: TaskInput): Promise<TaskReceipt> {
+    return this.#call(task.place, 'send', [task, input])
+  }
+
+  async stop(task: TaskRef, why: string): Promise<void> {
+    await this.#call(task.place, 'stop', [task, why])
+  }
+
+  close(): void {
+    this.#clients.close()
+  }
+
+  async #call<Result>(hostId: string, method: Method, args: readonly unknown[], waitMs = 0): Promise<Result> {
+    const request = { hostId, method, argumentsJson: JSON.stringify(args) }
+    let failure: unknown
+    for (const address of this.#findAddresses(hostId)) {
+      try {
+        const { resultJson } = await callUnary<CallTaskResponse>(
+          (...rest) => this.#clients.get(address).callTask(request, ...rest),
+          CALL_MS_MAX + waitMs,
+        )
+        return JSON.parse(resultJson) as Result
+      } catch (error) {
+        if (isUnimplemented(error)) throw outdated(hostId)
+        if (!(error instanceof WaiterError && error.retryable)) throw error
+        failure = error
+      }
+    }
+    const isAnswer = failure instanceof WaiterError && failure.code !== 'WTR_CONTROL_UNREACHABLE'
+    throw isAnswer ? failure : unreachable(hostId, failure)
+  }
+
+  #findAddresses(hostId: string): readonly string[] {
+    const controls = this.#listControls()
+    const own = controls.filter(control => control.hostId === hostId)
+    // A control node whose host is not known yet could be on this one.
+    if (own.length === 0 && controls.length > 0 && controls.every(control => control.hostId !== ''))
+      throw new WaiterError(`The host ${hostId} is not in the cluster.`, { code: 'WTR_NO_SUCH_HOST', status: 404 })
+    return own.map(({ address }) => address).filter(address => address !== '')
+  }
+}
+
+function unreachable(hostId: string, cause?: unknown): WaiterError {
+  const options = { code: 'WTR_HOST_UNREACHABLE', status: 503, retryable: true, cause } as const
+  return new WaiterError(`The host ${hostId} does not answer at present.`, options)
+}
+
+function outdated(hostId: string): WaiterError {
+  const message = `The host ${hostId} runs a release of Waiter that cannot run this task. Upgrade it.`
+  return new WaiterError(message, { code: 'WTR_UNFIT_HOST', status: 503 })
+}

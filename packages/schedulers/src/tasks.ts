@@ -1,0 +1,54 @@
+import type {
+  ServiceDefinition,
+  TaskInput,
+  TaskOrder,
+  TaskQuery,
+  TaskReceipt,
+  TaskRef,
+  TaskReport,
+} from '@waiter/services'
+import { schedulerError } from './errors.ts'
+
+/**
+ * Runs commands to their end. A task runs at most once, and does not depend on the process that has started it.
+ *
+ * No call carries a fence. A leader stores the task's reference before it starts the task, and that write is fenced.
+ * A later leader finds the reference, and may read the task, start it again without harm, or stop it.
+ *
+ * A call to a place that does not answer throws the retryable `WTR_HOST_UNREACHABLE`, and one to a host that has left the
+ * cluster throws `WTR_NO_SUCH_HOST`.
+ */
+export interface TaskRunner {
+  /**
+   * Chooses a place that can run a task of this service. The service need not exist.
+   *
+   * @throws WaiterError `WTR_NO_TASKS` if the service's platform has no tasks
+   */
+  place(definition: ServiceDefinition): Promise<string>
+  /** Begins a task, unless the place knows its id. It does not wait for the command, and `read` reports a failure. */
+  start(task: TaskRef, order: TaskOrder): Promise<void>
+  read(task: TaskRef, query: TaskQuery): Promise<TaskReport>
+  /** Passes input, a signal or the size of the terminal on. A task that does not run ignores them. */
+  send(task: TaskRef, input: TaskInput): Promise<TaskReceipt>
+  /**
+   * Begins to end a task with SIGTERM, and with SIGKILL after the service's grace period. A task that has not begun
+   * ends as `not-started`, even if its id is unknown, so a late `start` has no effect.
+   *
+   * @param why completes the sentence "The task was stopped, because"
+   */
+  stop(task: TaskRef, why: string): Promise<void>
+}
+
+/** The tasks of Waiter's own hosts, among which the fleet chooses. */
+export interface HostTasks extends Omit<TaskRunner, 'place'> {
+  /** @throws WaiterError if the host `place` cannot run a task of this service */
+  check(place: string, definition: ServiceDefinition): Promise<void>
+}
+
+/** Creates the refusal of a platform that has no tasks. */
+export function noTasks(platform: string): Error {
+  return schedulerError(
+    'WTR_NO_TASKS',
+    `The platform ${platform} cannot run tasks. Only processes and containers on Waiter's own hosts can.`,
+  )
+}

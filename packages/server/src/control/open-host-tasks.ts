@@ -1,0 +1,29 @@
+import { HostTaskRunner, ProcessTasks, type ReleaseRunner } from '@waiter/drivers/process'
+import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
+import type { ControlStart } from '../process/messages.ts'
+import { createPasswordFor } from '../service-password.ts'
+import type { HostParts } from './open-host-scheduler.ts'
+
+/** Opens the tasks of this host. They get the accounts, limits and start steps of its instances. */
+export function openHostTasks(message: ControlStart, host: ReleaseRunner['host'], parts: HostParts): HostTaskRunner {
+  const { settings, schedulerDirectory: dataDir } = message
+  const passwordFor = createPasswordFor(message.clusterSecrets[0])
+  const allowsCommands = settings['scheduler-config'].containers?.['allow-commands'] ?? true
+  return new HostTaskRunner({
+    host,
+    dataDir,
+    startSteps: parts.startSteps,
+    processes: new ProcessTasks(host, dataDir),
+    containers: undefined,
+    allowsCommands,
+    environmentFor: definition =>
+      computeInstanceEnvironment({
+        definition,
+        clusterName: settings['cluster-config'].name,
+        password: passwordFor(definition.id),
+        home: undefined,
+        // No port is reserved, because nothing connects to a task. Applications often read the variables anyway.
+        ports: containerPortsOf(definition),
+      }),
+  })
+}

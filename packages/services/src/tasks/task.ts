@@ -1,0 +1,128 @@
+import type { ServiceDefinition } from '../description/description.ts'
+
+/** Names a task. An id is used once: a place that knows it does not run the task again. */
+export interface TaskRef {
+  readonly id: string
+  /** Where the task runs. For processes and containers, this is the id of a host. */
+  readonly place: string
+}
+
+/** A command that runs to its end, with the code or image, user, variables, limits and data of a service. */
+export interface TaskOrder {
+  readonly definition: ServiceDefinition
+  /** A shell command, which takes the place of `cmd`. */
+  readonly command: string
+  readonly timeMsMax: number
+  /** Without a client, the task has no input, and only the end of a long output is kept. */
+  readonly client?: TaskClient
+}
+
+/** The user who follows a task. The task waits until its output is read, and is stopped when the client has gone. */
+interface TaskClient {
+  readonly user: string
+  readonly terminal?: TerminalSize & { readonly type: string }
+}
+
+export interface TerminalSize {
+  readonly rows: number
+  readonly columns: number
+}
+
+/**
+ * - `exited`: the command has ended by itself, or by a signal.
+ * - `not-started`: the command has not begun, and never will.
+ * - The others say why Waiter has ended it.
+ */
+type TaskEndCause = 'exited' | 'not-started' | 'time-limit' | 'memory-limit' | 'stopped'
+
+export interface TaskEnd {
+  readonly kind: 'ended'
+  readonly cause: TaskEndCause
+  /** As a shell reports it: 128 plus the number of a signal. It is 0 only if the cause is `exited`. */
+  readonly exitCode: number
+  /** A sentence for the user. */
+  readonly message: string
+}
+
+export type TaskState =
+  /** The place has no record of the id. Unless it has lost its disk, or a week has passed, the command has not begun. */
+  | { readonly kind: 'unknown' }
+  /** The place is fetching the code or the image. If Waiter restarts there, the task is `unknown` again. */
+  | { readonly kind: 'preparing' }
+  | { readonly kind: 'running' }
+  | TaskEnd
+  /** The command may have begun, and no longer runs. Nobody has seen its end, as after a power loss. */
+  | { readonly kind: 'lost' }
+
+export interface TaskOutput {
+  readonly stream: 'stdout' | 'stderr'
+  readonly base64: string
+}
+
+export interface TaskQuery {
+  /** The number of output bytes that the reader has. */
+  readonly from: number
+  /** How long to wait for output or for the end. At most `TASK_WAIT_MS_MAX`. */
+  readonly waitMs: number
+  /** If set, a task of another client, or of none, is refused. */
+  readonly user?: string
+}
+
+/** The state of a task and a piece of its output. The state is `ended` only together with the last piece. */
+export interface TaskReport {
+  readonly state: TaskState
+  readonly output: readonly TaskOutput[]
+  /** The `from` of the next query. */
+  readonly next: number
+  /** The number of bytes before `output` that were asked for, but are no longer kept. */
+  readonly skipped: number
+}
+
+export const TASK_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGKILL'] as const
+
+/** What a client sends to a task. An empty message says that the client is still there. */
+export interface TaskInput {
+  /** Input that begins at the byte `at`. Bytes that the task has already are ignored, so the message can be repeated. */
+  readonly stdin?: { readonly at: number; readonly base64: string; readonly isLast: boolean } | undefined
+  readonly signal?: (typeof TASK_SIGNALS)[number] | undefined
+  readonly size?: TerminalSize | undefined
+  /** As in `TaskQuery`. */
+  readonly user?: string
+}
+
+export interface TaskReceipt {
+  /** The number of input bytes that the task has taken so far. The client sends the others again. */
+  readonly taken: number
+}
+
+export const TASK_WAIT_MS_MAX = 20_000
+/** A task's code is kept for a day after its last use, so no task may run longer. */
+export const TASK_MS_MAX: number = 24 * 3_600_000
+/** Ids are used as names of files and containers. */
+export const TASK_ID: RegExp = /^[a-z0-9][a-z0-9-]{7,63}$/
+
+/** Whether a task has run or was refused, and will not run from now on. */
+export function isTaskOver({ kind }: TaskState): boolean {
+  return kind === 'ended' || kind === 'lost'
+}
+
+/** Creates a report without output. */
+export function reportTaskState(state: TaskState, { from }: TaskQuery): TaskReport {
+  return { state, output: [], next: from, skipped: 0 }
+}
+
+/** The exit codes are those of the programs `timeout` and `docker run`, and of a process that SIGKILL or SIGTERM ends. */
+export const TASK_ENDS = {
+  exited: (exitCode: number): TaskEnd => end('exited', exitCode, `The command exited with code ${exitCode}.`),
+  notStarted: (why: string): TaskEnd => end('not-started', 125, `The command did not start. ${why}`),
+  timeLimit: (timeMsMax: number): TaskEnd =>
+    end('time-limit', 124, `The command was stopped, because it took more than ${timeMsMax / 1000} s.`),
+  memoryLimit: (memMb: number): TaskEnd =>
+    end('memory-limit', 137, `The command needs more than its limit of ${memMb} MiB of memory. Raise mem.`),
+  stopped: (why: string): TaskEnd => end('stopped', 143, `The command was stopped, because ${why}.`),
+  barred: (why: string): TaskEnd => end('not-started', 125, `The command did not start, because ${why}.`),
+} as const
+
+function end(cause: TaskEndCause, exitCode: number, message: string): TaskEnd {
+  return { kind: 'ended', cause, exitCode, message }
+}
