@@ -140,21 +140,6 @@ t.test('a superseded version finishes its job', async t => {
   t.strictSame(w.versions(), [])
 })
 
-t.test('a single-instance update waits for a job as long as for a running request', async t => {
-  const w = await beginWithToken(t)
-  const jobs = new Jobs(w)
-  const keys = { 'busy-check': '/busy', 'single-instance': true }
-  await w.write('1', keys)
-  await w.visit()
-  jobs.running.add(idsOf(w, w.resolve().definition)[0]!)
-  await w.write('2', keys)
-  await w.visit()
-  await w.pass(140 * SECOND, 10 * SECOND)
-  t.strictSame(w.versions(), ['1'])
-  await w.pass(20 * SECOND, 2 * SECOND)
-  t.strictSame(w.versions(), ['2'])
-})
-
 for (const changes of [{}, { 'scaling-policy': 'kpa' }, { 'idle-timeout-mins': 1 }] as const)
   t.test(`keep-warm-secs keeps one instance, also under a new leader: ${JSON.stringify(changes)}`, async t => {
     const w = await begin(t)

@@ -79,11 +79,16 @@ export function permitsStop(answer: BusyAnswer): boolean {
   return answer.kind === 'response' ? answer.status >= 200 && answer.status < 300 : answer.kind === 'refused'
 }
 
+/** Returns true if the application itself says that it is busy. */
+export function saysBusy(answer: BusyAnswer): boolean {
+  return answer.kind === 'response' && BUSY_STATUSES.includes(answer.status)
+}
+
 function describeAnswer(path: string, answer: BusyAnswer): string {
   // The query is left out, because it may hold a password.
   const request = `GET ${path.split('?', 1)[0]}`
   if (answer.kind !== 'response') return `The instance counts as busy, because it does not answer ${request}.`
-  return BUSY_STATUSES.includes(answer.status)
+  return saysBusy(answer)
     ? `The instance is busy: it answers ${request} with ${answer.status}.`
     : `The instance counts as busy, because it answers ${request} with ${answer.status} instead of 2xx.`
 }

@@ -58,13 +58,16 @@ export {
   type GarbageVerdict,
   type ServiceUsage,
 } from './decide-garbage.ts'
+export { decideJobWait, type JobWait } from './decide-job-wait.ts'
 export { decideQueueOrder, IN_ORDER, type QueueOrder, type QueueOrderInput } from './decide-queue-order.ts'
 export {
   BUSY_CHECK_MS,
+  type BusyAnswer,
   type BusyFacts,
   type DecideStayInput,
   decideStay,
   permitsStop,
+  saysBusy,
   type Stay,
   type Stop,
 } from './decide-stay.ts'

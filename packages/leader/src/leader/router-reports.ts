@@ -51,6 +51,7 @@ export class RouterReports {
         outstanding: 0,
         waiting: 0,
         sessionWaiting: 0,
+        runningCall: '',
         work: before.work && { ...before.work, pending: 0 },
         instances: [],
         lastRequestMs: 0,

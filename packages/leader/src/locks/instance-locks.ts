@@ -16,12 +16,13 @@ import type { ManagedService } from '../services/managed-service.ts'
 import { mayRunUnseen } from '../services/may-run-unseen.ts'
 import type { StartWait } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { JobWaits } from './job-waits.ts'
 import { drainLimitsOf, limitDrains, stopSurplus, stopVersion } from './lock-drain.ts'
-import { describeWait, hasInstances, isShared, lockNamesOf, ownTokenOf } from './lock-members.ts'
+import { describeJobWait, describeWait, hasInstances, isShared, lockNamesOf, ownTokenOf } from './lock-members.ts'
 import { LockStore } from './lock-store.ts'
 
-/** A lock that waits for a host is checked at this interval, because a host without services causes no event. */
-const SILENT_CHECK_MS = 1_000
+/** A lock that waits for a host or a job is checked at this interval, because neither need cause an event. */
+const WAIT_CHECK_MS = 1_000
 const LOCKS_PER_TURN = 100
 /** The limit on absent services that are remembered because an unreachable host may still run them. */
 const ABSENT_MAX = 10_000
@@ -42,6 +43,7 @@ export class InstanceLocks {
   readonly #state: LeaderState
   readonly #tokens: LockTokens
   readonly #store: LockStore
+  readonly #jobs: JobWaits
   readonly #members = new Map<string, Set<ManagedService>>()
   readonly #names = new WeakMap<ManagedService, readonly string[]>()
   /** The services whose last scaling decision asked for more instances, with the count that they had then. */
@@ -52,7 +54,7 @@ export class InstanceLocks {
   readonly #waitsFor = new WeakMap<ManagedService, string>()
   /** The locks for which this leader knows that no instance runs on a host that it has never reached. */
   readonly #located = new Set<string>()
-  /** The locks that wait for a host. All other reconciliation is synchronous, because `admit` needs its result. */
+  /** The locks that wait for a host or a job. All other reconciliation is synchronous, because `admit` needs its result. */
   readonly #waiting: WorkQueue
   /** The tokens of each service that the scheduler does not list, but that an unreachable host may still run. */
   readonly #absent = new BoundedMap<ServiceId, readonly string[]>(ABSENT_MAX)
@@ -63,6 +65,7 @@ export class InstanceLocks {
     this.#state = state
     this.#tokens = tokens
     this.#store = new LockStore(state, token => this.#reconcile(token))
+    this.#jobs = new JobWaits(state)
     this.#waiting = state.openQueue({ work: token => this.#reconcile(token), atOnce: LOCKS_PER_TURN })
   }
 
@@ -175,15 +178,29 @@ export class InstanceLocks {
         ? undefined
         : { holder: decision.holder ?? null, 'awaited-hosts': awaited, 'released-hosts': released }
     const isStored = isUndecided || this.#store.ensure(token, record)
+    const working = this.#stop(token, services, decision.stops)
+    const jobWait = working && describeJobWait(working)
     for (const service of all) {
       const wait =
         decision.waits.get(service.id) ?? (isStored || !services.includes(service) ? undefined : 'not-stored')
-      this.#showWait(service, token, wait && describeWait(wait, token, awaited))
-      if (decision.stops.includes(service.id))
-        stopVersion(this.#state, service, drainLimitsOf(this.#state, this.#tokens.findLive(token)))
+      const described = wait && describeWait(wait, token, awaited)
+      this.#showWait(service, token, wait === 'other-version' ? (jobWait ?? described) : described)
     }
-    if (hosts.awaited.length > 0) this.#waiting.markAfter(token, SILENT_CHECK_MS)
+    if (hosts.awaited.length > 0 || working !== undefined) this.#waiting.markAfter(token, WAIT_CHECK_MS)
     if (record === undefined && all.length === 0) this.#located.delete(token)
+  }
+
+  /** Stops the versions that must end, unless they have a job. @returns the service whose job is awaited */
+  #stop(name: string, services: readonly ManagedService[], stops: readonly ServiceId[]): ManagedService | undefined {
+    const token = this.#tokens.findLive(name)
+    for (const service of services) {
+      const mustStop = stops.includes(service.id)
+      const isAwaited = mustStop && services.some(other => other !== service && other.loads.waiting > 0)
+      this.#jobs.review(service, { token, mustStop, isAwaited })
+      if (mustStop && service.needs.jobWait === undefined)
+        stopVersion(this.#state, service, drainLimitsOf(this.#state, token, this.#jobs.waitedMs(service)))
+    }
+    return services.find(({ needs }) => needs.jobWait !== undefined)
   }
 
   /** Returns true if the token has a lock, or is about to get one. */

@@ -12,14 +12,25 @@ export interface DrainLimits {
   readonly streamsMs: number
   /** The instance is stopped after this time, even if requests still run. */
   readonly requestsMs: number
+  /** The part of `requestsMs` that exceeds the shortest possible drain. */
+  readonly spareMs: number
 }
 
-/** Running requests get half of the token's queue time-out, which leaves the other half for the next start. */
-export function drainLimitsOf({ options, settings }: LeaderState, token: PreviousToken | undefined): DrainLimits {
+/**
+ * Running requests get half of the token's queue time-out, which leaves the other half for the next start.
+ *
+ * @param waitedMs how much of that half has passed before the drain
+ */
+export function drainLimitsOf(
+  { options, settings }: LeaderState,
+  token: PreviousToken | undefined,
+  waitedMs = 0,
+): DrainLimits {
   const metadata = computeTokenMetadata(token ?? {}, options.services)
   const streamsMs = (metadata['stream-close-secs'] ?? STREAM_CLOSE_SECS) * 1_000
-  const requestsMs = Math.min(metadata['queue-timeout-ms'] / 2, settings.drainTimeoutMs)
-  return { streamsMs, requestsMs: Math.max(requestsMs, streamsMs + CLOSING_MS) }
+  const allowedMs = Math.min(metadata['queue-timeout-ms'] / 2, settings.drainTimeoutMs) - waitedMs
+  const spareMs = Math.max(0, allowedMs - streamsMs - CLOSING_MS)
+  return { streamsMs, requestsMs: streamsMs + CLOSING_MS + spareMs, spareMs }
 }
 
 /** Begins to delete a service so that another version can start. New requests cannot cancel this deletion. */

@@ -44,6 +44,17 @@ const MESSAGES: Readonly<Record<Exclude<LockWait, 'silent-host'>, string>> = {
   superseded: 'This version gets no instance, because another version has replaced it.',
 }
 
+/** Explains the wait for a version that goes on serving because of a job. Returns undefined if it has none. */
+export function describeJobWait({ id, needs: { jobWait } }: ManagedService): StartWait | undefined {
+  if (jobWait === undefined || jobWait.kind === 'unknown') return undefined
+  return {
+    cause: 'single-instance',
+    message: `The old instance goes on serving, and waits for ${jobWait.name}.`,
+    advice: `To end the job now: waiter kill ${id}`,
+    awaitsJob: true,
+  }
+}
+
 /** Explains a wait to users. @param hostIds the lost hosts that may run an instance */
 export function describeWait(wait: LockWait, token: string, hostIds: readonly string[]): StartWait {
   if (wait !== 'silent-host') return { cause: 'single-instance', message: MESSAGES[wait] }

@@ -143,7 +143,8 @@ export class Autoscaler {
     const lacking = countBelow('instance-limit', draft) - limit
     const isReplacingAtLimit = expired.size > 0 && lacking > 0 && decision.scaleTo === limit
     if (decision.amount !== 0) carryOut(this.#state, service, decision, { snapshot, expired, limit })
-    else if (isReplacingAtLimit) this.#limit.stopExpired(service, expired, lacking, nowMs)
+    else if (isReplacingAtLimit && service.needs.jobWait === undefined)
+      this.#limit.stopExpired(service, expired, lacking, nowMs)
     const retryMs = decision.amount !== 0 || isReplacingAtLimit ? nowMs + decisionIntervalMs : NEVER
     return Math.max(nowMs + decisionFloorMs, Math.min(nextMs, retryMs))
   }

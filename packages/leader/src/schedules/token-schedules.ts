@@ -17,6 +17,8 @@ export interface TokenSchedulesParts {
   readonly findLive: (name: string) => TokenRecord | undefined
   /** Takes the instances that a token's windows keep: 0 between windows, and undefined if it has none. */
   readonly keepInstances: (name: string, count: number | undefined) => void
+  /** Returns true while the token's single instance is to be replaced after a call. Further calls would prolong that. */
+  readonly awaitsCall: (name: string) => boolean
 }
 
 /**
@@ -80,7 +82,7 @@ export class TokenSchedules {
       return undefined
     }
     this.#watchClock()
-    for (const call of plan.pending) await this.#order({ token: name, ...call })
+    for (const call of this.#parts.awaitsCall(name) ? [] : plan.pending) await this.#order({ token: name, ...call })
     return Math.min(plan.changesAtMs - clock.wallMs(), plan.pending.length > 0 ? RETRY_MS : Number.POSITIVE_INFINITY)
   }
 

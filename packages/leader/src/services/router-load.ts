@@ -33,6 +33,7 @@ export class RouterLoad implements LoadFigures {
   clientErrors = 0
   failureCounts: readonly number[] = NONE
   sessionWaiting = 0
+  runningCall = ''
   slowestSuccessMs = 0
   work: WorkRow | undefined = undefined
   reportedAtMs: Millis = 0
@@ -58,6 +59,7 @@ export class RouterLoad implements LoadFigures {
     const { failureCounts = NONE } = row
     if (!isSameList(failureCounts, this.failureCounts)) this.failureCounts = failureCounts
     this.sessionWaiting = row.sessionWaiting ?? 0
+    this.runningCall = row.runningCall ?? ''
     this.slowestSuccessMs = row.slowestSuccessMs ?? 0
     this.work = row.work && Object.assign(this.work ?? {}, row.work)
     this.reportedAtMs = nowMs

@@ -62,6 +62,12 @@ export class ServiceLoads {
     return count
   }
 
+  /** Names one of the scheduled calls that run on the service's instances. */
+  get runningCall(): string | undefined {
+    for (const { runningCall } of this.#rows.values()) if (runningCall !== '') return runningCall
+    return undefined
+  }
+
   /** The total number of requests, including those of routers that have left. */
   get total(): number {
     return this.#total

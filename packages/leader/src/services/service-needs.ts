@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import type { BoundFacts, Superseded } from '@waiter/scaling'
+import type { BoundFacts, JobWait, Superseded } from '@waiter/scaling'
 
 const NO_HOLD = { untilMs: 0, size: 0 }
 
@@ -24,6 +24,8 @@ export class ServiceNeeds {
   isInMaintenance = false
   /** The number of serving instances whose last busy check kept them from stopping. Set by `StayKeeper`. */
   busyCount = 0
+  /** Set by `JobWaits` while the single instance must make way, but goes on serving because of a job. */
+  jobWait: JobWait | undefined
 
   get isTakingOver(): boolean {
     return this.takeoverSize > 0

@@ -19,7 +19,10 @@ export const FIRST_START_WAITS = 'The first instance waits for a free core, beca
  * The reason why a service may not start an instance before another one has ended. With `single-instance-lock`, the
  * wait may last until an operator acts.
  */
-export type StartWait = Obstacle<'single-instance' | 'single-instance-lock'>
+export type StartWait = Obstacle<'single-instance' | 'single-instance-lock'> & {
+  /** True if the instance of another version has a job, and serves the requests until that has ended. */
+  readonly awaitsJob?: true
+}
 
 /** Says who makes room for a service on a full platform: instances on standby, services that run, or nobody. */
 export type RoomGiver = 'standby' | 'services' | null

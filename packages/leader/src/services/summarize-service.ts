@@ -28,6 +28,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     problem: starts.problem,
     startTrouble: obstacles.findTrouble(staying < service.requested, starts)?.text ?? null,
     startProgress: wait === null ? progress : describeObstacle(wait),
+    awaitsJob: obstacles.lockWait?.awaitsJob === true,
     startOutput: starts.output,
     recentFailure: starts.recentFailure,
     startingSinceMs: healthy === 0 ? service.startingSinceMs : 0,

@@ -18,6 +18,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
   const { loads, starts, startingSinceMs } = service
   const live = [...service.instances.values()].filter(record => !isEnded(record))
   const lost = live.filter(({ hostContact }) => hostContact !== undefined)
+  const isStarting = service.healthyCount === 0 && !service.obstacles.lockWait?.awaitsJob
   const platform = live.find(({ isPlatformDown }) => isPlatformDown)?.extra['platform']
   return {
     overridden: Object.keys(service.appliedOverrides ?? {}),
@@ -33,8 +34,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     symptom: starts.symptom ?? null,
     ...(service.obstacles.waitsForCpu && { waitsForCpu: true }),
     startSeconds: service.scaler.lastStartSeconds,
-    isStartLong:
-      service.healthyCount === 0 && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,
+    isStartLong: isStarting && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,
     crash: faultOf(starts.crash),
     unhealthy: describeUnhealthy(service),
     sick: describeSick(service, clocks.nowMs()),

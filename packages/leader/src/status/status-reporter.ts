@@ -139,7 +139,7 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
-      hold: isAtRest ? lastDecision.hold : undefined,
+      hold: describeJob(service) ?? (isAtRest ? lastDecision.hold : undefined),
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,
       recent,
@@ -161,4 +161,10 @@ export class StatusReporter {
       coldStarts: [...earlier.coldStarts, ...journal.coldStarts.list(clock)].slice(-COLD_STARTS_MAX),
     }
   }
+}
+
+function describeJob({ needs: { jobWait } }: ManagedService): string | undefined {
+  return jobWait && jobWait.kind !== 'unknown'
+    ? `The instance is to be replaced, and waits for ${jobWait.name}.`
+    : undefined
 }

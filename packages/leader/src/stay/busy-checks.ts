@@ -1,10 +1,11 @@
 import type { InstanceId, Millis } from '@waiter/base'
-import { BUSY_CHECK_MS, type BusyFacts, permitsStop } from '@waiter/scaling'
+import { type BusyFacts, permitsStop } from '@waiter/scaling'
 import { type BusyCheck, busyCheckOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Deletion, Removal } from '../services/service-ending.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { askBusy } from './ask-busy.ts'
 
 /** The busy checks of one instance since it last could get a request. */
 interface Inquiry {
@@ -49,30 +50,14 @@ export class BusyChecks {
   }
 
   /** Sends a question unless one is on its way. The answer causes a review of the service. */
-  ask(
-    { instanceId, host, port }: TrackedInstance,
-    { path }: BusyCheck,
-    leaving: Removal | Deletion | undefined,
-    nowMs: Millis,
-  ): void {
-    const { options, clock } = this.#state
-    const inquiry = this.#inquiryOf(instanceId, leaving, nowMs)
-    this.#inquiries.set(instanceId, inquiry)
+  ask(record: TrackedInstance, check: BusyCheck, leaving: Removal | Deletion | undefined, nowMs: Millis): void {
+    const inquiry = this.#inquiryOf(record.instanceId, leaving, nowMs)
+    this.#inquiries.set(record.instanceId, inquiry)
     if (inquiry.isAsking) return
     inquiry.isAsking = true
-    const { effective } = this.#service.definition
-    const call = {
-      effective,
-      host,
-      port,
-      method: 'GET',
-      path,
-      purpose: 'busy-check',
-      timeoutMs: BUSY_CHECK_MS,
-    } as const
-    void options.callInstance(call, this.#state.signal).then(answer => {
+    void askBusy(this.#state, this.#service, record, check).then(answer => {
       inquiry.isAsking = false
-      inquiry.last = { answer, atMs: clock.nowMs() }
+      inquiry.last = { answer, atMs: this.#state.clock.nowMs() }
       this.#state.touch(this.#service)
     })
   }

@@ -81,6 +81,7 @@ export class ServiceVersions {
     this.#schedules = new TokenSchedules(state, {
       findLive: name => this.#knowledge.findLive(name),
       keepInstances: (name, count) => this.#alwaysOn.setScheduled(name, count),
+      awaitsCall: name => [...this.#tracker.servicesOf(name)].some(({ needs }) => needs.jobWait?.kind === 'call'),
     })
     void this.#knowledge.ready.then(() => this.#schedules.start(this.#knowledge.findMentioning(SCHEDULE_TEXT)))
     this.successions = new SuccessionController(state, this.#knowledge)

@@ -55,6 +55,8 @@ export class ModelRouter {
   readonly closing = new Map<ServiceId, readonly InstanceId[]>()
   /** Why the leader said that no further instance can be started; empty: nothing of that. */
   readonly startTroubles = new Map<ServiceId, string>()
+  /** The scheduled call that it reports for each service. */
+  readonly calls = new Map<ServiceId, string>()
   /** Through which all its requests come. */
   sourceTokens = [{ token: TOKEN, version: TOKEN_VERSION }]
   /** Instances whose requests it was told to end. */
@@ -309,6 +311,7 @@ export class ModelRouter {
       waiting: service.waiting,
       total: service.total,
       lastRequestMs: service.lastRequestMs,
+      runningCall: this.calls.get(service.definition.id) ?? '',
       ...service.traffic,
       instances: [...new Set([...service.inUse.keys(), ...service.sessionUsedAtMs.keys()])].map(instanceId => ({
         instanceId,

@@ -28,7 +28,7 @@ export interface ServiceFacts {
   readonly wanted: number
   readonly waiting: number
   readonly isScalingDown: boolean
-  /** Names the rule that keeps idle instances, if one does. */
+  /** Names the rule or the job that keeps instances, if one does. */
   readonly hold?: string | undefined
   readonly known: LeaderFacts
   readonly sinceMs: Millis | null
@@ -79,6 +79,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     ...(symptom !== undefined && { symptom }),
     ...(trouble && { facts: condition.facts }),
     ...(summary.isStale && !summary.isOnTheFly && { isSuperseded: true }),
+    ...(summary.awaitsJob && { awaitsJob: true }),
     isCrashing: Number(problem?.details['failed-instances']) > 0,
     ...figures,
     lastRequestMs: summary.lastRequestMs,

@@ -91,6 +91,8 @@ export interface ServiceSummary {
    * runs an earlier release.
    */
   readonly startProgress?: string | null
+  /** True if the single instance of an earlier version has a job, and serves in this one's place until that has ended. */
+  readonly awaitsJob?: boolean
   /** The most relevant output line of a failed instance. Only users who manage the service may see it. */
   readonly startOutput?: string | null
   /** Describes the recent failure of a serving instance, which aborted its requests. */
@@ -172,6 +174,8 @@ export interface ServiceLoadRow {
   readonly failureCounts?: readonly number[]
   /** Requests that wait for the instance of their session. `outstanding` and `waiting` leave them out. */
   readonly sessionWaiting?: number
+  /** A scheduled call that runs on an instance, such as `POST /jobs/nightly`. Absent or empty if there is none. */
+  readonly runningCall?: string
   /**
    * The value of `outstanding` integrated over time (requests × milliseconds) since this router started. Absent or 0 if
    * the router does not measure it.

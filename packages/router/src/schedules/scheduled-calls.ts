@@ -98,10 +98,9 @@ export class ScheduledCalls {
   }
 
   async #attempt(order: CallOrder, entry: CallEntry, deadlineMs: number): ReturnType<typeof sendCall> {
-    const { table, tokens, backendFields } = this.#options
+    const { table, backendFields } = this.#options
     const isWanted = (): boolean => this.#findEntry(order) !== undefined
     if (!isWanted()) return failed(TOKEN_CHANGED)
-    const record = tokens.find(order.token)?.record
     const resolution = this.#resolve(order.token)
     if (!resolution.ok) return failed(resolution.error.message)
     const descriptor = resolution.value
@@ -115,7 +114,6 @@ export class ScheduledCalls {
       'x-waiter-schedule': new Date(order.due).toISOString(),
     }
     const isReplaced = (): boolean => {
-      if (tokens.find(order.token)?.record === record) return false
       const latest = this.#resolve(order.token)
       return !latest.ok || latest.value.serviceId !== runtime.id
     }

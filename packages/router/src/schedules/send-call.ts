@@ -33,7 +33,7 @@ export interface OutgoingCall {
   readonly deadlineMs: number
   /** Returns false if the token no longer asks for the call. It is asked after the wait for an instance. */
   readonly isWanted: () => boolean
-  /** Returns true if a write of the token has made another service the one to call. */
+  /** Returns true if another service has become the one to call. */
   readonly isReplaced: () => boolean
 }
 
@@ -92,6 +92,8 @@ async function sendOn(slot: Slot, call: OutgoingCall): Promise<Attempt> {
   }
   const { effective } = runtime.definition
   const sentAtMs = performance.now()
+  const name = `${methodOf(entry)} ${entry.call.split('?', 1)[0]}`
+  runtime.countCall(name, 1)
   try {
     const { status } = await askPage({
       proto: effective['backend-proto'],
@@ -114,6 +116,8 @@ async function sendOn(slot: Slot, call: OutgoingCall): Promise<Attempt> {
     runtime.record(true, performance.now() - sentAtMs)
     const isLate = (error as Error).name === 'AbortError' || performance.now() >= deadlineMs
     return failed(isLate ? 'The response did not end within timeout-secs.' : 'The connection to the instance failed.')
+  } finally {
+    runtime.countCall(name, -1)
   }
 }
 

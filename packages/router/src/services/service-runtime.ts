@@ -103,6 +103,8 @@ export class ServiceRuntime implements SharedService {
   /** The requests that wait for the instance of their session. They are not reported as load, because no other instance helps. */
   #pinnedWaiting = 0
   #asyncHolds: AsyncHolds | undefined
+  /** The scheduled calls that run on instances. `ScheduledCalls` limits their number. */
+  #calls: string[] | undefined
   readonly #slowestSuccess: RecentMaximum
   /** When each instance last sent or received part of a long body, including on borrowed slots. */
   readonly #progress = new Map<InstanceId, number>()
@@ -187,6 +189,14 @@ export class ServiceRuntime implements SharedService {
   /** Counts the start (1) or the end (-1) of a request that belongs to one of the instance's sessions. */
   countSession(instanceId: InstanceId, change: 1 | -1): void {
     this.sessions?.count(instanceId, change, this.#clock.nowMs())
+    if (!this.isRemoved) this.#listener.onLoadChange(this)
+  }
+
+  /** Counts the start (1) or the end (-1) of a scheduled call on an instance. */
+  countCall(name: string, change: 1 | -1): void {
+    this.#calls ??= []
+    if (change === 1) this.#calls.push(name)
+    else this.#calls.splice(this.#calls.indexOf(name), 1)
     if (!this.isRemoved) this.#listener.onLoadChange(this)
   }
 
@@ -480,6 +490,7 @@ export class ServiceRuntime implements SharedService {
       outcomes: this.outcomes.take(nowMs),
       ...(this.clientErrors > 0 && { clientErrors: this.clientErrors }),
       ...(isFirst && { isFirst }),
+      ...(this.#calls?.[0] !== undefined && { runningCall: this.#calls[0] }),
       ...(this.#pinnedWaiting > 0 && { sessionWaiting: this.#pinnedWaiting }),
       // The leader lets an instance stay silent for a multiple of `slowestSuccessMs`. Raise the value to cover the
       // timeouts that open requests have set, so that leaders of earlier releases honour those timeouts too.

@@ -30,6 +30,8 @@ export interface VersionFacts {
   /** Checks whether a version cannot start, and the leader is not judging this write of it. */
   isFailingUnjudged(version: Descriptor): boolean
   isWithdrawn(version: Descriptor): boolean
+  /** Checks whether a service cannot start until the single instance of an earlier version has ended its job. */
+  awaitsJob(serviceId: ServiceId): boolean
   /** Checks whether the newest version is still scaling up to take over from its predecessor. */
   isHeldBack(newest: Descriptor, predecessor: Descriptor): boolean
 }
@@ -80,10 +82,10 @@ export class Rollout {
   static of(latest: Descriptor, input: ResolveInput, facts: VersionFacts, nowMs: number): Rollout | undefined {
     const updatedMs = latestUpdateMs(latest)
     if (updatedMs === undefined) return undefined
-    const isSplit = splitOf(latest) !== undefined
+    const isUnlimited = splitOf(latest) !== undefined || facts.awaitsJob(latest.serviceId)
     const periodSecs = fallbackPeriodSecs(latest, input)
-    // While a token splits traffic between two versions, the older one may serve without a time limit.
-    const untilMs = isSplit ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
+    // During a traffic split or an awaited job, the older version may serve without a time limit.
+    const untilMs = isUnlimited ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     const hasWayBack = ({ token }: SourceToken): boolean => {
       const record = facts.findRollout(token)
       return record !== undefined && mayGoBack(record, input.config, nowMs)

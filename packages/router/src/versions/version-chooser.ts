@@ -67,6 +67,8 @@ export class VersionChooser implements VersionFacts {
   readonly #sessionVersions = new WeakMap<Descriptor, readonly Descriptor[]>()
   /** The services that have had a healthy instance since they were last started from zero. */
   readonly #started = new BoundedMap<ServiceId, true>(STARTED_MAX)
+  /** The services that awaited a job at their last update. */
+  readonly #awaitingJob = new BoundedMap<ServiceId, true>(STARTED_MAX)
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
   #count = 0
@@ -215,6 +217,10 @@ export class VersionChooser implements VersionFacts {
     return (this.#options.table.get(serviceId)?.summary?.healthy ?? 0) > 0
   }
 
+  awaitsJob(serviceId: ServiceId): boolean {
+    return this.#summaryOf(serviceId)?.awaitsJob === true
+  }
+
   isScaledToZero(serviceId: ServiceId): boolean {
     const summary = this.#summaryOf(serviceId)
     return summary?.requested === 0 && summary.problem === null
@@ -267,7 +273,9 @@ export class VersionChooser implements VersionFacts {
       const record = kind === 'withdrawn' ? this.findRollout(token) : undefined
       return record?.latest.etags[0] === version && !record.withdrawn.some(one => one.serviceId === serviceId)
     }
-    if (summary?.successions.some(isUnrecorded)) this.onOutdated()
+    const isJobNews = this.awaitsJob(serviceId) !== this.#awaitingJob.delete(serviceId)
+    if (this.awaitsJob(serviceId)) this.#awaitingJob.set(serviceId, true)
+    if (isJobNews || summary?.successions.some(isUnrecorded)) this.onOutdated()
     for (const followed of this.#followedByService.get(serviceId) ?? []) this.#arm(followed, this.#update(followed))
   }
 

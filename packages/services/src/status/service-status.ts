@@ -41,6 +41,8 @@ export interface ServiceStatus {
   readonly facts?: TroubleFacts | undefined
   /** True if only tokens have led to the service, and none does any more. */
   readonly isSuperseded?: true | undefined
+  /** True if the single instance of an earlier version has a job, and serves in this one's place until that has ended. */
+  readonly awaitsJob?: true | undefined
   /** True if instances fail to start. False if the platform does not even try to start them. */
   readonly isCrashing: boolean
   readonly healthy: number

@@ -70,10 +70,10 @@ export function computeStanding(input: StandingInput): TokenStanding {
   const metadata = computeTokenMetadata(record, config)
   const percent = record['traffic-split']?.percent ?? 100
   const periodSecs = stopsBeforeStart(record, config) ? 0 : metadata['fallback-period-secs']
-  const fallbackMs = percent < 100 ? Number.POSITIVE_INFINITY : periodSecs * MS_PER_SECOND
-  const fallbackUntilMs = record['last-update-time'] + fallbackMs
   const versions = joinVersions(input)
   const latest = versions[0]!
+  const fallbackMs = percent < 100 || latest.service?.awaitsJob ? Number.POSITIVE_INFINITY : periodSecs * MS_PER_SECOND
+  const fallbackUntilMs = record['last-update-time'] + fallbackMs
   // If the latest version is invalid, requests fail. Earlier invalid ones are skipped.
   const mayServe = (one: VersionStanding): boolean =>
     one === latest || (one.serviceId !== undefined && mayStandIn(one.record, one.isHealthy, rollout))

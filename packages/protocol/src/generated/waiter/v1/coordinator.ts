@@ -217,6 +217,8 @@ export interface ServiceLoad {
   delayCounts: number[];
   /** The instances at which requests have ended since the last report, or hang. Empty from routers of releases before 0.4.0. */
   outcomes: InstanceOutcomes[];
+  /** A scheduled call that runs on an instance, such as "POST /jobs/nightly". Empty from routers of releases before 0.4.0. */
+  runningCall: string;
 }
 
 /** See `OutcomeRow` (packages/protocol). */
@@ -447,6 +449,8 @@ export interface ServiceSummary {
   recentFailure: string;
   /** Since when it has no healthy instance, by the leader's wall clock. 0 if it has one. */
   startingSinceMs: number;
+  /** The single instance of an earlier version has a job, and serves until that has ended. Never set before 0.4.0. */
+  awaitsJob: boolean;
 }
 
 /** Why no instance of a service comes up. */
@@ -2031,6 +2035,7 @@ function createBaseServiceLoad(): ServiceLoad {
     work: undefined,
     delayCounts: [],
     outcomes: [],
+    runningCall: "",
   };
 }
 
@@ -2104,6 +2109,9 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
     }
     for (const v of message.outcomes) {
       InstanceOutcomes.encode(v!, writer.uint32(762).fork()).join();
+    }
+    if (message.runningCall !== "") {
+      writer.uint32(1042).string(message.runningCall);
     }
     return writer;
   },
@@ -2301,6 +2309,14 @@ export const ServiceLoad: MessageFns<ServiceLoad> = {
             }
 
             message.outcomes.push(InstanceOutcomes.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 130: {
+            if (tag !== 1042) {
+              break;
+            }
+
+            message.runningCall = reader.string();
             continue;
           }
         }
@@ -3863,6 +3879,7 @@ function createBaseServiceSummary(): ServiceSummary {
     startOutput: "",
     recentFailure: "",
     startingSinceMs: 0,
+    awaitsJob: false,
   };
 }
 
@@ -3921,6 +3938,9 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
     }
     if (message.startingSinceMs !== 0) {
       writer.uint32(320).uint64(message.startingSinceMs);
+    }
+    if (message.awaitsJob !== false) {
+      writer.uint32(1040).bool(message.awaitsJob);
     }
     return writer;
   },
@@ -4080,6 +4100,14 @@ export const ServiceSummary: MessageFns<ServiceSummary> = {
             }
 
             message.startingSinceMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 130: {
+            if (tag !== 1040) {
+              break;
+            }
+
+            message.awaitsJob = reader.bool();
             continue;
           }
         }

@@ -1,0 +1,16 @@
+import { BUSY_CHECK_MS, type BusyAnswer } from '@waiter/scaling'
+import type { BusyCheck } from '@waiter/services'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { TrackedInstance } from '../services/tracked-instance.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** Sends one busy check. */
+export function askBusy(
+  { options, signal }: LeaderState,
+  { definition: { effective } }: ManagedService,
+  { host, port }: TrackedInstance,
+  { path }: BusyCheck,
+): Promise<BusyAnswer> {
+  const call = { effective, host, port, method: 'GET', path, purpose: 'busy-check', timeoutMs: BUSY_CHECK_MS } as const
+  return options.callInstance(call, signal)
+}
