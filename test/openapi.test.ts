@@ -210,6 +210,9 @@ t.test('status and deployments', async t => {
     await check(t, { path })
   for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
+  for (const id of ['the-first', 'the-second']) await check(t, post(`/token-deployments?token=shown&id=${id}`, {}))
+  await check(t, { method: 'PUT', path: '/token-deployments?token=shown&id=the-second' })
+  await check(t, { method: 'DELETE', path: '/token-deployments?token=shown&id=the-first', status: 204 })
   const build = { token: 'shown', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: { mem: 64 } }
   await check(t, { ...post('/builds', build), status: 404 })
   await check(t, { ...post('/image-check', { token: 'shop', image: 'shop', description: {} }), status: 400 })

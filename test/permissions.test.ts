@@ -84,6 +84,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/history': 'token=hers',
   '/token-versions': 'token=hers',
   '/token-deploy': 'token=failing',
+  '/token-deployments': 'token=hers&id=a-deployment',
   '/token-rollback': 'token=hers',
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',
@@ -172,7 +173,8 @@ t.test('the output of a failed start', async t => {
   for (const path of paths)
     for (const user of ['alice', 'root', 'bob', 'carol'] as const) {
       const { text } = await waiter.request({ path, headers: as(user) })
-      t.equal(text.includes(SECRET), user === 'alice' || user === 'root', `${path} as ${user}`)
+      const isEditor = user === 'carol' && path.startsWith('/explain')
+      t.equal(text.includes(SECRET), user === 'alice' || user === 'root' || isEditor, `${path} as ${user}`)
     }
   const { text } = await waiter.request({ headers: { ...as('bob'), ...of('failing') } })
   t.notMatch(text, SECRET)

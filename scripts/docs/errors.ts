@@ -48,6 +48,10 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_OWNER_FULL:
       'The tokens of one owner have reached `token-config.limit-bytes-per-owner`. Delete some, or raise it.',
     WTR_TOKEN_BUSY: '503. Others change the same token. Try again.',
+    WTR_DEPLOYMENT_WAITS: '409. An [earlier deployment](../guides/deploy.md#one-at-a-time) has not ended. Write later.',
+    WTR_DEPLOYMENT_OVERTAKEN: '409. A later deployment or a rollback has been written. To replace it, deploy again.',
+    WTR_NO_SUCH_DEPLOYMENT: '409. The deployment has ended, or was silent for an hour. Begin a new one.',
+    WTR_TOO_MANY_DEPLOYMENTS: '429. The token or the user has too many open deployments ([limits.md](limits.md)).',
     WTR_OVERRIDES_BUSY: '503. Others change the same overrides. Try again.',
     WTR_SERVICE_BUSY: '503. Others suspend or resume the same service. Try again.',
     WTR_TOO_MANY_WATCHERS: '503. There are too many watches ([limits.md](limits.md#the-api)).',

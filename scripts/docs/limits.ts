@@ -2,6 +2,7 @@ import { DEFAULT_LIMITS } from '@waiter/proxy'
 import { BUILD_LIMITS, DISK_RESERVE_BYTES, UPLOAD_LIMITS } from '@waiter/releases'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
+import { OPEN_DEPLOYMENTS_MAX } from '@waiter/services/deployments'
 import { ASYNC_SLOT_MS_MAX, SESSION_QUESTIONS_MAX, SESSIONS_MAX, SESSIONS_TOTAL_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
@@ -12,6 +13,7 @@ import { LINES_MAX, SOURCES_MAX } from '../../packages/api/src/apps/service-logs
 import { SNAPSHOT_BYTES_MAX } from '../../packages/api/src/cluster/snapshot-routes.ts'
 import { BODY_BYTES_MAX } from '../../packages/api/src/contract/endpoint.ts'
 import { VALUES_MAX } from '../../packages/api/src/contract/query.ts'
+import { QUEUES_PER_USER_MAX } from '../../packages/api/src/deployments/stored-queue.ts'
 import { STATUS_BODY_BYTES_MAX } from '../../packages/api/src/general/basic.ts'
 import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/api/src/monitoring/external-metrics.ts'
 import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.ts'
@@ -367,6 +369,12 @@ export const LIMITS: readonly LimitSection[] = [
       ['archives of one owner', bytes(defaultOf(RELEASE_QUOTA) as number), '403', linkTo(RELEASE_QUOTA)],
       ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
       ['uploads at once', `${UPLOADS_MAX}; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
+      [
+        'open deployments',
+        `${OPEN_DEPLOYMENTS_MAX} of one token; one user at ${count(QUEUES_PER_USER_MAX)} tokens`,
+        '429',
+        FIXED,
+      ],
       ['time of one upload or copy', duration(TRANSFER_MS_MAX), '503', FIXED],
       ['disk space that releases leave free', `${bytes(DISK_RESERVE_BYTES)}, at most 5 %`, '507', FIXED],
     ],

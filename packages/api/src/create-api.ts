@@ -23,6 +23,7 @@ import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
 import { Endpoints } from './contract/endpoint.ts'
 import { DashboardRoutes } from './dashboard/dashboard-routes.ts'
 import { addDataRoutes } from './data/data-routes.ts'
+import { addQueueRoutes } from './deployments/queue-routes.ts'
 import { addBasicRoutes } from './general/basic.ts'
 import { addOpenApiRoutes } from './general/openapi-routes.ts'
 import { addReadyRoute } from './general/ready.ts'
@@ -151,6 +152,7 @@ function addEndpoints(
   addConsentRoutes(endpoints, parts)
   addTokenRoutes(endpoints, parts)
   addTokenLockRoutes(endpoints, parts)
+  addQueueRoutes(endpoints, parts)
   addSecretRoutes(endpoints, parts)
   addRegistryRoutes(endpoints, parts)
   addDataRoutes(endpoints, parts)

@@ -48,6 +48,7 @@ const PROBES: Readonly<Record<PermissionName, readonly Probe[]>> = {
   ],
   'change-token': [{ method: 'POST', path: '/token?token=hers', headers: stale }],
   'hand-over': [{ method: 'DELETE', path: '/token?token=hers', headers: stale }],
+  operate: [{ path: '/logs?token=hers' }, { method: 'POST', path: '/token-restart?token=hers', headers: stale }],
   inspect: [{ path: `/apps/${SERVICE}` }, { path: `/apps/${SERVICE}/logs?instance-id=${SERVICE}.1&host=h` }],
   control: [{ path: `/apps/${SERVICE}/refresh` }, { path: `/apps/${SERVICE}/override` }],
   administrator: [{ method: 'POST', path: '/undrain' }, { path: '/cluster/snapshot' }],

@@ -49,6 +49,7 @@ export {
   ruleFor,
 } from './access/cors.ts'
 export { createSimpleEntitlements, createUserNames, type Entitlements } from './access/entitlements.ts'
+export { mayOperate } from './access/editor-access.ts'
 export { envOwnersOf, mayInspect, mayReadTokenEnv } from './access/env-access.ts'
 export {
   type Credential,

@@ -109,6 +109,12 @@ const KINDS = {
     content: 'which version of a `single-instance` token may run',
     writers: ['routers', 'leader'],
   },
+  /** Token name → `DeploymentQueue`. */
+  deployments: {
+    prefix: 'deployments/',
+    content: 'the open deployments of tokens, in their order',
+    writers: ['routers'],
+  },
   /** Token name → `ScheduleRecord`. */
   schedules: { prefix: 'schedules/', content: 'the last and next calls of schedules', writers: ['routers', 'leader'] },
   /** Service id → `HistoryRecord` of `@waiter/leader`. Leaders of 0.1.0 ignore these keys. */

@@ -34,6 +34,7 @@ const VALUES: readonly unknown[] = [
     { path: '/a', 'max-secs': 9 },
     { message: 'a' },
     { percent: 5 },
+    { id: 'a'.repeat(40), modified: false, release: 'a', subject: '' },
   ],
 ]
 

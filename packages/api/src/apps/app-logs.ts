@@ -1,11 +1,11 @@
-import type { LeaderLink } from '@waiter/protocol'
+import type { LeaderLink, ServiceView } from '@waiter/protocol'
 import type { StreamWriter } from '@waiter/proxy'
 import type { LogEntry } from '@waiter/schedulers'
-import { type EffectiveDescription, mayInspect } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, baseUrlOf, leaderOf, notManager, takenOver, viewerOf } from '../api-context.ts'
 import { findService } from './apps.ts'
 import { parseByteRange } from './byte-range.ts'
+import { keepReadable, ownTokensOf } from './readable-logs.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, text } from '../contract/query.ts'
 
@@ -42,7 +42,7 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
       description:
         'Without `file` a listing; with it the bytes of that file. `range: bytes=-4096` gives its end. Nothing outside of the directory is shown, whatever links say.',
       tag: 'instances',
-      access: 'inspect',
+      access: 'operate',
       query: {
         'instance-id': text('Of the instance; required.'),
         host: text('Of the instance; required.'),
@@ -62,7 +62,7 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
       if (!instanceId || !host)
         throw badRequest(`${instanceId ? 'Host' : 'Instance id'} is missing: give both instance-id and host`)
       const service = await findService(parts, serviceId)
-      requireViewer(call, parts, service.definition.effective)
+      await requireViewer(call, parts, service)
       if (file !== undefined) return await sendFile(call, parts, { serviceId, instanceId, path: file })
       const entries = await leaderOf(parts).listLogs(serviceId, instanceId, directory)
       const address = new URLSearchParams({ 'instance-id': instanceId, host })
@@ -72,10 +72,10 @@ export function addLogRoutes(endpoints: Endpoints, parts: ApiParts): void {
   )
 }
 
-/** @throws WaiterError WTR_FORBIDDEN (401) unless the viewer may inspect the service */
-function requireViewer(call: ApiCall, parts: ApiParts, description: EffectiveDescription): void {
-  const viewer = viewerOf(call, parts)
-  if (!mayInspect(viewer, description, parts.options.entitlements)) throw notManager(description['run-as-user'], 401)
+/** @throws WaiterError WTR_FORBIDDEN (401) unless the viewer may read the service's output */
+async function requireViewer(call: ApiCall, parts: ApiParts, service: ServiceView): Promise<void> {
+  const readable = await keepReadable(parts, viewerOf(call, parts), [service.definition], ownTokensOf(service))
+  if (readable.length === 0) throw notManager(service.definition.effective['run-as-user'], 401)
 }
 
 function renderEntry({ name, type, size, path }: LogEntry, base: string): Record<string, unknown> {

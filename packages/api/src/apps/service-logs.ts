@@ -1,13 +1,14 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import type { MergedOutput } from '@waiter/protocol'
 import type { OutputQuery } from '@waiter/schedulers'
-import { mayInspect, type ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiParts, leaderOf, notManager, viewerOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, integer, type QueryOf, text } from '../contract/query.ts'
 import { findService } from './apps.ts'
 import { LogPoller } from './log-poller.ts'
+import { keepReadable, ownTokensOf } from './readable-logs.ts'
 
 const LINES_DEFAULT = 200
 export const LINES_MAX = 10_000
@@ -58,7 +59,7 @@ export function addServiceLogRoutes(endpoints: Endpoints, parts: ApiParts): void
       path: '/logs',
       summary: 'The output of all instances of a token or a service',
       tag: 'instances',
-      access: 'inspect',
+      access: 'operate',
       query: QUERY,
       answers: { 200: { description: 'Lines, oldest first.', json: logSchema } },
     },
@@ -102,8 +103,9 @@ async function findVisibleServices(
   { token, 'service-id': id }: QueryOf<typeof QUERY>,
 ): Promise<readonly ServiceId[]> {
   if (!token === !id) throw badRequest('Give either token or service-id')
-  const services = id ? [(await findService(parts, id)).definition] : await findVersions(parts, viewer, token ?? '')
-  const visible = services.filter(({ effective }) => mayInspect(viewer, effective, parts.options.entitlements))
+  const named = id ? await findService(parts, id) : undefined
+  const services = named ? [named.definition] : await findVersions(parts, viewer, token ?? '')
+  const visible = await keepReadable(parts, viewer, services, named ? ownTokensOf(named) : [token ?? ''])
   if (services[0] !== undefined && visible.length === 0) throw notManager(services[0].effective['run-as-user'], 403)
   return [...new Set(visible.map(service => service.id))].slice(0, SERVICES_MAX)
 }

@@ -11,6 +11,7 @@ const ACCESS: Readonly<Record<EndpointSpec['access'], string>> = {
   use: 'Needs a user who may use the service.',
   'read-env': 'Needs the owner or editor of the token, or an administrator.',
   'change-token': 'Needs the owner or editor of the token, or an administrator.',
+  operate: 'Needs the user whom the service runs as, the editor of its token, or an administrator.',
   'hand-over': 'Needs the owner of the token, or an administrator.',
   inspect: 'Needs the user whom the service runs as, or an administrator.',
   control: 'Needs the user whom the service runs as, or an administrator.',

@@ -138,7 +138,7 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       path: '/token-restart',
       summary: 'Replace the instances that serve a token',
-      access: 'control',
+      access: 'operate',
       answers: { 200: { description: 'What is being replaced.', json: restartSchema } },
     },
     async ({ call, query }) => call.json(await (await open(call, query.token)).restart()),

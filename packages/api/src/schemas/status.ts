@@ -118,6 +118,9 @@ export const historySchema: z.ZodType = z.lazy(() =>
       ...written(),
       time: maybeText(),
       user: maybeText(),
+      commit: z.strictObject({ id: z.string(), subject: z.string(), modified: z.boolean() }).optional().meta({
+        description: 'The Git commit of a deployed folder. `modified`: it had changes that were not committed.',
+      }),
       state: z.enum(['serving', 'current', 'withdrawn', 'superseded']),
       reason: maybeText(),
       changes: texts(),

@@ -4,6 +4,7 @@ import {
   findUnmetCondition,
   isPermitted,
   type JsonObject,
+  mayOperate,
   refuseOtherWriter,
   roleTowards,
   roleTowardsToken,
@@ -25,6 +26,7 @@ import {
   type TokenStanding,
   type VersionWritten,
 } from '@waiter/services/status'
+import { StoredQueue } from '../deployments/stored-queue.ts'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
 import { tokenFailure } from '../writers/token-service.ts'
 import { type StatusParts, TokenInspector } from './token-inspector.ts'
@@ -68,7 +70,7 @@ export class Deployments {
     const { standing, details } = await this.#inspector.inspect(token, await this.#readToChange(), requester)
     const deployment = deploymentOf(standing)
     if (deployment.state === 'idle') this.#start(standing)
-    const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester)
+    const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester, standing)
     const { service } = standing.latest
     // Without the service, only the stored reason of a withdrawal knows the symptom.
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
@@ -129,8 +131,11 @@ export class Deployments {
     const { chosen, predecessor, percent } = standing
     const ids = [chosen.serviceId, percent < 100 ? predecessor?.serviceId : undefined]
     const running = details.filter(({ status }) => ids.includes(status.id) && status.state !== 'idle')
+    const { entitlements } = this.#parts.options
+    const operated = this.#inspector.operatedBy(requester, standing)
+    const isOperator = operated.length > 0 && running.every(({ status }) => operated.includes(status.id))
     for (const user of running.length === 0 ? [record.owner] : running.map(({ status }) => status.user))
-      if (!isPermitted('control', roleTowards(requester, user, this.#parts.options.entitlements)))
+      if (!isOperator && !isPermitted('control', roleTowards(requester, user, entitlements)))
         throw this.#refusal(403, `Only ${user} and administrators may restart ${token}`)
     this.#requireMatch(record)
     for (const { status, instances } of running) {
@@ -176,7 +181,8 @@ export class Deployments {
     const resolved = resolveVersion(record, { token, requester, config, entitlements })
     if (!resolved.ok) throw tokenFailure(resolved.error)
     const { definition, reference: sourceTokens, isPreauthorized, effective } = resolved.value
-    if (!isPreauthorized && !entitlements.mayRunAs(requester, effective['run-as-user']))
+    const mayStart = isPreauthorized || mayOperate(requester, record, entitlements)
+    if (!mayStart && !entitlements.mayRunAs(requester, effective['run-as-user']))
       throw this.#refusal(
         403,
         `Only ${effective['run-as-user']} may start ${token}, because it names no permitted-user`,
@@ -188,13 +194,12 @@ export class Deployments {
   }
 
   async #write(read: TokenRecord, body: JsonObject, { isRetry }: { isRetry: boolean }): Promise<TokenPostDecision> {
-    return await this.#parts.tokenService.post({
-      ...this.#call,
-      body,
-      isRetry,
-      ifMatch: tokenEtag(read),
-      nowMs: Date.now(),
-    })
+    const { options, tokenService } = this.#parts
+    const { token, requester } = this.#call
+    const input = { ...this.#call, body, isRetry, ifMatch: tokenEtag(read), nowMs: Date.now() }
+    // A retry keeps the code, so the open deployments go on.
+    const queue = isRetry ? undefined : new StoredQueue(options.store, token)
+    return await tokenService.post(input, undefined, queue?.asRollback(options.entitlements.nameOf(requester)))
   }
 
   async #read(): Promise<TokenRecord> {

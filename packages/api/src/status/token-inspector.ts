@@ -13,6 +13,7 @@ import {
   deploymentOf,
   diagnose,
   type Explanation,
+  listOperatedServices,
   listVersions,
   type Occurrence,
   rowOfService,
@@ -76,6 +77,13 @@ export class TokenInspector {
     return listVersions(record, this.#parts.rollouts.find(token, record), { token, requester, config, entitlements })
   }
 
+  /** Lists the services of a token that a user may start, restart and read as its editor. */
+  operatedBy(requester: string, { token, record }: Pick<TokenStanding, 'token' | 'record'>): readonly ServiceId[] {
+    const { services: config, entitlements } = this.#parts.options
+    const rollout = this.#parts.rollouts.find(token, record)
+    return listOperatedServices(record, rollout, { token, requester, config, entitlements })
+  }
+
   standingOf(
     token: string,
     record: TokenRecord,
@@ -134,10 +142,14 @@ export class TokenInspector {
     details: readonly ServiceDetails[],
     serviceIds: readonly (ServiceId | undefined)[],
     requester: string,
+    standing: TokenStanding | undefined,
   ): Pick<Explanation, 'advice' | 'output'> {
-    const failure = details.find(one => one.failure !== undefined && serviceIds.includes(one.status.id))?.failure
-    if (failure === undefined) return { advice: null, output: [] }
-    const isInsider = mayInspect(requester, failure.description, this.#parts.options.entitlements)
+    const failed = details.find(one => one.failure !== undefined && serviceIds.includes(one.status.id))
+    if (failed?.failure === undefined) return { advice: null, output: [] }
+    const { failure, status } = failed
+    const isInsider =
+      mayInspect(requester, failure.description, this.#parts.options.entitlements) ||
+      (standing !== undefined && this.operatedBy(requester, standing).includes(status.id))
     return { advice: failure.advice, output: isInsider ? failure.output : [] }
   }
 
@@ -155,7 +167,7 @@ export class TokenInspector {
     requester: string,
   ): Omit<Explanation, 'status' | 'deployment'> {
     const { findings } = diagnose(subject)
-    const { advice, output } = this.failureOf(details, current, requester)
+    const { advice, output } = this.failureOf(details, current, requester, 'record' in subject ? subject : undefined)
     return {
       findings,
       // A leader of an earlier release gives its own advice instead of facts.

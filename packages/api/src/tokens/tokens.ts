@@ -17,6 +17,8 @@ import { type ApiCall, type ApiParts, includesOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { flag, include, text } from '../contract/query.ts'
 import { noticeKeptData, requireSameDataUser } from '../data/data-guards.ts'
+import { nameDeployment } from '../deployments/queue-routes.ts'
+import { StoredQueue } from '../deployments/stored-queue.ts'
 import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
@@ -106,7 +108,11 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       summary: 'Create or update a token',
       tag: 'tokens',
       access: 'change-token',
-      query: { token: tokenName, 'update-mode': text('`admin` copies a token as it is.') },
+      query: {
+        token: tokenName,
+        'update-mode': text('`admin` copies a token as it is.'),
+        deployment: text('The id of an open deployment. The write is refused unless it is its turn.'),
+      },
       body: withKeys('Token', z.looseObject({})),
       answers: {
         200: {
@@ -129,7 +135,10 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       await requireUsableRelease(parts, { requester: call.env.requester, token: token.value }, body)
       await requireSameDataUser(call, parts, token.value, body)
       const before = parts.tokens.find(token.value)?.record
-      const decision = await tokenService.post({
+      const id = call.req.query('deployment')
+      const queue = new StoredQueue(options.store, token.value)
+      const deployment = id === undefined ? undefined : queue.asDeployment(nameDeployment(call, id))
+      const input = {
         token: token.value,
         body,
         updateMode,
@@ -137,7 +146,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
         host: call.env.exchange.head.authority,
         requester: call.env.requester,
         nowMs: Date.now(),
-      })
+      }
+      const decision = await tokenService.post(input, undefined, deployment)
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
       return call.json(withWarnings(decision.body, notices), 200, {
         etag: decision.etag,

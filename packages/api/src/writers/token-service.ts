@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type BackoffLimits, computeRetryMs, WaiterError } from '@waiter/base'
+import { type BackoffLimits, computeRetryMs, type Result, WaiterError } from '@waiter/base'
 import {
   fitDeletedToken,
   fitLiveToken,
@@ -56,8 +56,27 @@ type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findN
 type PlanGates = (existing: TokenRecord | undefined) => GatePlan
 /** Runs between a decision and its write, and throws to cancel the write. */
 type Confirm = () => Promise<void>
+/**
+ * Joins another record to a write of a token. It reads that record before each read of the token. The function that it
+ * returns computes the record's write, also if the token stays as it is, or throws to cancel both.
+ */
+export type Companion = () => Promise<(existing: TokenRecord | undefined, after: TokenRecord) => Write | undefined>
 type PostInput = Omit<Parameters<typeof decideTokenPost>[0], Known>
 type DeleteInput = Omit<Parameters<typeof decideTokenDelete>[0], 'existing' | 'entitlements' | 'config'>
+
+interface WritePlan {
+  readonly name: string
+  readonly planGates: PlanGates
+  readonly confirm: Confirm | undefined
+  readonly companion?: Companion | undefined
+}
+
+interface Decided<T> {
+  readonly result: T
+  /** The token after the write, if it may have a companion. */
+  readonly record?: TokenRecord
+  readonly change: 'none' | { readonly value: string | undefined }
+}
 
 /**
  * Reads and writes tokens with optimistic concurrency. Pure rules decide what to write from the stored value; if that
@@ -79,27 +98,37 @@ export class TokenService {
     return { record, version: entry.version }
   }
 
-  async post(input: PostInput, confirm?: Confirm): Promise<TokenPostDecision> {
-    const { services, entitlements, replica } = this.#options
-    const known = {
-      entitlements,
-      config: services,
-      countLiveTokens: (owner: string): number => replica.usageOf(owner).liveTokens,
-      findNamed: (name: string) => replica.findNamed(name),
-      findOverlaps: (name: string) => replica.findOverlaps(name),
-    }
+  /** Decides a write without making it. */
+  async check(input: PostInput): Promise<Result<TokenPostDecision, TokenError>> {
+    return this.#decidePost(input, (await this.read(input.token)).record)
+  }
+
+  async post(input: PostInput, confirm?: Confirm, companion?: Companion): Promise<TokenPostDecision> {
     await checkCronTimes(input)
     const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
-    return await this.#write({ name: input.token, planGates, confirm }, existing => {
-      const decision = decideTokenPost({ ...input, ...known, existing })
+    return await this.#write({ name: input.token, planGates, confirm, companion }, existing => {
+      const decision = this.#decidePost(input, existing)
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
-      if (kind === 'no-op') return { result: decision.value, change: 'none' }
+      if (kind === 'no-op') return { result: decision.value, record, change: 'none' }
       // Writes in admin mode (`update-mode=admin`) are used to copy other users' existing tokens, so the owner's quota
       // does not apply to them.
       const isBounded = input.updateMode !== 'admin' && record.deleted !== true
       const value = isBounded ? fitLiveToken(this.#fitOf(input.token, record)) : renderToken(record, VALUE_BYTES_MAX)
-      return { result: decision.value, change: { value } }
+      return { result: decision.value, record, change: { value } }
+    })
+  }
+
+  #decidePost(input: PostInput, existing: TokenRecord | undefined): Result<TokenPostDecision, TokenError> {
+    const { services, entitlements, replica } = this.#options
+    return decideTokenPost({
+      ...input,
+      existing,
+      entitlements,
+      config: services,
+      countLiveTokens: owner => replica.usageOf(owner).liveTokens,
+      findNamed: name => replica.findNamed(name),
+      findOverlaps: name => replica.findOverlaps(name),
     })
   }
 
@@ -151,11 +180,12 @@ export class TokenService {
   }
 
   async #write<T>(
-    { name, planGates, confirm }: { name: string; planGates: PlanGates; confirm: Confirm | undefined },
-    decide: (existing: TokenRecord | undefined) => { result: T; change: 'none' | { value: string | undefined } },
+    { name, planGates, confirm, companion }: WritePlan,
+    decide: (existing: TokenRecord | undefined) => Decided<T>,
   ): Promise<T> {
     const { store, replica } = this.#options
     for (let attempt = 1; ; attempt++) {
+      const accompany = await companion?.()
       const stored = await this.read(name)
       const plan = planGates(stored.record)
       const gates = await readNameGates(store, name, plan)
@@ -164,14 +194,19 @@ export class TokenService {
       holders.delete(name)
       const others = new Set([...gates.others, ...[...holders].slice(0, OVERLAPS_READ_MAX)])
       await Promise.all([...others].map(other => this.read(other)))
-      const { result, change } = decide(stored.record)
+      const { result, record, change } = decide(stored.record)
+      const joined = await this.#join(record && accompany?.(stored.record, record), change !== 'none')
+      if (joined === 'conflict') {
+        if (attempt >= CONFLICTS_MAX) throw tokenBusy(name)
+        continue
+      }
       if (change === 'none') return result
       await confirm?.()
       const write = { key: STORE_PREFIXES.tokens + name, expected: stored.version, value: change.value }
       const removal = await this.#findSecretsRemoval(name, stored.record, change.value)
       // A token in Redis cannot be written atomically with an entry of the cluster's own store.
       const later = removal.length > 0 && (await store.describeShared?.()) !== undefined ? removal.splice(0) : []
-      const outcome = await this.#put(write, [...gates.writes, ...removal], attempt < FAILURES_MAX)
+      const outcome = await this.#put(write, [...gates.writes, ...removal, ...joined], attempt < FAILURES_MAX)
       if (outcome.kind === 'written') {
         // Update the replica before responding, so that this router's next request sees the write.
         replica.learn(name, change.value, outcome.version)
@@ -182,6 +217,18 @@ export class TokenService {
       if (attempt >= (sharesGate ? GATE_CONFLICTS_MAX : CONFLICTS_MAX)) throw tokenBusy(name)
       if (sharesGate) await pause(computeRetryMs(GATE_RETRY, attempt - 1, Math.random))
     }
+  }
+
+  /**
+   * Returns a companion's write if it can be atomic with that of the token, and otherwise makes it now. If it comes
+   * first, a write that the companion has admitted earlier cannot follow, because the token's version changes.
+   */
+  async #join(write: Write | undefined, isTokenWritten: boolean): Promise<readonly Write[] | 'conflict'> {
+    if (write === undefined) return []
+    const { store } = this.#options
+    if (isTokenWritten && store.compareAndSetAll !== undefined && (await store.describeShared?.()) === undefined)
+      return [write]
+    return (await store.compareAndSet(write.key, write.expected, write.value)).kind === 'written' ? [] : 'conflict'
   }
 
   /** Returns the write that removes a token's secrets, if the token is about to be deleted or to change its owner. */

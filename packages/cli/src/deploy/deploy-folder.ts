@@ -11,10 +11,11 @@ import { APP_FILE, renderAppFile } from './app-file.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { readFlagKeys } from './flag-keys.ts'
+import { readGitCommit } from './git-commit.ts'
 import type { Plan } from './plan.ts'
 import { composeFor, makeRelease } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
-import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
+import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { warnOfSplitSessions } from './session-packages.ts'
 import { openTarget } from './write-version.ts'
 
@@ -54,22 +55,28 @@ export async function deployFolder(
     for (const path of files) io.out(printableLine(path))
     return EXIT.ok
   }
-  const { stored, ...opened } = await openTarget(context, token)
+  const [opened, commit] = await Promise.all([
+    openTarget(context, token),
+    readGitCommit(project.directory, io.environment),
+  ])
   const target = { ...opened, project, plan, flagKeys }
-  report['cluster'] = target.api.cluster.name
-  const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, composeFor(target, stored))
+  Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
+  const description = composeFor(target, target.stored)
+  const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)
   if (warning !== undefined) target.tell(warning)
-  const made = await explainingEnd(io, `The token ${token} is unchanged.`, () => makeRelease(target, stored))
-  Object.assign(report, made)
-  const version: NewVersion = {
-    compose: body => ({
-      version: shortReleaseId(made.release),
-      ...composeFor(target, body, made.port),
-      release: made.release,
-    }),
-    listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(plan, body, symptom)),
+  const prepare = async (): Promise<NewVersion> => {
+    const made = await makeRelease(target, target.stored)
+    Object.assign(report, made)
+    return {
+      compose: body => ({
+        version: shortReleaseId(made.release),
+        ...composeFor(target, body, made.port),
+        release: made.release,
+      }),
+      listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(plan, body, symptom)),
+    }
   }
-  return await serve(target, version, options, report)
+  return await serve(target, { description, commit, prepare }, options, report)
 }
 
 function describePlan(

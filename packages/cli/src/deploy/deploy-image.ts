@@ -4,7 +4,7 @@ import type { JsonObject } from '../documents/json-document.ts'
 import { checkImage } from './build.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
-import { type DeployOptions, explainingEnd, type NewVersion, type Report, serve } from './serve.ts'
+import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { composeImageBody, type ImageBodyInput } from './token-body.ts'
 import { openTarget } from './write-version.ts'
 
@@ -20,24 +20,28 @@ export async function deployImage(
   const token = options.name ?? tokenNameOf(name)
   Object.assign(report, { token, image: given })
   const target = await openTarget(context, token)
-  const { io, api, user, tell } = target
+  const { api, user, tell } = target
   report['cluster'] = api.cluster.name
   const composeFor = (input: Omit<ImageBodyInput, 'flagKeys' | 'user'>): JsonObject =>
     target.fitToCluster(composeImageBody({ ...input, flagKeys, user }), { stored: input.stored, given: [flagKeys] })
   const description = composeFor({ image: given, version: '1', stored: target.stored })
-  const { image, port, runsAsPods } = await explainingEnd(io, `The token ${token} is unchanged.`, () =>
-    checkImage(api, { token, image: given, description }, { tell, show: tell }),
-  )
-  report['image'] = image
-  const version = nameImageVersion(parseImageName(image), new Date())
-  // Without a policy, a node of Kubernetes asks the registry again only for the tag `latest`.
-  const mayBeStale = runsAsPods && name.hash === undefined && (name.tag ?? 'latest') !== 'latest'
-  const written: NewVersion = {
-    compose: stored =>
-      composeFor({ image, version, port, stored, pullsAlways: mayBeStale && stored['image'] === image }),
-    listHints: listImageHints,
+  const prepare = async (): Promise<NewVersion> => {
+    const { image, port, runsAsPods } = await checkImage(
+      api,
+      { token, image: given, description },
+      { tell, show: tell },
+    )
+    report['image'] = image
+    const version = nameImageVersion(parseImageName(image), new Date())
+    // Without a policy, a node of Kubernetes asks the registry again only for the tag `latest`.
+    const mayBeStale = runsAsPods && name.hash === undefined && (name.tag ?? 'latest') !== 'latest'
+    return {
+      compose: stored =>
+        composeFor({ image, version, port, stored, pullsAlways: mayBeStale && stored['image'] === image }),
+      listHints: listImageHints,
+    }
   }
-  return await serve(target, written, options, report)
+  return await serve(target, { description, prepare }, options, report)
 }
 
 /** Returns advice for an image that does not answer at the expected port. */

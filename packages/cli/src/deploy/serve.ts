@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { type Symptom, symptomOf } from '@waiter/services'
+import type { GitCommit } from '@waiter/services/deployments'
 import type { FormatOptions } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
 import { EXIT } from '../errors.ts'
@@ -8,8 +9,10 @@ import { printable } from '../output/printable.ts'
 import { APP_FILE } from './app-file.ts'
 import { awaitCertificates } from './await-certificates.ts'
 import type { KeyFlags } from './flag-keys.ts'
+import { withRetries } from './retry.ts'
 import { rollOut } from './roll-out.ts'
 import { listUrls } from './token-body.ts'
+import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
 import { type Compose, type Target, writeVersion } from './write-version.ts'
 
 export interface DeployOptions extends FormatOptions, KeyFlags {
@@ -34,24 +37,53 @@ export interface NewVersion {
 /** The exit code of a shell command that SIGINT has ended. */
 const INTERRUPTED = 130
 
-/** Writes the token, waits until its version serves, and prints the URL. Returns the exit code. */
-export function serve(target: Target, version: NewVersion, options: DeployOptions, report: Report): Promise<number> {
-  const state = `The deployment may go on. To see its state: waiter status ${target.token}`
-  return explainingEnd(target.io, state, () => writeAndFollow(target, version, options, report))
+/** A deployment of a folder or an image. */
+export interface Deployment {
+  /** The token as far as it is known before `prepare`. The rights are checked with it. */
+  readonly description: JsonObject
+  readonly commit?: GitCommit | undefined
+  /** Uploads and builds the code, or pulls the image. It does not change the token. */
+  prepare(): Promise<NewVersion>
+}
+
+/**
+ * Runs a deployment: takes a place among those of the token, prepares the version, writes it in its turn, waits until
+ * it serves, and prints the URL. Returns the exit code.
+ */
+export async function serve(
+  target: Target & { readonly stored: JsonObject },
+  { description, commit, prepare }: Deployment,
+  options: DeployOptions,
+  report: Report,
+): Promise<number> {
+  const { io, token } = target
+  const unchanged = `The token ${token} is unchanged.`
+  const mayGoOn = `The deployment may go on. To see its state: waiter status ${token}`
+  const turn = await explainingEnd(io, unchanged, () => beginTurn(target, { description, commit: commit?.id }))
+  const step = <Result>(state: string, run: () => Promise<Result>) => explainingEnd(io, state, run, turn.end)
+  try {
+    const version = await step(unchanged, prepare)
+    await step(`This deployment has not written ${token}.`, () => withRetries(target.tell, turn.wait))
+    return await step(mayGoOn, () => writeAndFollow(target, turn, { ...version, commit }, options, report))
+  } finally {
+    await turn.end()
+  }
 }
 
 async function writeAndFollow(
   target: Target,
-  version: NewVersion,
+  turn: Turn,
+  version: NewVersion & Pick<Deployment, 'commit'>,
   options: DeployOptions,
   report: Report,
 ): Promise<number> {
   const { io, api, token, tell } = target
-  const { result, etag, body, clusterUrl } = await writeVersion(target, version.compose)
+  const { result, etag, body, clusterUrl } = await writeVersion(target, turn, version)
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
   const hasFolder = options.image === undefined
   const outcome = await rollOut(io, { ...options, ...written, hasFolder }, tell)
+  await turn.end()
   report['deployment'] = outcome
   if (outcome.state !== 'serving') {
     for (const hint of version.listHints(body, symptomOf(outcome))) io.err(hint)
@@ -71,20 +103,32 @@ async function writeAndFollow(
   return EXIT.ok
 }
 
-/** Runs a step. If the step throws or the user presses Ctrl-C, `state` tells the user what became of the token. */
-export async function explainingEnd<Result>(io: Io, state: string, step: () => Promise<Result>): Promise<Result> {
+/**
+ * Runs a step. If the step throws or the user presses Ctrl-C, `state` tells the user what became of the token.
+ * @param beforeExit runs after Ctrl-C, and the step's result is ignored from then on
+ */
+async function explainingEnd<Result>(
+  io: Io,
+  state: string,
+  step: () => Promise<Result>,
+  beforeExit?: () => Promise<void>,
+): Promise<Result> {
+  let exit: Promise<never> | undefined
   const interrupt = (): void => {
+    if (exit !== undefined) process.exit(INTERRUPTED)
     io.err(`waiter: Interrupted. ${state}`)
-    process.exit(INTERRUPTED)
+    exit = Promise.resolve(beforeExit?.()).then(() => process.exit(INTERRUPTED))
   }
   process.on('SIGINT', interrupt)
   try {
     return await step()
   } catch (error) {
-    if (!(error instanceof WaiterError)) throw error
+    // A deployment that is out of date does not go on, and its message says what became of the token.
+    if (!(error instanceof WaiterError) || error.code === OVERTAKEN) throw error
     const { code, status, details } = error
     throw new WaiterError(`${error.message}\n${state}`, { code, status, details, cause: error })
   } finally {
+    await exit
     process.off('SIGINT', interrupt)
   }
 }

@@ -1,4 +1,6 @@
 import { WaiterError } from '@waiter/base'
+import type { MemberRelease } from '@waiter/services'
+import type { GitCommit } from '@waiter/services/deployments'
 import { chooseTarget } from '../commands/find.ts'
 import type { CommandContext } from '../context.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -11,6 +13,7 @@ import { progressOf } from '../status/wait.ts'
 import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
 import { keepKnownDefaults, readMemberReleases } from './known-defaults.ts'
 import { withRetries } from './retry.ts'
+import type { Turn } from './turn.ts'
 
 /** The token and the cluster of a deployment. */
 export interface Target {
@@ -18,6 +21,7 @@ export interface Target {
   readonly api: WaiterApi
   readonly token: string
   readonly user: string
+  readonly members: readonly MemberRelease[]
   /** Prints one line of progress. */
   tell(text: string): void
   /** Settles the defaults that depend on the cluster, and tells the user once about each that it leaves out. */
@@ -42,7 +46,11 @@ export interface WrittenVersion extends Pick<StoredToken, 'clusterUrl'> {
   readonly body: JsonObject
 }
 
+const BAD_REQUEST = 400
 const PRECONDITION_FAILED = 412
+const COMMIT = 'deploy-commit'
+/** These keys only change with others, so their changes are not shown. */
+const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys']
 
 /** Chooses the cluster of a token, and reads the token. */
 export async function openTarget(
@@ -64,25 +72,43 @@ export async function openTarget(
     }
     return origin.isStatic === true ? body : withTunedLevel(body, chosen, settings)
   }
-  return { io, api, token, user, tell, fitToCluster, stored: bodyOf(stored) }
+  return { io, api, token, user, members, tell, fitToCluster, stored: bodyOf(stored) }
 }
 
-/** Writes the token. It reads the token again, because somebody may have changed it during the build. */
-export async function writeVersion(target: Target, compose: Compose): Promise<WrittenVersion> {
+/**
+ * Writes the token when it is the deployment's turn. It reads the token again, because somebody may have changed other
+ * keys during the build.
+ */
+export async function writeVersion(
+  target: Target,
+  turn: Turn,
+  { compose, commit }: { readonly compose: Compose; readonly commit?: GitCommit | undefined },
+): Promise<WrittenVersion> {
   const { io, api, token, tell } = target
-  const isConflict = (error: unknown): boolean => error instanceof WaiterError && error.status === PRECONDITION_FAILED
+  const isConflict = (error: unknown): boolean =>
+    error instanceof WaiterError && (error.status === PRECONDITION_FAILED || error.code === 'WTR_DEPLOYMENT_WAITS')
   const write = async (): Promise<WrittenVersion> => {
     const stored = await api.readToken(token)
-    const body = compose(bodyOf(stored))
-    const changes = computeChanges(withoutSystemKeys(stored?.body ?? {}), body)
+    const composed = compose(bodyOf(stored))
+    turn.check(stored && bodyOf(stored), composed)
+    const changes = computeChanges(withoutSystemKeys(stored?.body ?? {}), composed)
     if (stored !== undefined && changes.length === 0) {
+      // The cluster must learn of this deployment too, so that an earlier one cannot replace its code.
+      const { etag } =
+        turn.id === undefined ? stored : await api.writeToken(token, composed, stored.etag, undefined, turn.id)
       tell('Nothing has changed.')
-      return { result: 'unchanged', etag: stored.etag, body, clusterUrl: stored.clusterUrl }
+      return { result: 'unchanged', etag, body: composed, clusterUrl: stored.clusterUrl }
     }
-    const { etag, warnings, clusterUrl } = await api.writeToken(token, body, stored?.etag ?? '')
+    // A node that keeps no order does not know the key either.
+    const body = withCommit(composed, turn.id === undefined ? undefined : commit)
+    const send = (sent: JsonObject) => api.writeToken(token, sent, stored?.etag ?? '', undefined, turn.id)
+    const { etag, warnings, clusterUrl } = await send(body).catch(error => {
+      // During an upgrade, a load balancer may send this one call to a router of an earlier release.
+      if (!(error instanceof WaiterError && error.status === BAD_REQUEST && error.message.includes(COMMIT))) throw error
+      return send(withCommit(body, undefined))
+    })
     tell(`${stored === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
-    // `release` changes with `version`, and `deploy-keys` with the keys that it lists, so neither is shown.
-    const shown = changes.filter(({ path }) => path[0] !== 'release' && path[0] !== 'deploy-keys')
+    const shown = changes.filter(({ path }) => !UNSHOWN.includes(path[0]))
     for (const change of shown)
       if (stored !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
     for (const warning of warnings) tell(warning)
@@ -90,7 +116,16 @@ export async function writeVersion(target: Target, compose: Compose): Promise<Wr
       tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
     return { result: stored === undefined ? 'created' : 'updated', etag, body, clusterUrl }
   }
-  return await withRetries(tell, write, error => mayPass(error) || isConflict(error))
+  const writeInTurn = async (): Promise<WrittenVersion> => {
+    await turn.wait()
+    return await write()
+  }
+  return await withRetries(tell, writeInTurn, error => mayPass(error) || isConflict(error))
+}
+
+function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | undefined): JsonObject {
+  const { release } = body
+  return commit === undefined || release === undefined ? body : { ...body, [COMMIT]: { ...commit, release } }
 }
 
 function bodyOf(stored: StoredToken | undefined): JsonObject {

@@ -110,12 +110,19 @@ export class WaiterApi {
    * Replaces a token, or creates it if `etag` is empty.
    *
    * @param mode `admin` writes as an administrator, who may set every key
+   * @param deployment the id of the open deployment to which the write belongs
    * @returns the new etag, the operation's result, and warnings about parameters that have no effect
    */
-  async writeToken(token: string, body: Json, etag: string, mode?: 'admin'): Promise<WrittenToken> {
+  async writeToken(
+    token: string,
+    body: Json,
+    etag: string,
+    mode?: 'admin',
+    deployment?: string,
+  ): Promise<WrittenToken> {
     const request: ApiRequest = {
       method: 'POST',
-      path: `/token?${query({ token, 'update-mode': mode })}`,
+      path: `/token?${query({ token, 'update-mode': mode, deployment })}`,
       headers: { 'if-match': etag },
       body: JSON.stringify(body),
     }

@@ -1,4 +1,5 @@
 import { countOf } from '@waiter/base'
+import { type GitCommit, shortCommitId } from '@waiter/services/deployments'
 import type { HistoryEntry } from '@waiter/services/status'
 import { type Copy, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
@@ -10,7 +11,7 @@ import { type Change, computeChanges, hideValues, renderChange } from '../output
 import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from './status-api.ts'
-import { renderTime, widthOf, wrap } from './text.ts'
+import { clip, renderTime, widthOf, wrap } from './text.ts'
 import { areServing, followAll, poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
 
 /** The length of a displayed etag, which is enough to distinguish a token's versions. */
@@ -41,11 +42,17 @@ function renderHistory(io: Io, versions: readonly HistoryEntry[]): string {
     changes.join(', '),
   ])
   const [head, ...lines] = renderTable(['VERSION', 'STATE', 'WRITTEN', 'BY', 'ETAG', 'CHANGED'], rows).split('\n')
-  const explained = versions.flatMap(({ reason }, index) => [
+  const explained = versions.flatMap(({ reason, commit }, index) => [
     lines[index],
+    // A pipe gets no commit, because scripts read this table.
+    ...(commit === undefined || io.columns === undefined ? [] : [clip(`  ${describeCommit(commit)}`, widthOf(io))]),
     ...(reason === null ? [] : wrap('  ! ', reason, widthOf(io))),
   ])
   return [head, ...explained].join('\n')
+}
+
+function describeCommit({ id, subject, modified }: GitCommit): string {
+  return printable(`commit ${shortCommitId(id)}${modified ? ' (modified)' : ''} ${subject}`)
 }
 
 /** `waiter rollback`: restores an earlier version of a token, and names the keys that this changes. */
@@ -81,7 +88,8 @@ async function readChanges(
   // The write has succeeded, so a failure of this read must not fail the command.
   const written = await api.readToken(token).catch(() => undefined)
   if (written?.etag !== etag) return undefined
-  return computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
+  const changes = computeChanges(withoutSystemKeys(stored.body), withoutSystemKeys(written.body))
+  return changes.filter(({ path }) => path[0] !== 'deploy-commit')
 }
 
 /** `waiter retry`: deploys a token version again that Waiter has withdrawn (taken out of service) because it failed. */

@@ -23,6 +23,7 @@ export type PermissionName =
   | 'use'
   | 'read-env'
   | 'change-token'
+  | 'operate'
   | 'hand-over'
   | 'inspect'
   | 'control'
@@ -45,6 +46,7 @@ export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {
   use: { to: 'use a service', roles: ['permitted'] },
   'read-env': { to: "read the values of a token's `env`", roles: EDITORS },
   'change-token': { to: 'change a token', roles: EDITORS },
+  operate: { to: "start and restart a token's versions, and read their logs and files", roles: EDITORS },
   'hand-over': { to: 'delete a token, or change its `owner`, `editor`, `hosts` and `run-as-user`', roles: MANAGERS },
   inspect: { to: "read a service's `env`, logs, and what failed starts wrote", roles: MANAGERS },
   control: { to: 'stop, suspend and override a service, eject and stop its instances', roles: MANAGERS },

@@ -1,3 +1,4 @@
+import { checkDeployCommit } from '../deployments/deploy-commit.ts'
 import { checkNoWake } from '../request/no-wake.ts'
 import { checkSchedule } from '../schedule/schedule-entry.ts'
 import { checkHosts } from '../tokens/host-entry.ts'
@@ -27,6 +28,14 @@ export const METADATA_ENTRIES = {
     since: '0.1.0',
     check: checkCorsRules,
     about: 'Which [origins](../operations/security.md#pages-in-browsers) may call which paths with which methods.',
+  },
+  'deploy-commit': {
+    since: '0.4.0',
+    mayBeIgnored: 'any',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: checkDeployCommit,
+    about: 'The Git commit of the folder that [`waiter deploy`](../guides/deploy.md#who-deployed-what) has uploaded.',
   },
   'deploy-keys': {
     since: '0.3.0',

@@ -1,4 +1,5 @@
 // The response bodies of `/overview`, `/explain` and `/token-versions`. Keys are wire names, and times are ISO 8601.
+import type { GitCommit } from '../deployments/deploy-commit.ts'
 import type { Symptom } from '../diagnosis/causes.ts'
 import type { Finding } from '../diagnosis/trouble.ts'
 
@@ -168,6 +169,8 @@ export interface HistoryEntry {
   readonly version: string | null
   readonly time: string | null
   readonly user: string | null
+  /** Present if `waiter deploy` has taken the code from a Git repository. */
+  readonly commit?: GitCommit | undefined
   /** `current` means that requests are routed to this version, but it has no serving instance at present. */
   readonly state: 'serving' | 'current' | 'withdrawn' | 'superseded'
   /** Why the version was withdrawn, or that its release is gone. */

@@ -15,6 +15,7 @@ export {
   type HistoryQuery,
   mapColumns,
 } from './history-axis.ts'
+export { listOperatedServices } from './operated-services.ts'
 export { planSuccession } from './plan-succession.ts'
 export { compareRows, historyOf, rowOfService, rowOfToken } from './rows.ts'
 export { describeSchedule, type ScheduleStatus } from './schedule-status.ts'

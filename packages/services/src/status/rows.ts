@@ -1,4 +1,5 @@
 import { countOf, type Millis } from '@waiter/base'
+import { commitOf } from '../deployments/deploy-commit.ts'
 import { formatIsoTime } from '../values/iso-time.ts'
 import type { HistoryEntry, StatusRow, StatusState } from './answers.ts'
 import { type Diagnosis, diagnose } from './diagnose.ts'
@@ -117,6 +118,7 @@ export function historyOf({
     version: version.record.version ?? null,
     time: timeOf(version.record['last-update-time']),
     user: version.record['last-update-user'] ?? null,
+    ...(commitOf(version.record) && { commit: commitOf(version.record) }),
     state: stateOf(version),
     reason: version.withdrawal ?? null,
     changes: changesOf(version.record),

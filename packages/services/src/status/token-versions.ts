@@ -65,7 +65,7 @@ export function editableOf(record: PreviousToken): JsonObject {
   return pickEditable(record as JsonObject)
 }
 
-/** The keys that this write changed. */
+/** The keys that this write changed. The commit is left out, because it is shown by itself. */
 export function changesOf(record: PreviousToken): readonly string[] {
   const [, previous] = writesOf(record)
   if (previous === undefined) return []
@@ -74,7 +74,7 @@ export function changesOf(record: PreviousToken): readonly string[] {
   const secrets = record['secrets-id'] === previous['secrets-id'] ? [] : ['(secrets)']
   return [
     ...Object.keys({ ...before, ...after })
-      .filter(isChanged)
+      .filter(key => key !== 'deploy-commit' && isChanged(key))
       .sort(),
     ...secrets,
   ]

@@ -71,6 +71,7 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
           class: 'version',
           cell: entry => [
             clipped(entry.version ?? NONE),
+            commit(entry.commit),
             release(releases[entry.etag]),
             entry.changes.length > 0 && h('small', null, clipped(`changed: ${entry.changes.join(', ')}`)),
           ],
@@ -91,6 +92,15 @@ export function Versions({ token, deployment, releases, mayChange }: VersionsPro
       ]),
     ),
     action && h(Confirmation, { action, onDone: () => setDone(action), onClose: () => setAction(undefined) }),
+  )
+}
+
+function commit(found: HistoryEntry['commit']): ComponentChild {
+  if (found === undefined) return null
+  return h(
+    'small',
+    null,
+    clipped(`commit ${found.id.slice(0, 7)}${found.modified ? ' (modified)' : ''} ${found.subject}`),
   )
 }
 

@@ -1,0 +1,30 @@
+import type { ServiceView } from '@waiter/protocol'
+import { mayInspect, type ServiceDefinition } from '@waiter/services'
+import type { ApiParts } from '../api-context.ts'
+import { tokenSetsOf } from './render-versions.ts'
+
+/** Limits the work for a service that many tokens share. */
+const TOKENS_MAX = 16
+
+/** Keeps the services whose output the viewer may read, as their user or as the editor of one of the tokens. */
+export async function keepReadable(
+  parts: ApiParts,
+  viewer: string,
+  services: readonly ServiceDefinition[],
+  tokens: readonly string[],
+): Promise<readonly ServiceDefinition[]> {
+  const isOwn = ({ effective }: ServiceDefinition): boolean => mayInspect(viewer, effective, parts.options.entitlements)
+  if (services.every(isOwn)) return services
+  const inspector = new (await import('../status/token-inspector.ts')).TokenInspector(parts)
+  const findOperated = async (token: string): Promise<readonly string[]> => {
+    const record = await inspector.read(token)
+    return record === undefined ? [] : inspector.operatedBy(viewer, { token, record })
+  }
+  const operated = (await Promise.all([...new Set(tokens)].slice(0, TOKENS_MAX).map(findOperated))).flat()
+  return services.filter(service => isOwn(service) || operated.includes(service.id))
+}
+
+/** Lists the tokens that have led to a service by themselves. */
+export function ownTokensOf(service: ServiceView): readonly string[] {
+  return tokenSetsOf(service).flatMap(set => (set.length === 1 ? set.map(({ token }) => token) : []))
+}

@@ -1,0 +1,23 @@
+import type { ServiceId } from '@waiter/base'
+import { mayOperate } from '../access/editor-access.ts'
+import type { Entitlements } from '../access/entitlements.ts'
+import { mayReadVersion } from '../access/version-access.ts'
+import type { RolloutRecord } from '../rollout/rollout-record.ts'
+import type { TokenRecord } from '../tokens/token.ts'
+import { listVersions, type VersionContext } from './token-versions.ts'
+
+/**
+ * Lists the services that the requester may operate through a token (rule U8). A version of a former owner or of another
+ * `run-as-user` is not among them, and neither is a service that headers or further tokens have changed.
+ */
+export function listOperatedServices(
+  record: TokenRecord,
+  rollout: RolloutRecord | undefined,
+  context: VersionContext & { readonly requester: string; readonly entitlements: Entitlements },
+): readonly ServiceId[] {
+  if (!mayOperate(context.requester, record, context.entitlements)) return []
+  return listVersions(record, rollout, context)
+    .filter(({ record: write }) => write['run-as-user'] === record['run-as-user'])
+    .filter(({ record: write }) => mayReadVersion(record, write, context))
+    .flatMap(({ serviceId }) => serviceId ?? [])
+}
