@@ -7,11 +7,12 @@ import { apply, get, IMAGES, kubectl } from './fixture.ts'
 
 t.setTimeout(180_000)
 const WAIT = { everyMs: 300, timeoutMs: 90_000 }
-/** Requests the URL in its path and answers with the result. It answers any other request with its `Host`. */
+/** Requests the URL in its path, or looks a name up, and answers with the result. It answers any other request with its `Host`. */
 const APPLICATION = `
 process.on('SIGTERM', () => { console.log('goodbye'); process.exit(0) })
 require('http').createServer(async ({ url, headers }, response) => {
   if (url === '/crash') { console.log('crashing'); process.exit(3) }
+  if (url.startsWith('/lookup/')) return require('dns').lookup(url.slice(8), error => response.end(error?.code ?? 'found'))
   if (!url.startsWith('/http')) return response.end(headers.host)
   const answer = await fetch(url.slice(1)).catch(error => new Response(error.cause.code))
   response.end(answer.status + ' ' + (await answer.text()))
@@ -75,8 +76,21 @@ const untilGone = (text: string) =>
     WAIT,
   )
 
+/** Repeats a request to `caller` until its answer matches. */
+function untilCallerGets(path: string, wanted: RegExp): Promise<string> {
+  const check = async (): Promise<string> => {
+    const text = await ask('caller', path)
+    if (!wanted.test(text)) throw new Error(text)
+    return text
+  }
+  return eventually(check, `${wanted} for ${path}`, WAIT)
+}
+
 t.test('a pod calls a service at zero by its DNS name', async t => {
   const host = `shop.${names}.svc.cluster.local`
+  // A pod can be ready before kube-proxy has written the rules of a new Service, and before CoreDNS has seen one.
+  await untilCallerGets(`/http://${kubernetes['router-service']}/tokens`, /^200 .*"shop"/s)
+  await untilCallerGets(`/lookup/${host}`, /^found$/)
   t.equal(await ask('caller', `/http://${host}/`), `200 ${host}`)
   t.equal(await ask('caller', `/http://shop.${names}/`), `200 shop.${names}`)
   t.match(await ask('caller', '/http://shop/'), /^200 (ENOTFOUND|EAI_AGAIN)$/, "no token shadows a pod's short names")
