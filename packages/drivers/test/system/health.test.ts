@@ -3,7 +3,6 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
-import type { SchedulerEvent } from '../../../schedulers/src/scheduler.ts'
 import { nodeCommand, SILENT } from '../support/commands.ts'
 import { FENCE, openScheduler } from '../support/open.ts'
 
@@ -27,16 +26,16 @@ for (const [story, cmd, want] of [
       view.inState('s', 'starting').find(({ findings }) => findings?.check?.problem === want.problem),
     )
     t.strictSame(found.findings?.check, { path: '/up?x=1', port: found.port, ...want })
-    const isNews = (event: SchedulerEvent): boolean => event.kind === 'instance'
-    const reports = view.history.filter(isNews).length
-    t.ok(reports <= 4, `the same finding is reported once, not with every check: ${reports} reports`)
+    const reports = view.history.flatMap(event => (event.kind === 'instance' ? [JSON.stringify(event.instance)] : []))
+    const repeated = reports.filter((report, index) => report === reports[index - 1])
+    t.strictSame(repeated, [], 'the same finding is reported once, not with every check')
   })
 }
 
-/** Answers its health check with what the file `status` in its directory says, 200 without one. */
+/** Answers its health check with 503 while its directory has the file `failing`. */
 const OBEDIENT = nodeCommand(
   'const fs=require("node:fs");require("node:http").createServer((q,r)=>{' +
-    'r.statusCode=fs.existsSync("status")?Number(fs.readFileSync("status")):200;r.end()}).listen(process.env.PORT0)',
+    'r.statusCode=fs.existsSync("failing")?503:200;r.end()}).listen(process.env.PORT0)',
 )
 
 t.test(
@@ -46,13 +45,13 @@ t.test(
     await scheduler.create(createExampleDefinition('s', OBEDIENT, { 'max-instances': 1 }), 1, FENCE)
     const [instance] = await view.untilHealthy('s', 1)
     assert.ok(instance?.logDirectory)
-    const status = join(instance.logDirectory, 'status')
-    writeFileSync(status, '503')
+    const failing = join(instance.logDirectory, 'failing')
+    writeFileSync(failing, '')
     clock.advance(10_000)
     await view.until('out of service', () => view.inState('s', 'unhealthy').length === 1)
-    rmSync(status)
+    rmSync(failing)
     await view.untilHealthy('s', 1)
-    writeFileSync(status, '503')
+    writeFileSync(failing, '')
     const stop = clock.fastForward(t, 2_000)
     const ended = await view.untilEnded('s', instance.instanceId)
     stop()
@@ -97,9 +96,9 @@ t.test('if the limit allows, a replacement starts while the failed instance is s
   await scheduler.create(createExampleDefinition('s', OBEDIENT, stubborn), 1, FENCE)
   const [instance] = await view.untilHealthy('s', 1)
   process.kill(Number(instance?.extra['shell-scheduler/pid']), 'SIGSTOP')
-  const stop = clock.fastForward(t, 2_000)
+  // Further jumps could end the grace period before a busy machine has launched the replacement.
+  clock.advance(10_000)
   await view.until('another one', () => view.instances('s').length === 2)
-  stop()
   t.match(
     view.instances('s').find(it => it.instanceId === instance?.instanceId),
     { state: 'unhealthy', endedAtMs: null },
