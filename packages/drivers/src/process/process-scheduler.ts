@@ -545,6 +545,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (!service?.running.delete(record.instanceId)) return
     this.#publishService(service)
     this.#launcher.reconcile(service)
+    if (service.running.size + service.pending === 0) this.#context.cgroups?.services?.removeUnused(record.serviceId)
   }
 
   #list(): readonly ServiceRecord[] {

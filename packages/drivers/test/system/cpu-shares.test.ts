@@ -53,22 +53,26 @@ t.test('the time that an instance waits for a core is measured', async t => {
 const cpuPlace = CGROUP_PLACE && findCpuPlace(CGROUP_PLACE, readCgroupFacts())
 const skip = cpuPlace === null && 'optional: this user may not use the CPU controller'
 
-t.test('with cgroups, the instances of a service share one, which is removed with the service', { skip }, async t => {
-  const { scheduler, view } = await openScheduler(t)
-  const isV1 = cpuPlace?.version === 1
-  const serviceCgroupOf = (instance: InstanceRecord): string => {
-    const facts = { ...readCgroupFacts(), membership: readFileSync(`/proc/${pidOf(instance)}/cgroup`, 'utf8') }
-    return isV1 ? String(locateCgroup(facts, 'cpu')) : dirname(String(locateCgroup(facts)))
-  }
-  await scheduler.create(createExampleDefinition('a', healthyCommand()), 2, FENCE)
-  await scheduler.create(createExampleDefinition('b', healthyCommand()), 1, FENCE)
-  const folders = [...(await view.untilHealthy('a', 2)), ...(await view.untilHealthy('b', 1))].map(serviceCgroupOf)
-  const all = dirname(String(folders[0]))
-  t.strictSame(folders, [join(all, 'a'), join(all, 'a'), join(all, 'b')])
-  t.strictSame([dirname(all), basename(all).startsWith('waiter-services-')], [cpuPlace?.folder, true])
-  t.equal(readFileSync(join(all, isV1 ? 'cpu.shares' : 'cpu.weight'), 'utf8'), isV1 ? '512\n' : '50\n')
-  await scheduler.delete('a', FENCE)
-  t.strictSame(folders.map(existsSync), [false, false, true])
-  await scheduler.delete('b', FENCE)
-  t.notOk(existsSync(all))
-})
+t.test(
+  'with cgroups, the instances of a service share one, which is removed with the last of them',
+  { skip },
+  async t => {
+    const { scheduler, view } = await openScheduler(t)
+    const isV1 = cpuPlace?.version === 1
+    const serviceCgroupOf = (instance: InstanceRecord): string => {
+      const facts = { ...readCgroupFacts(), membership: readFileSync(`/proc/${pidOf(instance)}/cgroup`, 'utf8') }
+      return isV1 ? String(locateCgroup(facts, 'cpu')) : dirname(String(locateCgroup(facts)))
+    }
+    await scheduler.create(createExampleDefinition('a', healthyCommand()), 2, FENCE)
+    await scheduler.create(createExampleDefinition('b', healthyCommand()), 1, FENCE)
+    const folders = [...(await view.untilHealthy('a', 2)), ...(await view.untilHealthy('b', 1))].map(serviceCgroupOf)
+    const all = dirname(String(folders[0]))
+    t.strictSame(folders, [join(all, 'a'), join(all, 'a'), join(all, 'b')])
+    t.strictSame([dirname(all), basename(all).startsWith('waiter-services-')], [cpuPlace?.folder, true])
+    t.equal(readFileSync(join(all, isV1 ? 'cpu.shares' : 'cpu.weight'), 'utf8'), isV1 ? '512\n' : '50\n')
+    await scheduler.delete('a', FENCE)
+    t.strictSame(folders.map(existsSync), [false, false, true])
+    await scheduler.kill({ ...view.instances('b')[0]!, graceMs: 0, reason: 'Test' }, FENCE)
+    await eventually(() => !existsSync(all) || undefined, 'the cgroups to go')
+  },
+)

@@ -10,6 +10,7 @@ import { type ClaimedPorts, claimPorts } from './claim-ports.ts'
 import { type Guard, startGuard } from './guard.ts'
 import { guestEnvironment } from './guests.ts'
 import { type ListedProcess, listProcesses } from './processes.ts'
+import { removeCgroups } from './remove-cgroups.ts'
 
 /** How a Waiter is started. */
 export interface StartWaiterOptions {
@@ -289,6 +290,7 @@ function createHandle({ ready, life, dataDirectory, removeOwn, guard }: HandlePa
         signalGroup(life, 'SIGKILL')
         await life.exited
         killInstances(dataDirectory)
+        await removeCgroups(dataDirectory)
         guard.dismiss()
         removeOwn()
       }
