@@ -107,6 +107,18 @@ t.test('a version whose health page passes takes over only when it listens, as i
   t.match(state(), { kind: 'ready' })
 })
 
+t.test('a version takes over with its first instance if the old one has no healthy instance', async t => {
+  const { w, oldService, newService, request, state } = await world(t, { load: 7, isHealthy: false })
+  w.leader.succeed(request)
+  await w.quiesce()
+  makeHealthy(w, newService.id, 1)
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'pending' })
+  for (const { instanceId } of w.scheduler.running(oldService.id)) w.scheduler.setState(instanceId, 'unhealthy')
+  await w.pass(SECOND)
+  t.match(state(), { kind: 'ready' })
+})
+
 t.test('a version that does not become large enough takes over after a minute', async t => {
   const { w, newService, request, state } = await world(t, { load: 7, isHealthy: false })
   w.leader.succeed(request)

@@ -197,7 +197,8 @@ export class Succession {
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)
     const decision = decideTakeover({
       healthy,
-      wanted: this.computeWanted(),
+      // Routers hold nothing back for a predecessor that cannot serve, so the first instance gets all requests.
+      wanted: healthy > 0 && this.predecessor?.healthyCount === 0 ? healthy : this.computeWanted(),
       healthySinceMs: this.#healthySinceMs,
       config: settings.takeover,
       nowMs,
