@@ -165,6 +165,15 @@ t.test('K4 new requests that hang in a test count as failures', async t => {
   t.equal(service.pass(2_000).replacedIds, 'a')
 })
 
+t.test('K4 requests that hung before a test do not count when they time out in it', async t => {
+  const service = new Service()
+  service.hangs.set('a', { requests: 6, sinceMs: 0, isOvertaken: false })
+  t.equal(service.pass(12_000).sick.treatmentOf('a'), 'test')
+  service.hangs.clear()
+  service.sick.add('a', { answered: 0, failed: 6, otherAnswers: 0 }, service.nowMs)
+  t.strictSame([service.pass(MINUTE).replacedIds, service.sick.key], ['', ''])
+})
+
 t.test('V2 a scale-down prefers an instance that fails or hangs, but not one with long requests', async t => {
   const isSuspect = ({ sick, hangs, nowMs }: Service): boolean =>
     sick.isSuspect('a', { hangs, nowMs, slowestSuccessMs: 0 })

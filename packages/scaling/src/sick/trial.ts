@@ -90,9 +90,11 @@ export class Trial {
   }
 
   #advanceTest({ failuresMin, hang, nowMs }: TrialFacts): Verdict {
-    const hanging = Math.max(0, (hang?.requests ?? 0) - this.#beforeTest.hanging)
-    if (this.#failures - this.#beforeTest.failures + hanging >= failuresMin || hang?.isOvertaken) {
-      this.#failures += hanging
+    // The requests that waited before the test are no evidence, whether they still hang or have failed since.
+    const { failures, hanging } = this.#beforeTest
+    const added = this.#failures - failures + (hang?.requests ?? 0) - hanging
+    if (added >= failuresMin || hang?.isOvertaken) {
+      this.#failures = failures + Math.max(0, added)
       return this.#begin('rest', nowMs)
     }
     const isBypassed = this.#siblings.ended >= ANSWERS_PER_FAILURE * failuresMin
