@@ -43,7 +43,7 @@ t.test('instances that all grow to the same size are not replaced for ever', asy
 })
 
 t.test(
-  'failures in a row make an instance expire only if it refuses connections, or the router cannot tell',
+  'failures in a row make one of several instances expire only if it refuses connections, or the router cannot tell',
   async t => {
     const loads = new ServiceLoads()
     const instances = Object.entries({ listening: true, refusing: false, unknown: undefined }).map(
@@ -63,3 +63,48 @@ t.test(
     t.strictSame([...loads.suspects(5)], ['refusing', 'unknown'])
   },
 )
+
+/** Starts a service. `fail` reports so many answers of 503 in a row from its oldest instance, and returns whether that is gone afterwards. */
+async function runFailing(t: Test, changes: ServiceDescription) {
+  const { w, definition, seen, ids } = await run(t, changes)
+  const fail = async (consecutiveFailures: number, answered: number): Promise<boolean> => {
+    const instanceId = ids()[0]!
+    const results = { instanceId, answered, failed: 0, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false }
+    const row = {
+      ...{ serviceId: definition.id, outstanding: 0, waiting: 0, total: 1, lastRequestMs: w.clock.wallMs() },
+      ...{ finished: 0, failed: 0, latencyCounts: [], outcomes: [results] },
+      instances: [{ instanceId, inUse: 0, consecutiveFailures, isListening: true }],
+    }
+    w.leader.report(w.front.session!, [row])
+    await w.pass(8_000, 500)
+    return !ids().includes(instanceId)
+  }
+  return { w, seen, ids, fail }
+}
+
+for (const policy of ['waiter', 'adaptive', 'kpa'] as const)
+  t.test(
+    `${policy}: the only instance is replaced after five failures in a row, and its successor starts first`,
+    async t => {
+      const { seen, ids, fail } = await runFailing(t, { 'scaling-policy': policy })
+      t.strictSame([await fail(4, 1), await fail(5, 0), ids().length, seen.least], [false, true, 1, 1])
+    },
+  )
+
+t.test(
+  'the only instance is replaced at its limit too, but one of two is not replaced without a comparison',
+  async t => {
+    for (const [changes, isReplaced] of [
+      [{ 'max-instances': 1 }, true],
+      [{ 'min-instances': 2 }, false],
+    ] as const)
+      t.equal(await (await runFailing(t, changes)).fail(5, 1), isReplaced, JSON.stringify(changes))
+  },
+)
+
+t.test('a successor that fails from its start stays for 30 s', async t => {
+  const { w, fail } = await runFailing(t, {})
+  t.strictSame([await fail(5, 1), await fail(5, 0)], [true, false])
+  await w.pass(20_000)
+  t.equal(await fail(6, 0), true)
+})

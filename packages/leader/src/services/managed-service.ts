@@ -31,6 +31,7 @@ import {
 import { type ExpectedRouters, hashText, SlotLedger } from '@waiter/slots'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
 import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
+import { findFailing } from './find-failing.ts'
 import { type Expired, InstanceExpiry } from './instance-expiry.ts'
 import { isSameDescription } from './is-same-description.ts'
 import { LenderLists } from './lender-lists.ts'
@@ -478,7 +479,7 @@ export class ManagedService {
       instances: this.reachable(),
       nowMs,
       instanceExpiryMins: this.definition.effective['instance-expiry-mins'],
-      suspects: this.loads.suspects(suspectAfterFailures),
+      suspects: findFailing(this, suspectAfterFailures, nowMs),
     })
     this.#expiredNow = { ids, nextMs, revision, failingRevision }
     return this.#expiredNow

@@ -208,13 +208,16 @@ export class ServiceLoads {
   /**
    * Returns the instances that have failed at least `afterFailures` times in a row at some router, and refuse
    * connections. No request can be the cause of that.
+   *
+   * @param isFailingEnough says which instances count even if they accept connections
    */
-  suspects(afterFailures: number): ReadonlySet<InstanceId> {
+  suspects(afterFailures: number, isFailingEnough?: (instanceId: InstanceId) => boolean): ReadonlySet<InstanceId> {
     if (this.#failing === undefined) return NO_SUSPECTS
     const suspects = new Set<InstanceId>()
     for (const routerId of this.#failing)
       for (const { instanceId, consecutiveFailures, isListening } of this.#rows.get(routerId)?.instances ?? [])
-        if (consecutiveFailures >= afterFailures && !isListening) suspects.add(instanceId)
+        if (consecutiveFailures >= afterFailures && (!isListening || isFailingEnough?.(instanceId)))
+          suspects.add(instanceId)
     return suspects
   }
 

@@ -96,6 +96,12 @@ export class SickInstances {
     return hang === undefined ? this.#trial?.suspect === instanceId : hang.isOvertaken && this.#hangs(instanceId, facts)
   }
 
+  /** Returns true if the instance is new and has not answered well yet, so that its failures may still end (rule K8). */
+  isWarmingUp({ instanceId, healthyAtMs }: SickFacts['instances'][number], nowMs: Millis): boolean {
+    const hasAnswered = (this.#results.get(instanceId)?.answeredAtMs ?? -NEVER) > -NEVER
+    return !hasAnswered && nowMs < (healthyAtMs ?? nowMs) + WARM_UP_MS
+  }
+
   add(instanceId: InstanceId, outcomes: Outcomes, nowMs: Millis): void {
     const results = this.#resultsOf(instanceId)
     const isOnTrial = this.#trial?.suspect === instanceId
@@ -183,10 +189,9 @@ export class SickInstances {
     return sick
   }
 
-  #mayReplace({ instanceId, healthyAtMs }: SickFacts['instances'][number], facts: SickFacts): boolean {
+  #mayReplace(instance: SickFacts['instances'][number], facts: SickFacts): boolean {
     const { nowMs, isComplete, instances } = facts
-    const hasAnswered = this.#resultsOf(instanceId).answeredAtMs > -NEVER
-    if (!hasAnswered && nowMs < (healthyAtMs ?? nowMs) + WARM_UP_MS) return false
+    if (this.isWarmingUp(instance, nowMs)) return false
     if (this.#replaced === undefined) return true
     const { atMs } = this.#replaced
     const hasSuccessor = isComplete || instances.some(one => (one.healthyAtMs ?? atMs) > atMs)

@@ -358,7 +358,7 @@ export const settingsSchema = z.strictObject({
     ),
     'expiry-threshold': positive(
       5,
-      'An instance is replaced after this many refused connections in a row, or failures in a test against its siblings.',
+      'An instance is replaced after this many failures: in a row if it is alone or refuses connections, else in a test against its siblings.',
     ),
     'max-eject-time-ms': positive(300_000, 'Longest ejection.'),
   }),
