@@ -1,4 +1,5 @@
 import { CLUSTER_FAULTS, DOWN_MS_MAX, FaultInjector } from '../faults.ts'
+import { OverlappingDeployments } from './overlapping-deployments.ts'
 import type { TokenWorld } from './token-world.ts'
 
 export const TOKEN_FAULT_KINDS = [
@@ -9,6 +10,7 @@ export const TOKEN_FAULT_KINDS = [
   'instance-hang',
   'silent-host',
   'reboot',
+  'deployments',
 ] as const
 export type TokenFaultKind = (typeof TOKEN_FAULT_KINDS)[number]
 
@@ -19,10 +21,17 @@ const REBOOT_MS = 4_000
 /** The faults of the scenario `tokens`. */
 export class TokenFaults extends FaultInjector<TokenFaultKind> {
   readonly #world: TokenWorld
+  readonly #deployments: OverlappingDeployments
 
   constructor(world: TokenWorld, kinds: readonly TokenFaultKind[], pauseMs: number) {
     super(world, kinds, pauseMs)
     this.#world = world
+    this.#deployments = new OverlappingDeployments(world, !kinds.includes('wall-clock'))
+  }
+
+  override heal(): void {
+    this.#deployments.stop()
+    super.heal()
   }
 
   protected override inject(kind: TokenFaultKind): void {
@@ -51,6 +60,9 @@ export class TokenFaults extends FaultInjector<TokenFaultKind> {
         return
       case 'silent-host':
         if (world.machines.length > 1) this.isolate(instance?.machine.name, SILENCE_MS_MAX)
+        return
+      case 'deployments':
+        this.#deployments.start()
         return
       case 'reboot':
         this.#reboot()

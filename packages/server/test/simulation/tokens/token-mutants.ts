@@ -2,6 +2,7 @@ import type { OutcomeRow } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
 import { STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
+import { DEPLOYMENT_MUTANTS } from './deployment-mutants.ts'
 import type { Feature, Keys } from './mix.ts'
 import type { Action } from './operator.ts'
 import type { TokenFaultKind } from './token-faults.ts'
@@ -37,6 +38,7 @@ export interface TokenMutant {
 }
 
 export const TOKEN_MUTANTS: readonly TokenMutant[] = [
+  ...DEPLOYMENT_MUTANTS,
   {
     name: 'no-rollout-record',
     shownBy: 'good version',
