@@ -85,6 +85,7 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/token-versions': 'token=hers',
   '/token-deploy': 'token=failing',
   '/token-deployments': 'token=hers&id=a-deployment',
+  '/token-release-step': 'token=hers',
   '/token-rollback': 'token=hers',
   '/token-retry': 'token=hers',
   '/token-restart': 'token=failing',

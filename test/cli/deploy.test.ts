@@ -74,9 +74,9 @@ t.test('a Django project runs the release and web lines of its Procfile', { skip
   const Procfile = `release: ${PYTHON} manage.py migrate\r\nweb: /usr/bin/gunicorn mysite.wsgi\r\n`
   const folder = write('my_site', { Procfile })
   execFileSync(PYTHON, ['-m', 'django', 'startproject', 'mysite', folder])
-  t.match(await deploy('my_site'), { code: 0, url: urlOf('my-site') })
+  t.match(await deploy('my_site'), { code: 0, url: urlOf('my-site'), stderr: /\| +Applying auth/ })
   t.match((await get('my-site')).text, /The install worked/)
-  await eventually(async () => /Applying auth/.exec((await run(['logs', 'my-site'])).stdout)?.[0], 'the migration')
+  t.match(await run(['logs', 'my-site', '--release']), { code: 0, stdout: /Applying auth/, stderr: /succeeded/ })
 
   execFileSync('sed', ['-i', 's/^ALLOWED_HOSTS.*/ALLOWED_HOSTS = ["localhost"]/', join(folder, 'mysite/settings.py')])
   write('my_site', { Procfile: 'web: /usr/bin/gunicorn mysite.wsgi', 'waiter-app.yaml': 'grace-period-secs: 3' })

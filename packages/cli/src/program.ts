@@ -401,6 +401,7 @@ function addLogs(add: AddCommand): void {
       'how many of the last lines (default: 200, or all with --since)',
       wholeNumber(0, LINES_MAX),
     )
+    .option('--release', "show the output of the latest version's release step instead")
     .option('--since <time>', 'only lines after this time: 10m, 12h, 2d, or "2026-01-31 22:00"')
     .option('--until <time>', 'only lines before this time')
     .option('-f', 'keep printing new lines, also of new instances and versions')

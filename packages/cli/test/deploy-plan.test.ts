@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findTokenKeyProblems } from '@waiter/services'
+import { embedReleaseLine } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { type Plan, planDeployment } from '../src/deploy/plan.ts'
 import { composeProcfileCommand } from '../src/deploy/procfile.ts'
@@ -147,7 +148,7 @@ t.test('a note warns if the next release would lose the database of Django', asy
 
 t.test('servers of a Procfile that ignore $PORT get it as an argument', async t => {
   const argumentsOf = (web: string): string =>
-    execFileSync('/bin/sh', ['-c', `echo ${composeProcfileCommand(web, undefined)}`], { env: { PORT: '7' } }).toString()
+    execFileSync('/bin/sh', ['-c', `echo ${composeProcfileCommand(web)}`], { env: { PORT: '7' } }).toString()
   t.equal(argumentsOf('python manage.py runserver --noreload'), 'python manage.py runserver --noreload 0.0.0.0:7\n')
   t.equal(argumentsOf('flask --app a run'), 'flask --app a run --host 0.0.0.0 --port 7\n')
   t.equal(argumentsOf('uvicorn a:app'), 'uvicorn a:app --host 0.0.0.0 --port 7\n')
@@ -155,9 +156,9 @@ t.test('servers of a Procfile that ignore $PORT get it as an argument', async t 
   t.equal(argumentsOf('gunicorn -k uvicorn.workers.UvicornWorker a'), 'gunicorn -k uvicorn.workers.UvicornWorker a\n')
 })
 
-t.test('the release line of a Procfile runs before the server until it has succeeded once', async t => {
+t.test('a release line in cmd runs before the server until it has succeeded once', async t => {
   const cwd = createFolder(t, {})
-  const command = composeProcfileCommand('echo web', `echo "it's" release; test -e ready # a comment`)
+  const command = embedReleaseLine(`echo "it's" release; test -e ready # a comment`, 'echo web')
   const run = (): unknown[] => {
     const { status, stdout } = spawnSync('/bin/sh', ['-c', command], { cwd, encoding: 'utf8' })
     return [status, stdout]

@@ -1,5 +1,7 @@
 import type {
+  KeptFiles,
   ServiceDefinition,
+  TaskCode,
   TaskInput,
   TaskOrder,
   TaskQuery,
@@ -22,9 +24,10 @@ export interface TaskRunner {
   /**
    * Chooses a place that can run a task of this service. The service need not exist.
    *
+   * @param avoided places that must not be chosen
    * @throws WaiterError `WTR_NO_TASKS` if the service's platform has no tasks
    */
-  place(definition: ServiceDefinition): Promise<string>
+  place(definition: ServiceDefinition, avoided?: readonly string[]): Promise<string>
   /** Begins a task, unless the place knows its id. It does not wait for the command, and `read` reports a failure. */
   start(task: TaskRef, order: TaskOrder): Promise<void>
   read(task: TaskRef, query: TaskQuery): Promise<TaskReport>
@@ -37,6 +40,8 @@ export interface TaskRunner {
    * @param why completes the sentence "The task was stopped, because"
    */
   stop(task: TaskRef, why: string): Promise<void>
+  /** Stores the directory of an ended task's code as a release, if it has changed since it was unpacked or built. */
+  keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles>
 }
 
 /** The tasks of Waiter's own hosts, among which the fleet chooses. */

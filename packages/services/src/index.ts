@@ -12,6 +12,7 @@
  * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
  * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
  * - `access/`: permissions, logins, consents and CORS.
+ * - `release-step/`: the command that runs before a version's first instance, and the record of its runs.
  * - `rollout/`: the rollout record of a token, and its state machine (`next-rollout`).
  * - `versions/`: which version of a token serves, and when one is bad or stale.
  * - `objects/`: tokens as Kubernetes objects (`plan-object`, then `object-status`).
@@ -273,6 +274,26 @@ export {
   planKeptService,
   type WantedService,
 } from './rollout/always-on.ts'
+export { decideStep, explainStep, type StepDecision, type StepObstacle } from './release-step/decide-step.ts'
+export {
+  embedReleaseLine,
+  extendFallback,
+  listStepKeys,
+  mayHaveRunUnrecorded,
+  RELEASE_STEP_SECS_MAX,
+  type ReleaseStep,
+  releaseStepOf,
+} from './release-step/release-step.ts'
+export {
+  addStepRun,
+  changeStepRun,
+  findStepRun,
+  findUnfinishedRun,
+  retryStep,
+  STEP_STATES,
+  type StepRecord,
+  type StepRun,
+} from './release-step/step-record.ts'
 export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
@@ -438,6 +459,7 @@ export {
 } from './versions/withdrawal.ts'
 export {
   isTaskOver,
+  type KeptFiles,
   reportTaskState,
   TASK_ENDS,
   TASK_ID,
@@ -452,6 +474,7 @@ export {
   type TaskReceipt,
   type TaskRef,
   type TaskReport,
+  type TaskCode,
   type TaskState,
   type TerminalSize,
 } from './tasks/task.ts'

@@ -52,6 +52,13 @@ const KINDS = {
     writers: ['leader'],
     restore: 'replace',
   },
+  /** Token name → `StepRecord`. Routers only apply a retry. */
+  releaseSteps: {
+    prefix: 'release-steps/',
+    content: 'which release steps have run, and their results',
+    writers: ['routers', 'leader'],
+    restore: 'replace',
+  },
   /** Token name → `StatusPageRecord`. */
   statusPages: {
     prefix: 'status-pages/',

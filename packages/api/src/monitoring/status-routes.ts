@@ -9,6 +9,7 @@ import {
   historySchema,
   overviewSchema,
   restartSchema,
+  stepOutputSchema,
   writtenSchema,
 } from '../schemas/status.ts'
 import { noLeaderError } from '../status/no-leader.ts'
@@ -122,6 +123,23 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
       ...common,
+      method: 'get',
+      path: '/token-release-step',
+      summary: "The state and the output of the release step of a token's latest version",
+      access: 'operate',
+      query: {
+        ...common.query,
+        task: text('The `task` of the previous answer.'),
+        from: integer('from', 'The `next` of the previous answer. It counts only for the same `task`.'),
+      },
+      answers: { 200: { description: 'The newest run, and a piece of its output.', json: stepOutputSchema } },
+    },
+    async ({ call, query: { token, task, from } }) =>
+      call.json(await (await open(call, token)).releaseStep({ task, from })),
+  )
+  endpoints.add(
+    {
+      ...common,
       path: '/token-rollback',
       summary: 'Write an earlier version of a token again',
       query: { ...common.query, to: text('A `version`, or the beginning of an etag. Default: the last good version.') },
@@ -130,7 +148,12 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async ({ call, query }) => call.json(await (await open(call, query.token)).rollback(query.to)),
   )
   endpoints.add(
-    { ...common, path: '/token-retry', summary: 'Try the withdrawn version of a token again', answers: written },
+    {
+      ...common,
+      path: '/token-retry',
+      summary: 'Try the withdrawn version or the failed release step of a token again',
+      answers: written,
+    },
     async ({ call, query }) => call.json(await (await open(call, query.token)).retry()),
   )
   endpoints.add(

@@ -1,4 +1,4 @@
-import { SYMPTOMS } from '@waiter/services'
+import { STEP_STATES, SYMPTOMS } from '@waiter/services'
 import { z } from 'zod'
 
 // These schemas only describe responses, so they are built when `/openapi.json` is first read.
@@ -128,6 +128,24 @@ export const historySchema: z.ZodType = z.lazy(() =>
   ),
 )
 
+const step = () => ({
+  task: z.string(),
+  host: z.string(),
+  state: z.enum(STEP_STATES),
+  etag: z.string().describe('The write of the token for which it began.'),
+  version: z.string(),
+  reason: z.string().nullable(),
+})
+
+export const stepOutputSchema: z.ZodType = z.lazy(() =>
+  z.strictObject({
+    ...step(),
+    output: z.string().describe('In Base64. It is empty if there is no more at present.'),
+    next: z.int(),
+    skipped: z.int().describe('How many bytes before `output` are no longer kept.'),
+  }),
+)
+
 export const deploymentSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     ...deployment(),
@@ -140,6 +158,8 @@ export const deploymentSchema: z.ZodType = z.lazy(() =>
         'What Waiter saw of instances that do not become healthy. Absent if the leader does not know the service, or runs a release before 0.4.0.',
       ),
     ...failure(),
+    'release-step': z.strictObject(step()).optional().describe("The newest run of the version's release step."),
+    'is-step-running': z.literal(true).optional().describe('Present while its step, or one that it waits for, runs.'),
   }),
 )
 export const writtenSchema: z.ZodType = z.lazy(() => z.strictObject(written()))

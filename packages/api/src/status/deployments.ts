@@ -4,6 +4,7 @@ import {
   findUnmetCondition,
   isPermitted,
   type JsonObject,
+  mayInspect,
   mayOperate,
   refuseOtherWriter,
   roleTowards,
@@ -23,12 +24,14 @@ import {
   type Restart,
   resolveVersion,
   type ServiceStatus,
+  type StepOutputReport,
   type TokenStanding,
   type VersionWritten,
 } from '@waiter/services/status'
 import { StoredQueue } from '../deployments/stored-queue.ts'
 import { findGoneReleases, RELEASE_GONE, requireUsableRelease } from '../releases/release-access.ts'
 import { tokenFailure } from '../writers/token-service.ts'
+import { allowStepAgain, readStepOutput, readStepRun, reportSteps } from './release-steps.ts'
 import { type StatusParts, TokenInspector } from './token-inspector.ts'
 
 export interface TokenCall {
@@ -67,14 +70,28 @@ export class Deployments {
   /** Starts the latest version as a request would, unless it is already running, and returns its rollout state. */
   async deploy(): Promise<DeploymentReport> {
     const { token, requester } = this.#call
-    const { standing, details } = await this.#inspector.inspect(token, await this.#readToChange(), requester)
+    const record = await this.#readToChange()
+    const { standing, details } = await this.#inspector.inspect(token, record, requester)
     const deployment = deploymentOf(standing)
     if (deployment.state === 'idle') this.#start(standing)
     const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester, standing)
     const { service } = standing.latest
     // Without the service, only the stored reason of a withdrawal knows the symptom.
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
-    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...failure }
+    const steps = await reportSteps(this.#parts, token, record)
+    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...failure, ...steps }
+  }
+
+  /** Returns the state of the latest version's release step, and a piece of its output. */
+  async releaseStep(position: Parameters<typeof readStepOutput>[2]): Promise<StepOutputReport> {
+    const { token, requester } = this.#call
+    const record = await this.#read()
+    const { entitlements } = this.#parts.options
+    if (!mayInspect(requester, record, entitlements) && !mayOperate(requester, record, entitlements))
+      throw this.#refusal(403, `Only those who may read the logs of ${token} may read its release step`)
+    const run = await readStepRun(this.#parts, token, record)
+    if (run === undefined) throw this.#refusal(404, `No release step has run for the latest version of ${token}`)
+    return await readStepOutput(this.#parts, run, position)
   }
 
   async rollback(to: string | undefined): Promise<VersionWritten> {
@@ -100,12 +117,13 @@ export class Deployments {
     return await this.#tryAgain(record, standing.latest.service)
   }
 
-  /** Gives a withdrawn version another try, with new instances. */
+  /** Gives a withdrawn version or a failed release step another try, with new instances. */
   async retry(): Promise<VersionWritten> {
     const { token, requester } = this.#call
     const record = await this.#readToChange()
     const { latest } = (await this.#inspector.inspect(token, record, requester)).standing
-    if (latest.withdrawal === undefined)
+    const isWithdrawn = latest.withdrawal !== undefined
+    if (!(await allowStepAgain(this.#parts, token, record, isWithdrawn)) && !isWithdrawn)
       throw this.#refusal(
         409,
         `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${quoteWord(token)}`,

@@ -4,13 +4,15 @@ import { cliError, EXIT } from '../errors.ts'
 import { type Json, listOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { parseLogTime, renderOutputLine } from '../output/output-line.ts'
-import { chooseService, findDestination } from './find.ts'
+import { StepOutput } from '../status/step-output.ts'
+import { chooseService, findDestination, findToken } from './find.ts'
 import { chooseInstance, FAILURES_MAX, type Instance, listInstances, POLL_MS, showFiles } from './instance-files.ts'
 
 export interface LogsOptions {
   readonly instance?: string
   readonly serviceId?: boolean
   readonly file?: readonly string[]
+  readonly release?: boolean
   readonly lines?: number
   readonly since?: string
   readonly until?: string
@@ -33,6 +35,7 @@ const WAIT_SECS = '5'
 /** `waiter logs`: prints the output of the instances of a token or a service, including instances that have ended. */
 export async function showLogs(context: CommandContext, name: string, options: LogsOptions): Promise<number> {
   const { io } = context
+  if (options.release === true) return await showStep(context, name, options)
   const filters = readFilters(options)
   const { api, kind } = await findDestination(context, name, options.serviceId === true)
   const serviceId =
@@ -57,6 +60,18 @@ export async function showLogs(context: CommandContext, name: string, options: L
   if (lines > LINES_MAX) io.err(`waiter: showing at most ${LINES_MAX} lines; use --since for more`)
   if (listOf(first, 'lines').length === 0 && lines > 0) explainEmpty(io, name, options, instances)
   await printPages(io, readPages(api, query, first, follow), options.json === true)
+  return EXIT.ok
+}
+
+async function showStep(context: CommandContext, token: string, options: LogsOptions): Promise<number> {
+  const { instance, serviceId, file, lines, since, until, json, f, follow } = options
+  if ([instance, serviceId, file, lines, since, until, json, f, follow].some(value => value !== undefined))
+    throw cliError('usage', '--release shows the whole output of a step; leave out the other options')
+  const { io } = context
+  const output = new StepOutput((await findToken(context, token)).api, token, line => io.out(line))
+  const { version, state, reason } = await output.read()
+  output.end()
+  io.err(`waiter: The release step of version ${version}: ${state}. ${reason ?? ''}`.trimEnd())
   return EXIT.ok
 }
 

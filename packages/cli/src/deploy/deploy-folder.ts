@@ -12,9 +12,10 @@ import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
-import type { Plan } from './plan.ts'
+import { type Plan, RELEASE_CMD } from './plan.ts'
 import { composeFor, makeRelease } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
+import { settleReleaseLine } from './release-line.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { warnOfSplitSessions } from './session-packages.ts'
 import { openTarget } from './write-version.ts'
@@ -59,7 +60,9 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  const target = { ...opened, project, plan, flagKeys }
+  const planned = { ...opened, project, plan, flagKeys }
+  const target = { ...planned, plan: await settleReleaseLine(planned, opened.stored) }
+  Object.assign(report, { [RELEASE_CMD]: undefined }, target.plan.start)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)
   const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)

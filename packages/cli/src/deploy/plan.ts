@@ -1,3 +1,4 @@
+import { embedReleaseLine } from '@waiter/services'
 import type { JsonObject } from '../documents/json-document.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILE, type AppFile } from './app-file.ts'
@@ -11,14 +12,21 @@ import {
 } from './node-project.ts'
 import { composeProcfileCommand, parseProcfile } from './procfile.ts'
 
-/** The command of a server, the directory of a static site, or the path of a Dockerfile. */
-export type Start = { readonly cmd: string } | { readonly static: string } | { readonly dockerfile: string }
+export const RELEASE_CMD = 'release-cmd'
+
+/** The commands of a server, the directory of a static site, or the path of a Dockerfile. */
+export type Start =
+  | { readonly cmd: string; readonly [RELEASE_CMD]?: string }
+  | { readonly static: string }
+  | { readonly dockerfile: string }
 
 /** How a folder is built and run. */
 export interface Plan {
   /** The file from which the start was chosen. */
   readonly source: string
   readonly start: Start
+  /** If the Procfile has a `release` line: that line, and what a token without `release-cmd` gets. */
+  readonly withoutStep?: { readonly line: string; readonly cmd: string; readonly defaults: JsonObject } | undefined
   readonly build: string | undefined
   /** The values for keys that neither the folder nor the token sets. */
   readonly defaults: JsonObject
@@ -62,7 +70,7 @@ export function planDeployment(project: Project): Plan {
   const { folder, file, manifest, dockerfile } = project
   if (dockerfile !== undefined) return planDockerfile(dockerfile)
   const processes = parseProcfile(folder.has('Procfile') ? folder.read('Procfile') : '')
-  const { source, start } = chooseStart(project, processes)
+  const { source, start, withoutStep } = chooseStart(project, processes)
   const build = chooseBuild(project, start)
   if ('static' in start && build === undefined) requireIndex(folder, start.static)
   const isProcfile = source === 'Procfile'
@@ -84,8 +92,9 @@ export function planDeployment(project: Project): Plan {
   return {
     source,
     start,
+    ...(withoutStep && { withoutStep }),
     build,
-    defaults: { ...chooseDefaults(start, manifest), ...(isProcfile && processes.has('release') && SLOW_START) },
+    defaults: chooseDefaults(start, manifest),
     checksHostName: 'cmd' in start && folder.has('manage.py'),
     notes: notes.filter(note => note !== false),
   }
@@ -121,7 +130,7 @@ function hasDjangoDatabaseInRelease(folder: Folder): boolean {
 function chooseStart(
   { folder, file, manifest }: Project,
   processes: ReadonlyMap<string, string>,
-): Pick<Plan, 'source' | 'start'> {
+): Pick<Plan, 'source' | 'start' | 'withoutStep'> {
   if (file.cmd !== undefined) return { source: APP_FILE, start: { cmd: file.cmd } }
   if (file.static !== undefined) return { source: APP_FILE, start: { static: file.static } }
   const web = processes.get('web')
@@ -129,7 +138,10 @@ function chooseStart(
     // A Procfile expects the programs of its dependencies on the PATH.
     const tools = [manifest && '$PWD/node_modules/.bin:', String(file.build).includes('.venv') && '$PWD/.venv/bin:']
     const path = tools.some(Boolean) ? `export PATH="${tools.filter(Boolean).join('')}$PATH"; ` : ''
-    return { source: 'Procfile', start: { cmd: path + composeProcfileCommand(web, processes.get('release')) } }
+    const [server, line] = [composeProcfileCommand(web), file.keys[RELEASE_CMD] ?? processes.get('release')]
+    if (typeof line !== 'string') return { source: 'Procfile', start: { cmd: path + server } }
+    const withoutStep = { line, cmd: path + embedReleaseLine(line, server), defaults: SLOW_START }
+    return { source: 'Procfile', start: { cmd: path + server, [RELEASE_CMD]: path + line }, withoutStep }
   }
   if (manifest !== undefined) {
     const cmd = chooseNodeStart(manifest, folder)
@@ -166,7 +178,7 @@ function requireIndex(folder: Folder, directory: string): void {
   )
 }
 
-/** The `release` line of a Procfile runs within the first start. */
+/** A `release` line in `cmd` may run within a start. */
 const SLOW_START = { 'grace-period-secs': 120 }
 
 function chooseDefaults(start: Start, manifest: JsonObject | undefined): JsonObject {

@@ -67,6 +67,15 @@ async function startAgainIfFailed(
 ): Promise<string> {
   const report = await ask(api, 'POST /token-deploy', { token })
   if (report.etag !== etag) return etag
+  const step = report['release-step']
+  // Only the user can tell whether a step with an unknown result may run again.
+  if (step?.state === 'unknown') return etag
+  if (step?.state === 'failed') {
+    // A request may have made the step run for this very write already.
+    if (!isUnchanged && step.etag === etag) return etag
+    tell(`The release step of version ${report.version} failed earlier. Trying it again.`)
+    return (await ask(api, 'POST /token-retry', { token })).etag
+  }
   if (report.state === 'withdrawn') {
     tell(`Version ${report.version} was withdrawn earlier. Trying it again.`)
     return (await ask(api, 'POST /token-retry', { token })).etag

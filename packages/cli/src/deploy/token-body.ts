@@ -2,7 +2,7 @@ import { quoteWord } from '@waiter/base'
 import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { IMAGE_DEFAULTS, type Plan } from './plan.ts'
+import { IMAGE_DEFAULTS, type Plan, RELEASE_CMD } from './plan.ts'
 
 export interface BodyInput {
   readonly token: string
@@ -78,6 +78,7 @@ export function composeBody({
     ...(plan.checksHostName &&
       (flagKeys['hosts'] ?? fileKeys['hosts']) !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
+    ...(RELEASE_CMD in plan.start && { [RELEASE_CMD]: plan.start[RELEASE_CMD] }),
   })
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
@@ -106,7 +107,10 @@ export function composeImageBody({
   const before = readRecord(stored)
   // A port that the last deployment took from an image does not apply to this one. A file's port is recorded alike.
   const isPortStale = port !== undefined && before.includes(PORT)
-  const replaced = [...(stored['release'] === undefined ? [] : ['release', 'cmd']), ...(isPortStale ? [PORT] : [])]
+  const replaced = [
+    ...(stored['release'] === undefined ? [] : ['release', 'cmd', RELEASE_CMD]),
+    ...(isPortStale ? [PORT] : []),
+  ]
   const kept = withoutKeys(withoutSystemKeys(stored), replaced)
   const defaults = { ...IMAGE_DEFAULTS, ...chooseCommonDefaults(kept, user) }
   const imageKeys = {

@@ -8,6 +8,7 @@ import type {
   Restart,
   ScheduleStatus,
   StatusRow,
+  StepOutputReport,
   Suggestion,
   VersionWritten,
 } from '@waiter/services/status'
@@ -69,6 +70,7 @@ interface Answers {
   'GET /advice': { readonly suggestions: readonly Suggestion[] }
   'GET /token-versions': readonly HistoryEntry[]
   'POST /token-deploy': DeploymentReport
+  'GET /token-release-step': StepOutputReport
   'POST /token-rollback': VersionWritten
   'POST /token-retry': VersionWritten
   'POST /token-restart': Restart

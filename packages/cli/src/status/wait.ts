@@ -6,6 +6,7 @@ import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { ask, mayPass } from './status-api.ts'
+import { StepOutput } from './step-output.ts'
 
 export interface WaitOptions {
   readonly wait?: boolean
@@ -47,17 +48,24 @@ export function wantsWait({ wait, waitTimeout }: WaitOptions): boolean {
   return wait === true || waitTimeout !== undefined
 }
 
-/** Yields responses until the timeout. Transient errors, such as an election, are reported and skipped. */
+/**
+ * Yields responses until the timeout. Transient errors, such as an election, are reported and skipped.
+ *
+ * @param renewsTimeout returns true for a response from which the timeout counts anew
+ */
 export async function* poll<Answer>(
   read: () => Promise<Answer>,
   tell: (text: string) => void,
   { waitTimeout = TIMEOUT_S, pollMsMax = POLLING.maxMs }: WaitOptions,
+  renewsTimeout?: (answer: Answer) => boolean,
 ): AsyncGenerator<Answer> {
-  const deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
+  let deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
   const backoff = new Backoff({ ...POLLING, maxMs: pollMsMax }, Math.random)
   while (performance.now() < deadlineMs) {
     try {
-      yield await read()
+      const answer = await read()
+      if (renewsTimeout?.(answer)) deadlineMs = performance.now() + waitTimeout * MS_PER_SECOND
+      yield answer
     } catch (error) {
       if (!mayPass(error)) throw error
       tell(error.message)
@@ -109,12 +117,41 @@ export async function followAll(
   return outcomes
 }
 
-async function follow(io: Io, { api, token, etag }: Written, options: WaitOptions): Promise<Outcome> {
+/** Yields the reports of a deployment, and prints the output of its release step. A step has a time limit of its own. */
+async function* pollDeployment(
+  io: Io,
+  { api, token, etag }: Written,
+  tell: (text: string) => void,
+  options: WaitOptions,
+): AsyncGenerator<DeploymentReport> {
+  const output = new StepOutput(api, token, line => io.err(`  | ${line}`.trimEnd()))
+  let hasSeenRunning = false
+  let shown: string | undefined
+  const read = () => ask(api, 'POST /token-deploy', { token })
+  for await (const report of poll(read, tell, options, report => report['is-step-running'] === true)) {
+    const step = report['release-step']
+    hasSeenRunning ||= step?.state === 'running'
+    // A step that had succeeded before this write is no news.
+    const isNews = hasSeenRunning || step?.etag === etag || step?.state === 'failed'
+    const isReadable = step !== undefined && step.state !== 'dismissed' && step.state !== 'unreachable'
+    if (report.etag === etag && isNews && isReadable && shown !== step.task) {
+      await output.tryToRead()
+      if (step.state !== 'running') {
+        output.end()
+        shown = step.task
+      }
+    }
+    yield report
+  }
+}
+
+async function follow(io: Io, written: Written, options: WaitOptions): Promise<Outcome> {
+  const { token, etag } = written
   const tell = progressOf(io, token)
   const { observeMs = OBSERVE_MS } = options
   let observedSinceMs: number | undefined
   let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
-  for await (const report of poll(() => ask(api, 'POST /token-deploy', { token }), tell, options)) {
+  for await (const report of pollDeployment(io, written, tell, options)) {
     const { state, version, reason } = report
     if (report.etag !== etag) return { state: 'superseded', reason: `The token has version ${version} now.` }
     // The version was serving and has since been scaled to zero, which counts as success.
@@ -146,7 +183,7 @@ const FAILURES = {
 
 function describeFailure(
   { token, isFirst }: Written,
-  { state, version, reason, instead, advice, output = [] }: Outcome,
+  { state, version, reason, instead, advice, output = [], 'release-step': step }: Outcome,
 ): string {
   return [
     `waiter: ${version ? `Version ${version}` : 'The new version'} of ${token} ${FAILURES[state as keyof typeof FAILURES]}. ${reason}`,
@@ -154,7 +191,7 @@ function describeFailure(
     output.length > 0 && `All its output: waiter logs ${token} --since 1h`,
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',
-    state === 'withdrawn' && `To try it again: waiter retry ${token} --wait`,
+    (state === 'withdrawn' || step?.state === 'failed') && `To try it again: waiter retry ${token} --wait`,
     state === 'failed' && isFirst !== true && `If an earlier version worked: waiter rollback ${token}`,
   ]
     .filter(Boolean)

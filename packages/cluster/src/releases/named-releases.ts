@@ -1,5 +1,12 @@
 import type { ReleaseId } from '@waiter/releases'
-import { type PreviousToken, type RolloutRecord, STORE_PREFIXES, type TokenRecord, writesOf } from '@waiter/services'
+import {
+  type PreviousToken,
+  type RolloutRecord,
+  type StepRecord,
+  STORE_PREFIXES,
+  type TokenRecord,
+  writesOf,
+} from '@waiter/services'
 
 /** For each key prefix whose records can name a release, a function that lists the descriptions in such a record. */
 const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (PreviousToken | undefined)[]>> = {
@@ -10,6 +17,8 @@ const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (Previou
     fallback?.token,
     ...withdrawn.map(({ write }) => write),
   ],
+  [STORE_PREFIXES.releaseSteps]: ({ runs }: StepRecord) =>
+    runs.flatMap(({ files }) => (files ? { release: files } : [])),
   // The leader keeps such a record for each service that runs, or that a silent host may still run.
   [STORE_PREFIXES.services]: ({ core }: { readonly core: PreviousToken }) => [core],
 }
@@ -19,7 +28,7 @@ export const NAMING_PREFIXES: readonly string[] = Object.keys(DESCRIPTIONS)
 
 /** Lists the releases that a stored record below one of `NAMING_PREFIXES` names. */
 export function listNamedReleases(prefix: string, text: string): readonly ReleaseId[] {
-  if (!text.includes('"release"')) return []
+  if (!text.includes('"release"') && !text.includes('"files"')) return []
   const descriptions = DESCRIPTIONS[prefix]?.(JSON.parse(text) as never) ?? []
   return descriptions.flatMap(description => description?.release ?? [])
 }

@@ -8,5 +8,6 @@ export { openReleaseRunner, type ReleaseRunner } from './releases/open-release-r
 export { createRunAsUser } from './run-as-user.ts'
 export type { PendingStart, StartAdditions, StartStep } from './start-steps.ts'
 export { HostTaskRunner } from './tasks/host-task-runner.ts'
+export { StepFiles } from './releases/step-files.ts'
 export { ProcessTasks } from './tasks/process-tasks.ts'
 export type { TaskDriver } from './tasks/task-driver.ts'

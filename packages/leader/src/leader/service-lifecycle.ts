@@ -21,6 +21,7 @@ import type { LeaderState, ServiceCommands } from '../state/leader-state.ts'
 import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
 import { StayKeeper } from '../stay/stay-keeper.ts'
+import { ReleaseSteps } from '../steps/release-steps.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
 import { InstanceCounters } from './instance-counters.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
@@ -40,6 +41,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly #overrides: StoreMirror<OverridesRecord>
   readonly #versions: ServiceVersions
   readonly #locks: InstanceLocks
+  readonly #steps: ReleaseSteps
   readonly #busy: BusyInstances
   readonly #secrets: SecretsKeeper
   /**
@@ -69,17 +71,21 @@ export class ServiceLifecycle implements ServiceCommands {
     })
     this.#versions = new ServiceVersions(state, this, this.#overrides)
     this.#locks = new InstanceLocks(state, this.#versions)
-    this.#versions.onTokenChange = token => this.#locks.tokenChanged(token)
+    this.#secrets = new SecretsKeeper(state)
+    this.#steps = new ReleaseSteps(state, this.#versions, this.#secrets)
+    this.#versions.onTokenChange = token => {
+      this.#locks.tokenChanged(token)
+      this.#steps.tokenChanged(token)
+    }
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     const stays = new StayKeeper(state)
-    this.autoscaler = new Autoscaler(state, this.#locks, stays)
+    this.autoscaler = new Autoscaler(state, this.#locks, this.#steps, stays)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
       autoscaler: this.autoscaler,
       stays,
     })
     this.#busy = new BusyInstances(state.scheduler)
-    this.#secrets = new SecretsKeeper(state)
   }
 
   /** Resolves when the scheduler has listed the running services. */
@@ -98,9 +104,10 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
-    const loaded = Promise.all([this.#versions.tokensLoaded, this.listed.then(() => this.#restored)])
+    const loaded = Promise.all([this.#versions.tokensLoaded, this.#steps.ready, this.listed.then(() => this.#restored)])
     const watching = Promise.all([
       this.#locks.run(loaded),
+      this.#steps.run(Promise.all([loaded, this.#secrets.ready])),
       this.#overrides.run(),
       this.#secrets.run(),
       this.#versions.run(),
@@ -116,6 +123,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#overrides.stop()
     this.#versions.stop()
     this.#locks.stop()
+    this.#steps.stop()
     this.#secrets.stop()
     this.status.stop()
   }
@@ -326,6 +334,7 @@ export class ServiceLifecycle implements ServiceCommands {
     service.reviewsLoadAbove = -1
     this.#busy.review(service, nowMs)
     this.#secrets.review(service)
+    this.#steps.review(service)
     const nextMs = Math.min(
       this.#versions.review(service, nowMs),
       this.#locks.review(service, nowMs),

@@ -14,6 +14,7 @@ import { LoggedDecision } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { ReleaseSteps } from '../steps/release-steps.ts'
 import type { StayKeeper } from '../stay/stay-keeper.ts'
 import { nextDecisionAtMs } from './decision-gap.ts'
 import { describeLimit, InstanceLimit } from './instance-limit.ts'
@@ -45,14 +46,16 @@ export class Autoscaler {
   readonly standby: StandbyKeeper
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
+  readonly #steps: ReleaseSteps
   readonly #stays: StayKeeper
   readonly #policies: PolicyRunner
   readonly #shares: Shares
   readonly #limit: InstanceLimit
 
-  constructor(state: LeaderState, locks: InstanceLocks, stays: StayKeeper) {
+  constructor(state: LeaderState, locks: InstanceLocks, steps: ReleaseSteps, stays: StayKeeper) {
     this.#state = state
     this.#locks = locks
+    this.#steps = steps
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
@@ -160,7 +163,7 @@ export class Autoscaler {
     decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs))
   }
 
-  /** Adds the bounds of the instance limit, of the tokens' locks and of the service's share, if they lower the number. */
+  /** Adds the bounds of the instance limit, the locks, the release step and the share, if they lower the number. */
   #askForRoom(service: ManagedService, draft: Draft, isReplacing: boolean): void {
     const { wish, bounds, from } = draft
     const atMost = service.scaler.instanceLimit
@@ -174,6 +177,9 @@ export class Autoscaler {
       const reason = lockWait === null ? 'The token allows a single instance.' : describeObstacle(lockWait)
       bounds.push(boundOf('lock', { atMost: admitted, reason }))
     }
+
+    const hold = this.#steps.hold(service, admitted > from)
+    if (hold !== undefined) bounds.push(boundOf('release-step', { atMost: from, reason: hold }))
 
     const cut = this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))

@@ -47,6 +47,17 @@ export class SecretsKeeper {
     return this.#records.run()
   }
 
+  get ready(): Promise<void> {
+    return this.#records.ready
+  }
+
+  /** Returns the revision of the secrets with which an instance of the service would start now. */
+  revisionOf({ definition }: ManagedService): number | undefined {
+    const ref = secretsRefOf(definition.core)
+    const record = ref && this.#records.find(ref.token)
+    return record?.id === ref?.id ? record?.revision : undefined
+  }
+
   stop(): void {
     this.#records.stop()
   }
@@ -60,10 +71,9 @@ export class SecretsKeeper {
   }
 
   /** Returns the revision of the service's secrets, unless its platform has got that one. */
-  #findNewRevision({ definition, secretsRevision, isCreated }: ManagedService): number | undefined {
-    const ref = secretsRefOf(definition.core)
-    const record = ref && this.#records.find(ref.token)
-    return isCreated && record?.id === ref?.id && record?.revision !== secretsRevision ? record?.revision : undefined
+  #findNewRevision(service: ManagedService): number | undefined {
+    const revision = this.revisionOf(service)
+    return service.isCreated && revision !== service.secretsRevision ? revision : undefined
   }
 
   /** Lets the scheduler pass the secrets to its platform, and only then marks instances with other secrets as expired. */

@@ -99,6 +99,8 @@ export class ManagedService {
   /** Set by the leader when no token refers to the service any more. */
   staleness: Staleness | undefined
   isWithdrawn = false
+  /** True if the last release step of the token was that of this service, and has succeeded. */
+  hasMigrated = false
   /** True if all tokens of the service are deleted. It then gets no further instance. */
   hasOnlyDeletedTokens = false
   /** The wall-clock time at which the service began starting or last lost a healthy instance; 0 if scaled to zero. */

@@ -1,7 +1,7 @@
 import type { Millis, WaiterError } from '@waiter/base'
 import { asSentence, faultOfProblem, type ServiceProblem } from '@waiter/protocol'
 import { type NoRoom, obstacleOf, type ServiceRecord, type StartError } from '@waiter/schedulers'
-import { describeObstacle, type Fault, faultOfObstacle, type Obstacle } from '@waiter/services'
+import { describeObstacle, type Fault, faultOfObstacle, type Obstacle, type StepObstacle } from '@waiter/services'
 import type { StartReview } from './examine-starts.ts'
 
 /** The reason why a service gets fewer instances than it wants. */
@@ -47,6 +47,8 @@ export class ServiceObstacles {
   #revision = 0
   #shortage: Shortage | null = null
   #lockWait: StartWait | null = null
+  #stepWait: StepObstacle | null = null
+  #stepRefusal: Refusal | null = null
   #roomGiver: RoomGiver = null
   #refusal: Refusal | null = null
   #startTrouble: Obstacle | null = null
@@ -90,6 +92,29 @@ export class ServiceObstacles {
     return true
   }
 
+  /** The reason why a release step keeps the service from starting an instance. */
+  get step(): Obstacle | null {
+    return this.#stepWait ?? this.#stepRefusal?.obstacle ?? null
+  }
+
+  /** A step that has failed counts as a refusal. @returns false if the obstacle is unchanged */
+  setStep(obstacle: StepObstacle | null, nowMs: Millis): boolean {
+    if (isSameObstacle(obstacle, this.step)) return false
+    const hasFailed = obstacle?.cause === 'release-step-failed'
+    this.#stepWait = hasFailed ? null : obstacle
+    this.#stepRefusal = hasFailed
+      ? {
+          key: obstacle.cause,
+          message: obstacle.message,
+          details: { advice: obstacle.advice },
+          sinceMs: nowMs,
+          obstacle,
+        }
+      : null
+    this.#revision += 1
+    return true
+  }
+
   /** Is set while others are freeing platform capacity for this service, so its requests should keep waiting. */
   get roomGiver(): RoomGiver {
     return this.#roomGiver
@@ -101,7 +126,7 @@ export class ServiceObstacles {
   }
 
   get refusal(): Refusal | null {
-    return this.#refusal
+    return this.#stepRefusal ?? this.#refusal
   }
 
   /** Records that the scheduler has refused to create the service. */
@@ -164,11 +189,11 @@ export class ServiceObstacles {
     return this.#noRoom !== undefined || this.isDataUnavailable
   }
 
-  /** What the service waits for although the scheduler has no request for it yet: its lock, or the room of standby. */
+  /** What the service waits for although the scheduler has no request for it yet: its lock, a step, or standby. */
   get wait(): Obstacle | null {
     const waitsForStandby =
       this.#shortage?.cause === 'standby-gives-way' || (this.#roomGiver === 'standby' && this.#noRoom !== undefined)
-    return this.#lockWait ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
+    return this.#lockWait ?? this.#stepWait ?? (waitsForStandby ? STANDBY_GIVES_WAY : null)
   }
 
   /**
@@ -178,6 +203,7 @@ export class ServiceObstacles {
    */
   findTrouble(lacksInstances: boolean, { failing, cause }: StartReview): StartTrouble | undefined {
     if (this.#lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.#lockWait)
+    if (this.#stepWait?.cause === 'release-step-unreachable') return this.#troubleOf(this.#stepWait)
     const reported = lacksInstances && this.#roomGiver !== 'standby' ? this.#startTrouble : null
     if (this.#roomGiver === 'services') {
       const message = reported === null ? GETTING_ROOM : `${GETTING_ROOM} ${describeObstacle(reported)}`
@@ -203,7 +229,7 @@ export class ServiceObstacles {
 
   /** Describes the reason why no instance can start. @param kind the cause that failed instances have shown */
   explainProblem(problem: ServiceProblem, kind: string | undefined): Fault {
-    if (problem.key === this.#refusal?.key) return faultOfObstacle(inSentences(this.#refusal.obstacle))
+    if (problem.key === this.refusal?.key) return faultOfObstacle(inSentences(this.refusal.obstacle))
     const fault = faultOfProblem(problem)
     if (kind !== undefined) return { ...fault, kind }
     // The message of an error may end with the advice, which the obstacle keeps apart.

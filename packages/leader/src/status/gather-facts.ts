@@ -34,7 +34,11 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     symptom: starts.symptom ?? null,
     ...(service.obstacles.waitsForCpu && { waitsForCpu: true }),
     startSeconds: service.scaler.lastStartSeconds,
-    isStartLong: isStarting && startingSinceMs > 0 && clocks.wallMs() - startingSinceMs >= START_LONG_MS,
+    isStartLong:
+      isStarting &&
+      service.obstacles.step === null &&
+      startingSinceMs > 0 &&
+      clocks.wallMs() - startingSinceMs >= START_LONG_MS,
     crash: faultOf(starts.crash),
     unhealthy: describeUnhealthy(service),
     sick: describeSick(service, clocks.nowMs()),
@@ -59,7 +63,9 @@ function describeAutoTune({ scaler, definition }: ManagedService): LeaderFacts['
   return setting ? 'on' : 'possible'
 }
 
-function describeStart({ obstacles: { lockWait }, loads, starts }: ManagedService): Fault | undefined {
+function describeStart({ obstacles: { lockWait, step }, loads, starts }: ManagedService): Fault | undefined {
+  if (lockWait === null && step?.cause === 'release-step' && loads.waiting > 0)
+    return { kind: step.cause, text: step.message }
   if (lockWait === null || loads.waiting === 0) return starts.progress === null ? undefined : faultOf(starts.cause)
   return {
     kind: 'single-instance',

@@ -2,6 +2,7 @@ import type { Millis, ServiceId } from '@waiter/base'
 import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
+  type Descriptor,
   findWithdrawal,
   type OverridesRecord,
   RAW_SERVICE_ID_PREFIX,
@@ -138,6 +139,16 @@ export class ServiceVersions {
 
   findRollout(token: string): RolloutRecord | undefined {
     return this.#knowledge.findRollout(token)
+  }
+
+  /** Resolves a token's latest version. Returns undefined if it is withdrawn. */
+  findLatest(token: string, requester: string | undefined): Descriptor | undefined {
+    const serving = this.#knowledge.servingOf(token, requester)
+    return serving?.discovery.records[0]?.record === this.#knowledge.findLive(token) ? serving : undefined
+  }
+
+  servicesOf(token: string): Iterable<ManagedService> {
+    return this.#tracker.servicesOf(token)
   }
 
   /** Returns true if a token sends new requests to the service. */

@@ -1,4 +1,4 @@
-import type { InstanceId, ServiceId, WaiterError } from '@waiter/base'
+import type { Clock, InstanceId, ServiceId, WaiterError } from '@waiter/base'
 import type { InstanceRecord, InstanceState } from '@waiter/schedulers'
 import type { Obstacle, ServiceDefinition } from '@waiter/services'
 import { MemoryMachine, type MemoryOrder, MemoryScheduler, type MemoryService } from '@waiter/testkit/memory-scheduler'
@@ -6,6 +6,10 @@ import { MemoryMachine, type MemoryOrder, MemoryScheduler, type MemoryService } 
 /** One call of the leader. */
 export interface SchedulerCall extends MemoryOrder {
   readonly atMs: number
+}
+
+function refuseTimers(): never {
+  throw new Error('everything happens at once here')
 }
 
 /** A scheduler in memory that remembers calls, and fails or dawdles when told to. */
@@ -24,11 +28,8 @@ export class FakeScheduler extends MemoryScheduler {
   readonly #held: (() => void)[] = []
   isHolding = false
 
-  /** @param wallMs what its records tell */
-  constructor(nowMs: () => number, wallMs: () => number = nowMs) {
-    const schedule = (): never => {
-      throw new Error('everything happens at once here')
-    }
+  /** @param wallMs what its records tell @param schedule only tasks need it */
+  constructor(nowMs: () => number, wallMs: () => number = nowMs, schedule: Clock['schedule'] = refuseTimers) {
     super(new MemoryMachine({ clock: { nowMs, wallMs, schedule } }))
     this.#nowMs = nowMs
     this.machine.program = {

@@ -28,7 +28,9 @@ export const SETTINGS: LeaderSettings = {
 /** A leader with everything around it under the test's control. */
 export class LeaderWorld {
   readonly clock = new VirtualClock()
-  readonly scheduler = new FakeScheduler(this.clock.nowMs, this.clock.wallMs)
+  readonly scheduler = new FakeScheduler(this.clock.nowMs, this.clock.wallMs, (ms, task) =>
+    this.clock.schedule(ms, task),
+  )
   readonly store = createMemoryStore()
   readonly routers: ModelRouter[] = []
   /** Set before the start. */

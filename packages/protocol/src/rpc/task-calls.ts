@@ -1,6 +1,8 @@
 import { WaiterError } from '@waiter/base'
 import type {
+  KeptFiles,
   ServiceDefinition,
+  TaskCode,
   TaskInput,
   TaskOrder,
   TaskQuery,
@@ -22,7 +24,7 @@ import type { RpcService } from './rpc-server.ts'
 
 /** The time for a call, besides the time that it asks the host to wait. */
 const CALL_MS_MAX = 10_000
-const METHODS = ['check', 'start', 'read', 'send', 'stop'] as const
+const METHODS = ['check', 'start', 'read', 'send', 'stop', 'keepFiles'] as const
 
 type Method = (typeof METHODS)[number]
 
@@ -79,6 +81,10 @@ export class TaskClients {
 
   async stop(task: TaskRef, why: string): Promise<void> {
     await this.#call(task.place, 'stop', [task, why])
+  }
+
+  keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {
+    return this.#call(task.place, 'keepFiles', [task, code])
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import type { BuildCall, MembersView } from '@waiter/protocol'
+import type { BuildCall, MembersView, TaskClients } from '@waiter/protocol'
 import type { BuildEvent } from '@waiter/services'
 
 /** The API's interface to the control nodes. */
@@ -9,4 +9,6 @@ export interface ClusterLink {
   leave(nodeId: string, force: boolean): Promise<void>
   /** Starts or joins a build on one of the hosts, and yields its events. */
   build(call: BuildCall): AsyncGenerator<BuildEvent>
+  /** The tasks of all hosts. */
+  readonly tasks: Pick<TaskClients, 'read'>
 }

@@ -2,6 +2,7 @@ import type { ServiceId } from '@waiter/base'
 import {
   chooseVersion,
   type Descriptor,
+  extendFallback,
   type FindRollout,
   formerVersions,
   isOfFormerOwner,
@@ -83,7 +84,7 @@ export class Rollout {
     const updatedMs = latestUpdateMs(latest)
     if (updatedMs === undefined) return undefined
     const isUnlimited = splitOf(latest) !== undefined || facts.awaitsJob(latest.serviceId)
-    const periodSecs = fallbackPeriodSecs(latest, input)
+    const periodSecs = fallbackPeriodSecs(latest, input, facts)
     // During a traffic split or an awaited job, the older version may serve without a time limit.
     const untilMs = isUnlimited ? Number.POSITIVE_INFINITY : updatedMs + periodSecs * MS_PER_SECOND
     const hasWayBack = ({ token }: SourceToken): boolean => {
@@ -176,9 +177,12 @@ export function splitOf({ discovery }: Descriptor): Descriptor['discovery']['met
 }
 
 /** Returns the fallback period. A valid `x-waiter-fallback-period-secs` overrides the token's value. */
-function fallbackPeriodSecs(latest: Descriptor, { headers, config }: ResolveInput): number {
+function fallbackPeriodSecs(latest: Descriptor, { headers, config }: ResolveInput, facts: VersionFacts): number {
   // The old version is being stopped, so requests wait for the new one.
   if (latest.discovery.records.some(({ record }) => stopsBeforeStart(record, config))) return 0
   const given = headers.get('fallback-period-secs')
-  return given !== undefined && /^\d{1,6}$/.test(given) ? Number(given) : latest.fallbackPeriodSecs
+  if (given !== undefined && /^\d{1,6}$/.test(given)) return Number(given)
+  // A token with a release step is never combined with another one.
+  const { token, record } = latest.discovery.records[0]!
+  return extendFallback(latest.fallbackPeriodSecs, record, facts.findRollout(token))
 }

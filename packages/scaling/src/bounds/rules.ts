@@ -55,6 +55,12 @@ export const TOTAL_RULES: readonly Rule[] = [
     summary: "At most the service's share of `scaling.capacity`, of its user's quota, or of a full platform.",
   },
   {
+    // This rule stands above `lock`, so that a single instance of another version has ended when the step begins.
+    name: 'release-step',
+    summary:
+      "No further instance until the version's release step has succeeded, or beside a step of `single-instance`.",
+  },
+  {
     name: 'lock',
     summary: 'No further instance while another version must end first, and at most 1 with `single-instance`.',
   },
@@ -257,7 +263,7 @@ export const POLICY_RULES: readonly Rule[] = [
 export const RULES: readonly Rule[] = [...TOTAL_RULES, ...LAST_INSTANCE_RULES, ...POLICY_RULES]
 
 /** The rules without `find`. */
-export type SuppliedRule = 'standby' | 'share' | 'lock' | 'instance-limit' | 'busy-check'
+export type SuppliedRule = 'standby' | 'share' | 'release-step' | 'lock' | 'instance-limit' | 'busy-check'
 
 function boundSuperseded(facts: BoundFacts): Terms | undefined {
   const { superseded, hold, outstanding, nowMs } = facts

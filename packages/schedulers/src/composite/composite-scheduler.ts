@@ -65,7 +65,7 @@ export class CompositeScheduler implements Scheduler {
     this.#links = new Map(links.map(link => [link.platform.name, link]))
     this.#view = new CompositeView({ links, log, choose: definition => this.#choose(definition) })
     const tasks = options.hosts?.tasks
-    this.tasks = tasks && { ...tasks, place: definition => this.#placeTask(tasks, definition) }
+    this.tasks = tasks && { ...tasks, place: (...order) => this.#placeTask(tasks, ...order) }
     signal.addEventListener('abort', () => this.#view.close(), { once: true })
     for (const link of links) void link.run()
   }
@@ -224,10 +224,10 @@ export class CompositeScheduler implements Scheduler {
   }
 
   /** No driver of a remote platform has tasks yet. */
-  async #placeTask(hostTasks: TaskRunner, definition: ServiceDefinition): Promise<string> {
+  async #placeTask(hostTasks: TaskRunner, definition: ServiceDefinition, avoided?: readonly string[]): Promise<string> {
     const { name, isRemote } = (this.#view.ownerOf(definition.id) ?? this.#choose(definition)).platform
     if (isRemote) throw noTasks(name)
-    return await hostTasks.place(definition)
+    return await hostTasks.place(definition, avoided)
   }
 
   #place(definition: ServiceDefinition): PlatformLink {

@@ -22,11 +22,11 @@ export function createFleetTasks(
     throw schedulerError(startError == null ? 'WTR_NO_HOST' : 'WTR_DATA_UNAVAILABLE', startTrouble)
   }
   return {
-    place: async definition => {
+    place: async (definition, avoided = []) => {
       await listed
       if (hasData(definition)) await claimData(definition)
       let refusal: unknown
-      for (const hostId of placement.rankHosts(definition)) {
+      for (const hostId of placement.rankHosts(definition).filter(one => !avoided.includes(one))) {
         try {
           await hosts.check(hostId, definition)
           return hostId
@@ -39,6 +39,7 @@ export function createFleetTasks(
     start: (task, order) => hosts.start(task, order),
     read: (task, query) => hosts.read(task, query),
     send: (task, input) => hosts.send(task, input),
+    keepFiles: (task, code) => hosts.keepFiles(task, code),
     stop: (task, why) => hosts.stop(task, why),
   }
 }

@@ -117,10 +117,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const dataRecords = new DataRecords(store, log)
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
   const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
-  const runner = openHostRunner(message, releases.store, member.store, log)
+  const peek = (key: string) => member.store.peek(key)
+  const runner = openHostRunner(message, releases.store, { store: member.store, peek }, log)
   const secrets = new SecretsReader({
     store,
-    peek: key => member.store.peek(key),
+    peek,
     sealer: openSecretSealer(message),
     config: toServicesConfig(message.settings),
   })

@@ -1,4 +1,4 @@
-import { HostTaskRunner, ProcessTasks, type ReleaseRunner } from '@waiter/drivers/process'
+import { HostTaskRunner, ProcessTasks, type ReleaseRunner, StepFiles } from '@waiter/drivers/process'
 import { computeInstanceEnvironment, containerPortsOf } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
@@ -16,6 +16,7 @@ export function openHostTasks(message: ControlStart, host: ReleaseRunner['host']
     processes: new ProcessTasks(host, dataDir),
     containers: undefined,
     allowsCommands,
+    files: new StepFiles(host),
     environmentFor: definition =>
       computeInstanceEnvironment({
         definition,

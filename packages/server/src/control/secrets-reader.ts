@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import type { StartStep } from '@waiter/drivers/process'
 import { schedulerError } from '@waiter/schedulers'
 import {
@@ -16,15 +15,9 @@ import {
   secretsRefOf,
   type TokenRecord,
 } from '@waiter/services'
-import type { KeyValueStore } from '@waiter/store'
+import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
 
-/** How long a start waits for the leader to confirm a read, before it uses this node's copy of the store. */
-const CONFIRM_MS = 1_000
-
-export interface SecretsReaderOptions {
-  readonly store: Pick<KeyValueStore, 'get'>
-  /** Reads a value from this node's copy of the store, which may lag behind the leader's. */
-  readonly peek: (key: string) => string | undefined
+export interface SecretsReaderOptions extends StoreWithCopy {
   readonly sealer: SecretSealer
   readonly config: ServicesConfig
 }
@@ -78,7 +71,8 @@ export class SecretsReader {
 
   /** @throws WaiterError WTR_SECRETS_UNAVAILABLE if the secrets were removed or cannot be decrypted */
   async #read({ token, id }: SecretsRef): Promise<OpenSecrets> {
-    const { text, isConfirmed } = await this.#get(STORE_PREFIXES.secrets + token)
+    // If the copy of the store is outdated, the next leader replaces the instance.
+    const { text, isConfirmed } = await readConfirmed(this.#options, STORE_PREFIXES.secrets + token)
     const record = text === undefined ? undefined : (JSON.parse(text) as SecretsRecord)
     if (record?.id !== id)
       throw isConfirmed
@@ -87,20 +81,5 @@ export class SecretsReader {
     const { unreadable, ...secrets } = openSecrets(token, record, this.#options.sealer)
     if (unreadable.length > 0) throw schedulerError('WTR_SECRETS_UNAVAILABLE', describeUnreadable(token, unreadable))
     return secrets
-  }
-
-  /**
-   * Hosts restart failed instances even without a leader, so this falls back to the local copy. If that is outdated, the
-   * next leader replaces the instance.
-   */
-  async #get(key: string): Promise<{ readonly text: string | undefined; readonly isConfirmed: boolean }> {
-    const { store, peek } = this.#options
-    const done = new AbortController()
-    const confirmed = await Promise.race([
-      store.get(key).then(entry => ({ text: entry?.value, isConfirmed: true })),
-      delay(CONFIRM_MS, undefined, { signal: done.signal }),
-    ]).catch(() => undefined)
-    done.abort()
-    return confirmed ?? { text: peek(key), isConfirmed: false }
   }
 }

@@ -15,6 +15,7 @@ import {
   RouterServiceService,
   type RpcServer,
   startRpcServer,
+  TaskClients,
 } from '@waiter/protocol'
 import { type Certificates, createProxyServer, renderHeader, type TlsTerms } from '@waiter/proxy'
 import {
@@ -187,6 +188,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     const own = controls.findLast(({ nodeId, hostId }) => nodeId === message.nodeId && hostId === message.host.hostId)
     return own && calls.measure(own.grpc)
   }
+  const tasks = new TaskClients(auth, () => controls.map(({ hostId = '', grpc }) => ({ hostId, address: grpc })))
   const releaseClients = new ReleaseClients(auth)
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
@@ -204,11 +206,13 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       transferLeader: (node: string) => calls.transferLeader(directory, node),
       leave: (node: string, force: boolean) => calls.leave(directory, { nodeIds: [node], force }),
       build: (call: BuildCall) => callBuild(controls, auth, call),
+      tasks,
     },
     // Clusters that share their tokens through Redis would not share the archives that those tokens name.
     releases:
       message.settings['kv-config'].kind === 'redis' ? undefined : releaseClients.cluster(() => directory.any()),
     closeCluster: () => {
+      tasks.close()
       releaseClients.close()
       siblings?.close()
       directory.close()

@@ -21,7 +21,7 @@ export const PRIVATE_OWNER_VARIABLE = 'WAITER_PRIVATE_OWNER'
 export const SECRETS_ID_VARIABLE = 'WAITER_SECRETS_ID'
 
 /**
- * The parameters that make a token private if they are true. Headers, profiles and defaults cannot set them. Messages
+ * The parameters that make a token private unless they are false. Headers, profiles and defaults cannot set them. Messages
  * name the first that a token has, which is `single-instance` rather than `data-directory`.
  */
 export const PRIVATE_PARAMETERS: readonly ParameterName[] = PARAMETERS.filter(key => key.makesPrivate)
@@ -38,7 +38,7 @@ export interface PrivateIdentity {
 export function findPrivateFeature(token: PreviousToken): string | undefined {
   if (token['kubernetes-object'] !== undefined) return 'a Kubernetes object'
   return (
-    PRIVATE_PARAMETERS.find(name => token[name] === true) ?? (token['secrets-id'] === undefined ? undefined : 'secrets')
+    PRIVATE_PARAMETERS.find(name => Boolean(token[name])) ?? (token['secrets-id'] === undefined ? undefined : 'secrets')
   )
 }
 

@@ -65,7 +65,7 @@ export interface ParameterEntry extends KeyEntry {
   readonly isOverridable?: true
   /** The value of the parameter's `x-waiter-*` header is used as plain text instead of being parsed as JSON. */
   readonly isTextHeader?: true
-  /** The value `true` makes the token's service private. Such a parameter also needs `isTokenOnly`. */
+  /** Any value but `false` makes the token's service private. Such a parameter also needs `isTokenOnly`. */
   readonly makesPrivate?: true
   /** The parameter is accepted for compatibility with the original Waiter, but is ignored. */
   readonly hasNoEffect?: true

@@ -330,6 +330,16 @@ export const PARAMETER_ENTRIES = {
     check: checkRelease,
     about: 'The uploaded code in whose directory `cmd` starts: `sha256:` and a hash. `waiter deploy` sets it.',
   },
+  'release-cmd': {
+    since: '0.4.0',
+    ...TEXT,
+    isNotForObjects: true,
+    isTokenOnly: true,
+    makesPrivate: true,
+    platforms: ownHosts('Kubernetes, Mesos and Marathon run no tasks for Waiter.'),
+    check: nonBlankText(),
+    about: 'A shell command that [runs once](../guides/release-steps.md) before the first instance of new code.',
+  },
   'restart-backoff-factor': {
     since: '0.1.0',
     ...OVERRIDABLE,

@@ -2,6 +2,7 @@
 import type { GitCommit } from '../deployments/deploy-commit.ts'
 import type { Symptom } from '../diagnosis/causes.ts'
 import type { Finding } from '../diagnosis/trouble.ts'
+import type { StepRun } from '../release-step/step-record.ts'
 
 export type StatusState = 'idle' | 'starting' | 'running' | 'failing'
 
@@ -184,6 +185,23 @@ export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice'
   readonly instances: number
   /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
+  /** The newest run of the version's release step. Absent if there is none. */
+  readonly 'release-step'?: StepReport | undefined
+  /** Present while a release step of any version of the token runs. */
+  readonly 'is-step-running'?: true | undefined
+}
+
+export interface StepReport extends Pick<StepRun, 'state' | 'etag' | 'version'> {
+  readonly task: string
+  readonly host: string
+  readonly reason: string | null
+}
+
+/** A run with a piece of its output, in Base64. `next` and `skipped` are those of `TaskReport`. */
+export interface StepOutputReport extends StepReport {
+  readonly output: string
+  readonly next: number
+  readonly skipped: number
 }
 
 export type VersionWritten = Pick<Deployment, 'etag' | 'version'>

@@ -4,6 +4,7 @@ import { stopsBeforeStart } from '../description/single-instance.ts'
 import type { SuspensionRecord } from '../description/suspension.ts'
 import type { TokenContext } from '../diagnosis/facts.ts'
 import { commandOn, type Finding } from '../diagnosis/trouble.ts'
+import { extendFallback } from '../release-step/release-step.ts'
 import { mayGoBack } from '../rollout/going-back.ts'
 import { mayStandIn, type RolloutRecord } from '../rollout/rollout-record.ts'
 import { previousOf, type TokenRecord } from '../tokens/token.ts'
@@ -69,7 +70,9 @@ export function computeStanding(input: StandingInput): TokenStanding {
   const { token, record, rollout, config, nowMs } = input
   const metadata = computeTokenMetadata(record, config)
   const percent = record['traffic-split']?.percent ?? 100
-  const periodSecs = stopsBeforeStart(record, config) ? 0 : metadata['fallback-period-secs']
+  const periodSecs = stopsBeforeStart(record, config)
+    ? 0
+    : extendFallback(metadata['fallback-period-secs'], record, rollout)
   const versions = joinVersions(input)
   const latest = versions[0]!
   const fallbackMs = percent < 100 || latest.service?.awaitsJob ? Number.POSITIVE_INFINITY : periodSecs * MS_PER_SECOND

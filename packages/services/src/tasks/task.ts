@@ -95,6 +95,18 @@ export interface TaskReceipt {
   readonly taken: number
 }
 
+/** Names the directory in which a task has run as a process, and the owner of what it has written there. */
+export interface TaskCode {
+  readonly token: string
+  readonly owner: string
+  readonly user: string
+  readonly release: string
+}
+
+export type KeptFiles =
+  /** The caller must ask again. */
+  { readonly kind: 'packing' } | { readonly kind: 'unchanged' } | { readonly kind: 'kept'; readonly release: string }
+
 export const TASK_WAIT_MS_MAX = 20_000
 /** A task's code is kept for a day after its last use, so no task may run longer. */
 export const TASK_MS_MAX: number = 24 * 3_600_000

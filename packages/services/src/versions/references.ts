@@ -1,5 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
+import { extendFallback } from '../release-step/release-step.ts'
 import { RAW_SERVICE_ID_PREFIX } from '../request/discover-service.ts'
 import { descriptionKey, type FindRollout, type RolloutRecord, splitsTraffic } from '../rollout/rollout-record.ts'
 import { type PreviousToken, previousOf, type SourceToken, type TokenRecord } from '../tokens/token.ts'
@@ -109,9 +110,10 @@ function historyOf(latest: TokenRecord): readonly Version[] {
  * Returns how long a stale service is kept for fallback, by its tokens' current metadata. The result is 0 for a deleted
  * token, because no request can name it.
  */
-function computeKeepMs({ sources }: ServiceReference, { findToken, config }: StalenessInput): Millis {
+function computeKeepMs({ sources }: ServiceReference, { findToken, findRollout, config }: StalenessInput): Millis {
   if (sources.some(({ token }) => findToken(token)?.deleted === true)) return 0
   const merged = Object.assign({}, ...sources.map(({ token }) => findToken(token) ?? {})) as PreviousToken
   const metadata = computeTokenMetadata(merged, config)
-  return metadata['fallback-period-secs'] * MS_PER_SECOND + metadata['stale-timeout-mins'] * MS_PER_MINUTE
+  const fallbackSecs = extendFallback(metadata['fallback-period-secs'], merged, findRollout(sources[0]!.token))
+  return fallbackSecs * MS_PER_SECOND + metadata['stale-timeout-mins'] * MS_PER_MINUTE
 }

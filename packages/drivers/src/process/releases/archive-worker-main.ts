@@ -5,7 +5,7 @@
  * It starts as Waiter's user, because the service's user may be unable to read Waiter's code. It becomes that user
  * before it touches any file, so neither an archive nor the links that a build leaves can reach what the user cannot.
  */
-import { createReadStream, createWriteStream } from 'node:fs'
+import { createReadStream, createWriteStream, lstatSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { type ArchiveLimits, listFiles, packFiles, unpackArchive } from '@waiter/releases'
 import type { UserIdentity } from '../accounts.ts'
@@ -13,11 +13,11 @@ import { dependsOnPath } from './path-dependence.ts'
 
 export type ArchiveTask = { readonly identity: UserIdentity | null; readonly limits: ArchiveLimits } & (
   | { readonly kind: 'unpack' }
-  | { readonly kind: 'pack'; readonly extraFiles: Readonly<Record<string, string>> }
+  | { readonly kind: 'pack'; readonly extraFiles: Readonly<Record<string, string>>; readonly ifChangedSinceMs?: number }
 )
 
 export type ArchiveOutcome =
-  | { readonly kind: 'done'; readonly dependsOnPath: boolean }
+  | { readonly kind: 'done'; readonly dependsOnPath: boolean; readonly isSkipped?: true }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly status?: number }
 
 const ARCHIVE = { fd: 3 }
@@ -35,6 +35,9 @@ async function run(task: ArchiveTask): Promise<ArchiveOutcome> {
     return { kind: 'done', dependsOnPath: false }
   }
   const paths = listFiles('.', limits)
+  const { ifChangedSinceMs: sinceMs } = task
+  if (sinceMs !== undefined && ['.', ...paths].every(path => lstatSync(path).ctimeMs <= sinceMs))
+    return { kind: 'done', dependsOnPath: false, isSkipped: true }
   await packFiles({ directory: '.', paths, extraFiles: task.extraFiles, limits }, createWriteStream('', ARCHIVE))
   return { kind: 'done', dependsOnPath: dependsOnPath(directory, paths) }
 }

@@ -23,7 +23,7 @@ export interface ArchiveJob {
  *
  * @throws WaiterError if the archive breaks a rule, else an error with the code of the system
  */
-export async function runArchiveJob(job: ArchiveJob): Promise<{ readonly dependsOnPath: boolean }> {
+export async function runArchiveJob(job: ArchiveJob): Promise<Extract<ArchiveOutcome, { kind: 'done' }>> {
   const { task, signal } = job
   await using archive = await open(job.archive, task.kind === 'pack' ? 'wx' : 'r', 0o600)
   signal.throwIfAborted()

@@ -26,6 +26,8 @@ interface Marker {
   /** The owner of the files. Null for Waiter's own user. */
   readonly uid: number | null
   readonly usedAtMs: number
+  /** When the directory became complete, by the clock that dates its files. Releases before 0.4.0 omit it. */
+  readonly completedAtMs?: number
   readonly services: readonly ServiceId[]
 }
 
@@ -81,11 +83,19 @@ export class ReleaseDirectories {
   /**
    * Whether the directory is complete and fits this release. Two hosts may have built the same inputs, and both results
    * then have this directory's name. The other result is replaced, unless a service still uses it.
+   *
+   * @param ignored a service whose use does not count, because it needs exactly this release
    */
-  isReady({ name, identity }: HeldDirectory, release: ReleaseId): boolean {
+  isReady({ name, identity }: HeldDirectory, release: ReleaseId, ignored?: ServiceId): boolean {
     const marker = this.#readMarker(name)
     if (marker === undefined || marker.uid !== (identity?.uid ?? null) || !existsSync(this.pathOf(name))) return false
-    return marker.release === release || marker.services.some(id => this.#hasService(id))
+    return marker.release === release || marker.services.some(id => id !== ignored && this.#hasService(id))
+  }
+
+  /** Returns a time after which only the directory's users have changed it. Undefined if it is not complete. */
+  findCompletionMs(name: string): number | undefined {
+    const marker = this.#readMarker(name)
+    return marker && (marker.completedAtMs ?? 0)
   }
 
   /** Marks a directory as complete, and records its use. */
@@ -96,6 +106,7 @@ export class ReleaseDirectories {
       bootId: this.#bootId,
       uid: identity?.uid ?? null,
       usedAtMs: this.#wallMs(),
+      completedAtMs: this.findCompletionMs(name) ?? Date.now() + 1,
       services: service === undefined ? others : [...others, service],
     }
     replaceFile(join(this.#markersDir, name), JSON.stringify(marker), STATE_FILE)

@@ -1,5 +1,6 @@
 import { type Clock, type Logger, WaiterError } from '@waiter/base'
 import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
+import type { ServiceDefinition } from '@waiter/services'
 import type { CgroupPlace } from '../cgroup-place.ts'
 import type { FindIdentity } from '../run-as-user.ts'
 import { DiskShortage } from './disk-guard.ts'
@@ -12,6 +13,8 @@ export interface ReleaseHost {
   readonly releases: HostReleases
   /** Reads a release's record with a linearizable read. Returns undefined if the release does not exist. */
   findRecord(id: ReleaseId): Promise<ReleaseRecord | undefined>
+  /** Returns the release in which a service's release step has left its files, if it has. */
+  findStepFiles?(definition: ServiceDefinition): Promise<ReleaseId | undefined>
   readonly directories: ReleaseDirectories
   readonly findIdentity: FindIdentity
   /** The variables that instances and builds inherit. */

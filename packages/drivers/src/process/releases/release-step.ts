@@ -27,7 +27,7 @@ export class ReleaseStep implements StartStep {
 
   /** Refuses a release that was built for another architecture or path. If the store is silent, `prepare` does that. */
   async checkHost(definition: ServiceDefinition): Promise<void> {
-    const id = definition.effective.release!
+    const id = (await this.#host.findStepFiles?.(definition).catch(() => undefined)) ?? definition.effective.release!
     const tenant = tenantOf(definition)
     if (this.#host.directories.find(tenant, id) !== undefined) return
     const record = await peekRecord(this.#host, id)
@@ -38,16 +38,19 @@ export class ReleaseStep implements StartStep {
     const { id: serviceId, effective } = start.definition
     const id = effective.release!
     const action = `unpack the release ${shortReleaseId(id)}`
-    return await this.#attempts.run(serviceId, action, signal => this.#provide(start, id, signal))
+    return await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
   }
 
-  async #provide({ definition, identity }: PendingStart, id: ReleaseId, signal: AbortSignal): Promise<StartAdditions> {
+  async #provide({ definition, identity }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
     const { directories, releases, starterEnvironment, log } = this.#host
     const tenant = tenantOf(definition)
+    const files = await this.#host.findStepFiles?.(definition)
+    const own = definition.effective.release!
+    const id = files ?? own
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
-      const wasReady = directories.isReady(held, id)
+      const wasReady = directories.isReady(held, id, files && definition.id)
       if (!wasReady) await directories.unpack(held, await releases.get(id, signal), signal)
       try {
         directories.markReady(held, id, definition.id)
@@ -62,7 +65,7 @@ export class ReleaseStep implements StartStep {
     // A container has the programs of its image.
     const node =
       definition.effective.image === undefined ? await offerNode(directories, { identity, path, signal }) : {}
-    return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: id } }
+    return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: own } }
   }
 
   /** Returns the name of the release's directory. @throws WaiterError if the release cannot run there */

@@ -6,11 +6,13 @@ import type { CancelTimer } from '@waiter/base'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
 import {
+  type KeptFiles,
   reportTaskState,
   type ServiceDefinition,
   TASK_ENDS,
   TASK_ID,
   TASK_MS_MAX,
+  type TaskCode,
   type TaskInput,
   type TaskOrder,
   type TaskQuery,
@@ -21,6 +23,7 @@ import {
 import { assertRunnable } from '../assert-runnable.ts'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
+import type { StepFiles } from '../releases/step-files.ts'
 import { runStartSteps, type StartStep } from '../start-steps.ts'
 import { callKeeper, type KeeperCall, type KeeperPlan } from './keeper-link.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
@@ -45,6 +48,7 @@ export interface HostTaskOptions {
   readonly processes: TaskDriver
   readonly containers: TaskDriver | undefined
   readonly allowsCommands: boolean
+  readonly files: Pick<StepFiles, 'keep'>
   environmentFor(definition: ServiceDefinition): Readonly<Record<string, string>>
 }
 
@@ -116,6 +120,10 @@ export class HostTaskRunner implements HostTasks {
     const user = this.#preparing.get(id)?.user
     if (this.#findClaim(id) === undefined && this.#records.claim(id, { user }, { state: TASK_ENDS.barred(why) })) return
     await this.#call(id, this.#findClaim(id) ?? {}, { kind: 'stop', why })
+  }
+
+  keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {
+    return this.#options.files.keep(task, code)
   }
 
   /** Starts no more tasks. Those that run go on, unless the whole host stops. */

@@ -16,8 +16,8 @@ const SCHEDULE_MS_MAX = 240_000
 const REST_MS_MAX = 300_000
 /** The stale timeout, a job, and the time for which an unused release is kept. */
 const REMOVAL_MS_MAX = 180_000
-/** The records that belong to a service, a secret, a schedule or a release. */
-const COLLECTED = ['services', 'secrets', 'schedules', 'releases'] as const
+/** The records that belong to a service, a secret, a schedule, a release or a release step. */
+const COLLECTED = ['services', 'secrets', 'schedules', 'releases', 'releaseSteps'] as const
 
 type Look = () => Violation | undefined | Promise<Violation | undefined>
 

@@ -24,6 +24,7 @@ export const FEATURES = [
   'secrets',
   'releases',
   'min-instances',
+  'steps',
 ] as const
 export type Feature = (typeof FEATURES)[number]
 
@@ -83,7 +84,7 @@ export function drawMix(draw: Prng, choice: MixChoice): Mix {
   const [hasStandby, hasCapacity] = [has('standby', 2), has('capacity', 2)]
   const names = choice.tokens ?? drawNames(draw)
   const tokens = names.map(name => {
-    const features = FEATURES.filter(one => one !== 'standby' && one !== 'capacity' && has(one, 3))
+    const features = FEATURES.filter(one => one !== 'standby' && one !== 'capacity' && one !== 'steps' && has(one, 3))
     const scaling = SCALING[draw.below(choice.features?.includes('standby') ? SLEEPING_WAYS : SCALING.length)]
     const keys = { ...COMMON, ...scaling, ...drawKeys(draw, name, features), ...TOKENS[name] }
     return { name, features, keys, pauseMsMax: draw.below(2) === 0 ? 8_000 : 40_000 }
@@ -91,6 +92,13 @@ export function drawMix(draw: Prng, choice: MixChoice): Mix {
   const room = hasCapacity ? (choice.room ?? 1 + draw.below(2 * names.length)) : Number.POSITIVE_INFINITY
   const standbyMemMb = hasStandby ? MEM_MB * (1 + draw.below(2)) : 0
   return { tokens, room, settings: { standbyMemMb, capacity: hasCapacity ? drawCapacity(draw, room) : undefined } }
+}
+
+/** Gives some tokens release steps. With a generator of its own, it leaves the rest of a seed's mix as it is. */
+export function drawSteps(mix: Mix, draw: Prng, { features }: MixChoice): Mix {
+  const withSteps = (token: TokenMix): TokenMix =>
+    (features?.includes('steps') ?? draw.below(3) === 0) ? { ...token, features: [...token.features, 'steps'] } : token
+  return { ...mix, tokens: mix.tokens.map(withSteps) }
 }
 
 /** Draws two kinds of tokens, and sometimes a third. */

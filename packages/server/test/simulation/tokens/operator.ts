@@ -135,9 +135,16 @@ export class Operator {
     }
     if (this.#mix.features.includes('releases'))
       body['release'] = await upload(this.#world.store, this.#world.host('client'), `${this.token} ${version}`, USER)
+    if (this.#mix.features.includes('steps')) body['release-cmd'] = this.#drawStep(behaviour)
     // The limit must also hold while the flag is added or removed.
     if (this.token === 'single' && this.#world.happens(150)) delete body['single-instance']
     return body
+  }
+
+  /** Returns the command of a release step. A `flaky` one fails every second time. */
+  #drawStep(behaviour: Behaviour): 'succeed' | 'fail' | 'flaky' {
+    if (behaviour === 'broken' && this.#world.happens(500)) return 'fail'
+    return this.#world.happens(200) ? 'flaky' : 'succeed'
   }
 
   #nextKill(): ClientRequest | undefined {

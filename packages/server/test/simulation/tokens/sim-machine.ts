@@ -8,7 +8,7 @@ import {
   schedulerError,
 } from '@waiter/schedulers'
 import { SECRETS_REVISION_FIELD, type ServiceDefinition, secretsRefOf } from '@waiter/services'
-import { createInstanceRecord } from '@waiter/testkit/memory-scheduler'
+import { createInstanceRecord, MemoryTasks } from '@waiter/testkit/memory-scheduler'
 import {
   applyEnded,
   applyFailure,
@@ -39,6 +39,7 @@ export class SimMachine {
   readonly name: string
   readonly process: SimProcess
   readonly services = new Map<ServiceId, Service>()
+  readonly tasks: MemoryTasks
   readonly #world: TokenWorld
   readonly #watchers = new Map<(event: SchedulerEvent) => void, { readonly term: Term; end(): void }>()
   #term: Term = 0
@@ -47,6 +48,8 @@ export class SimMachine {
     this.#world = world
     this.name = name
     this.process = new SimProcess(world.time, `${name}-scheduler`, world.host(name))
+    this.tasks = new MemoryTasks(name, this.process.clock)
+    this.tasks.onBegin = (id, order) => world.checks.steps.began(this, id, order)
   }
 
   /** Rejects a leader of an earlier term, and ends the watches of such leaders. */
@@ -166,6 +169,7 @@ export class SimMachine {
   /** Stops all instances and forgets all services, as Waiter does when it is shut down. */
   async stopAll(): Promise<void> {
     this.endWatches()
+    this.#world.checks.steps.lost(this)
     await Promise.all([...this.services.values()].map(service => this.#discard(service)))
   }
 

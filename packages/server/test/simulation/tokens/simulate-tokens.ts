@@ -8,7 +8,7 @@ import '../../../../api/src/secrets/token-secrets.ts'
 import '../../../../api/src/status/deployments.ts'
 import { Clients } from './clients.ts'
 import { requireAnswers, requireChangesEnded, requireRemoval, requireRest, requireSchedules } from './final-checks.ts'
-import { describeMix, drawMix, type MixChoice } from './mix.ts'
+import { describeMix, drawMix, drawSteps, type MixChoice } from './mix.ts'
 import { Operator } from './operator.ts'
 import { requireSickReplaced } from './sick-checks.ts'
 import { TOKEN_FAULT_KINDS, type TokenFaultKind, TokenFaults } from './token-faults.ts'
@@ -28,7 +28,7 @@ export interface TokenSimulationResult {
   readonly seed: number
   readonly mix: string
   readonly faults: readonly TokenFaultKind[]
-  readonly counts: Readonly<Record<'events' | 'injected' | 'requests' | 'calls' | 'starts', number>>
+  readonly counts: Readonly<Record<'events' | 'injected' | 'requests' | 'calls' | 'starts' | 'steps', number>>
   readonly digest?: string
   readonly violation: Finding | undefined
 }
@@ -41,7 +41,8 @@ const RECOVERY_MS = 15_000
 export async function simulateTokens(options: TokenSimulationOptions): Promise<TokenSimulationResult> {
   const { seed, mutant, trace, hasDigest = false } = options
   const draw = createPrng(seed * 7 + 2)
-  const mix = drawMix(draw, mutant === undefined ? options : { features: [], ...mutant, tokens: [mutant.token] })
+  const choice = mutant === undefined ? options : { features: [], ...mutant, tokens: [mutant.token] }
+  const mix = drawSteps(drawMix(draw, choice), createPrng(seed * 7 + 3), choice)
   const faults = mutant?.faults ?? TOKEN_FAULT_KINDS.filter(() => draw.below(3) === 0)
   const world = new TokenWorld({ seed, mix, routers: 2 + draw.below(2), isFleet: draw.below(4) > 0, mutant, trace })
   const injector = new TokenFaults(world, faults, 2_000 + draw.below(10_000))
@@ -66,7 +67,14 @@ export async function simulateTokens(options: TokenSimulationOptions): Promise<T
     else checks.fail('crash', error instanceof Error ? (error.stack ?? error.message) : String(error))
   }
   const { requests, calls, starts, violation } = checks
-  const counts = { events: time.events, injected: injector.injected, requests, calls, starts }
+  const counts = {
+    events: time.events,
+    injected: injector.injected,
+    requests,
+    calls,
+    starts,
+    steps: checks.steps.runs.length,
+  }
   return { seed, mix: describeMix(mix), faults, counts, ...(hasDigest && { digest: hash.digest('hex') }), violation }
 }
 

@@ -9,6 +9,7 @@ import type { Answer } from './sim-exchange.ts'
 import type { SimInstance } from './sim-instance.ts'
 import type { SimMachine } from './sim-machine.ts'
 import { StayChecks } from './stay-checks.ts'
+import { StepChecks } from './step-checks.ts'
 import { TokenLog } from './token-log.ts'
 import type { TokenWorld } from './token-world.ts'
 import { WantedChanges } from './wanted-changes.ts'
@@ -26,6 +27,7 @@ const ORDERS_MS = 1_000
 export class TokenChecks {
   readonly tokens: TokenLog
   readonly stays: StayChecks
+  readonly steps: StepChecks
   readonly changes: WantedChanges
   violation: Finding | undefined
   requests = 0
@@ -50,6 +52,7 @@ export class TokenChecks {
     this.#world = world
     this.tokens = new TokenLog(world)
     this.stays = new StayChecks(world)
+    this.steps = new StepChecks(world)
     this.changes = new WantedChanges(world)
   }
 
@@ -83,6 +86,7 @@ export class TokenChecks {
   /** Counts an API call that begins (1) or ends (-1). */
   calling(token: string, action: Action, change: 1 | -1): void {
     if (change === 1) this.calls += 1
+    if (change === 1) this.steps.calling(token, action)
     if (action !== 'deploy') this.#calledAtMs.set(token, this.#world.time.nowMs)
     this.#calling.set(token, this.openCalls(token) + change)
   }
@@ -179,6 +183,7 @@ export class TokenChecks {
     const ofToken = [...this.#world.instances.values()].filter(other => other.program.token === program.token)
     this.starts += 1
     this.changes.moved(instance)
+    this.steps.started(instance)
     checkCapacity(this.#world, instance)
     const { release } = definition.core
     if (release !== undefined && !this.tokens.hasRelease(release))

@@ -1,6 +1,6 @@
 import type { OutcomeRow } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
-import { STORE_PREFIXES } from '@waiter/services'
+import { type StepRecord, type StepRun, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { DEPLOYMENT_MUTANTS } from './deployment-mutants.ts'
 import type { Feature, Keys } from './mix.ts'
@@ -204,6 +204,40 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     leaderStore: store => withoutWrites(store, STORE_PREFIXES.services, value => value === undefined),
   },
   {
+    name: 'step-forgotten',
+    shownBy: 'step once',
+    token: 'plain',
+    features: ['steps'],
+    faults: ['leader-crash'],
+    actions: ['good', 'rollback'],
+    story: 'A new leader does not know which release steps have succeeded.',
+    leaderStore: store => withoutStepRuns(store, ({ state }) => state === 'succeeded'),
+  },
+  {
+    name: 'running-step-forgotten',
+    shownBy: 'step alone',
+    token: 'plain',
+    features: ['steps'],
+    faults: ['leader-crash'],
+    actions: ['good', 'deploy'],
+    story: 'A new leader does not know that a release step is running.',
+    leaderStore: store => withoutStepRuns(store, ({ state }) => state === 'running'),
+  },
+  {
+    name: 'failed-step-passes',
+    shownBy: 'step first',
+    token: 'plain',
+    features: ['steps'],
+    faults: [],
+    actions: ['broken', 'deploy'],
+    story: 'The leader stores a failed release step as one that has succeeded.',
+    leaderStore: store => ({
+      ...store,
+      compareAndSet: (key, expected, value) =>
+        store.compareAndSet(key, expected, value?.replace('"state":"failed"', '"state":"succeeded"')),
+    }),
+  },
+  {
     name: 'failures-unreported',
     shownBy: 'sick goes',
     token: 'plain',
@@ -232,6 +266,21 @@ function withoutWrites(store: KeyValueStore, prefix: string, isLost = (_value?: 
       key.startsWith(prefix) && isLost(value)
         ? { kind: 'written', version: expected + 1 }
         : await store.compareAndSet(key, expected, value),
+  }
+}
+
+/** Removes runs of release steps from the store when a leader begins to watch them. */
+function withoutStepRuns(store: KeyValueStore, isLost: (run: StepRun) => boolean): KeyValueStore {
+  return {
+    ...store,
+    watch: async function* (prefix, signal) {
+      if (prefix === STORE_PREFIXES.releaseSteps)
+        for await (const { key, version, value } of store.list(prefix)) {
+          const runs = (JSON.parse(value) as StepRecord).runs.filter(run => !isLost(run))
+          await store.compareAndSet(key, version, JSON.stringify({ runs }))
+        }
+      yield* store.watch(prefix, signal)
+    },
   }
 }
 

@@ -14,6 +14,7 @@ import type { Mix } from './mix.ts'
 import type { SimInstance } from './sim-instance.ts'
 import { SimMachine } from './sim-machine.ts'
 import { collectReleases } from './sim-releases.ts'
+import { connectTasks, serveTasks } from './sim-tasks.ts'
 import { TokenChecks } from './token-checks.ts'
 import type { TokenMutant } from './token-mutants.ts'
 import { WholeRouter } from './whole-router.ts'
@@ -68,6 +69,7 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     this.#trace = trace
     this.machines = (isFleet ? ['c1', 'c2', 'c3'] : ['h1']).map(name => new SimMachine(this, name))
     for (const machine of this.machines) serveMachine(this, machine)
+    for (const machine of this.machines) serveTasks(this, machine)
     this.checks = new TokenChecks(this)
     this.time.onMoment = () => this.checks.atMoment()
     this.startNodes(routers)
@@ -82,7 +84,7 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     const { clock } = process
     const log = this.logOf(control.name)
     const links = this.machines.map(machine => new HostLink(this, machine, process, term))
-    const fleet = new FleetScheduler({ clock, log })
+    const fleet = new FleetScheduler({ clock, log, hostTasks: connectTasks(this, process) })
     fleet.setHosts(links)
     this.#watchStarts(fleet, process, term)
     if (term > (this.newest?.term ?? 0)) this.newest = { term, control, links, startedAtMs: this.time.nowMs }

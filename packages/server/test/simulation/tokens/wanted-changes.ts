@@ -82,6 +82,7 @@ export class WantedChanges {
     const latest = { token: program.token, version: String(record.version) }
     const isSoleVersion = record.cmd?.endsWith(' good') && record['traffic-split'] === undefined
     if (!isSoleVersion || record.maintenance !== undefined || checks.tokens.wasWithdrawn(latest)) return undefined
+    if (checks.steps.isPending(latest)) return undefined
     return program.version === latest.version ? undefined : `${latest.version} has replaced it`
   }
 

@@ -1,8 +1,9 @@
 import type { Clock } from '@waiter/base'
-import type { HostTasks, TaskRunner } from '@waiter/schedulers'
+import { type HostTasks, schedulerError, type TaskRunner } from '@waiter/schedulers'
 import { waitAtMost } from '@waiter/schedulers/driver'
 import {
   isTaskOver,
+  type KeptFiles,
   reportTaskState,
   TASK_ENDS,
   type TaskOrder,
@@ -44,7 +45,8 @@ export class MemoryTasks implements TaskRunner, HostTasks {
     for (const id of this.all.keys()) this.#end(id, { kind: 'lost' })
   }
 
-  async place(): Promise<string> {
+  async place(_definition: unknown, avoided: readonly string[] = []): Promise<string> {
+    if (avoided.includes(this.#place)) throw schedulerError('WTR_NO_HOST', 'There is no other place.')
     return this.#place
   }
 
@@ -76,6 +78,10 @@ export class MemoryTasks implements TaskRunner, HostTasks {
   async stop({ id }: TaskRef, why: string): Promise<void> {
     const { order } = this.all.get(id) ?? this.#add(id, undefined)
     this.#end(id, order === undefined ? TASK_ENDS.barred(why) : TASK_ENDS.stopped(why))
+  }
+
+  async keepFiles(): Promise<KeptFiles> {
+    return { kind: 'unchanged' }
   }
 
   #add(id: string, order: TaskOrder | undefined): MemoryTask {

@@ -1,0 +1,84 @@
+import { WaiterError } from '@waiter/base'
+import {
+  findStepRun,
+  findUnfinishedRun,
+  releaseStepOf,
+  retryStep,
+  type StepRecord,
+  type StepRun,
+  STORE_PREFIXES,
+  type TokenRecord,
+} from '@waiter/services'
+import type { DeploymentReport, StepOutputReport, StepReport } from '@waiter/services/status'
+import type { StatusParts } from './token-inspector.ts'
+
+/** A retry gives up after this many changes of the record by the leader. */
+const CONFLICTS_MAX = 5
+
+/** Returns the newest run of the step of a token's latest version. */
+export async function readStepRun(
+  parts: StatusParts,
+  token: string,
+  latest: TokenRecord,
+): Promise<StepRun | undefined> {
+  const key = releaseStepOf(latest)?.key
+  return key === undefined ? undefined : findStepRun((await readRecord(parts, token)).record, key)
+}
+
+/** Returns what the report of a deployment says about release steps. */
+export async function reportSteps(
+  parts: StatusParts,
+  token: string,
+  latest: TokenRecord,
+): Promise<Pick<DeploymentReport, 'release-step' | 'is-step-running'>> {
+  const key = releaseStepOf(latest)?.key
+  if (key === undefined) return {}
+  const { record } = await readRecord(parts, token)
+  const run = findStepRun(record, key)
+  const isRunning = findUnfinishedRun(record)?.state === 'running'
+  return { ...(run && { 'release-step': reportStep(run) }), ...(isRunning && { 'is-step-running': true }) }
+}
+
+function reportStep({ task, state, etag, version, reason }: StepRun): StepReport {
+  return { task: task.id, host: task.place, state, etag, version, reason: reason ?? null }
+}
+
+/** @param position where the reader has got to. The output of another task is read from its beginning. */
+export async function readStepOutput(
+  { options }: StatusParts,
+  run: StepRun,
+  position: { readonly task: string | undefined; readonly from: number | undefined },
+): Promise<StepOutputReport> {
+  const from = position.task === run.task.id ? (position.from ?? 0) : 0
+  const report = await options.cluster?.tasks.read(run.task, { from, waitMs: 0 })
+  const output = Buffer.concat((report?.output ?? []).map(({ base64 }) => Buffer.from(base64, 'base64')))
+  return {
+    ...reportStep(run),
+    output: output.toString('base64'),
+    next: report?.next ?? from,
+    skipped: report?.skipped ?? 0,
+  }
+}
+
+/** Lets the step of a token's latest version run again. @returns false if no run stands in its way */
+export async function allowStepAgain(
+  parts: StatusParts,
+  token: string,
+  latest: TokenRecord,
+  isWithdrawn: boolean,
+): Promise<boolean> {
+  for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
+    const { record, version } = await readRecord(parts, token)
+    const retried = retryStep(record, releaseStepOf(latest)?.key, isWithdrawn)
+    if (retried === undefined) return false
+    const key = STORE_PREFIXES.releaseSteps + token
+    if ((await parts.options.store.compareAndSet(key, version, JSON.stringify(retried))).kind === 'written') return true
+  }
+  const message = `The release steps of ${token} keep changing. Try again.`
+  throw new WaiterError(message, { code: 'WTR_STORE_UNAVAILABLE', status: 503, retryable: true })
+}
+
+async function readRecord({ options }: StatusParts, token: string) {
+  const entry = await options.store.get(STORE_PREFIXES.releaseSteps + token)
+  return { record: entry && (JSON.parse(entry.value) as StepRecord), version: entry?.version ?? 0 }
+}

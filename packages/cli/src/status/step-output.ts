@@ -1,0 +1,63 @@
+import { StringDecoder } from 'node:string_decoder'
+import { WaiterError } from '@waiter/base'
+import type { StepReport } from '@waiter/services/status'
+import type { WaiterApi } from '../http/waiter-api.ts'
+import { printable } from '../output/printable.ts'
+import { ask } from './status-api.ts'
+
+/** The limit on the calls of one `read`, so that an endless output does not keep the caller from its own work. */
+const PIECES_MAX = 64
+/** A longer line is printed in parts. */
+const LINE_CHARS_MAX = 16_384
+
+/** Prints the output of a token's release step in whole lines, each of them once. */
+export class StepOutput {
+  readonly #api: WaiterApi
+  readonly #token: string
+  readonly #print: (line: string) => void
+  readonly #decoder = new StringDecoder()
+  #task: string | undefined
+  #from = 0
+  #rest = ''
+
+  constructor(api: WaiterApi, token: string, print: (line: string) => void) {
+    this.#api = api
+    this.#token = token
+    this.#print = line => print(printable(line.trimEnd()))
+  }
+
+  /** Prints what is new. @returns the state of the step */
+  async read(): Promise<StepReport> {
+    for (let pieces = 1; ; pieces++) {
+      const query = { token: this.#token, task: this.#task, from: String(this.#from) }
+      const { output, next, skipped, ...step } = await ask(this.#api, 'GET /token-release-step', query)
+      if (step.task !== this.#task) this.end()
+      this.#task = step.task
+      this.#from = next
+      if (skipped > 0) this.#print(`(${skipped} bytes are left out)`)
+      this.#take(this.#decoder.write(Buffer.from(output, 'base64')))
+      if (output === '' || pieces === PIECES_MAX) return step
+    }
+  }
+
+  /** Like `read`, for a caller whose result does not depend on the output. */
+  async tryToRead(): Promise<void> {
+    await this.read().catch((error: unknown) => {
+      if (!(error instanceof WaiterError)) throw error
+    })
+  }
+
+  /** Prints a last line that lacks its line break. */
+  end(): void {
+    const rest = this.#rest + this.#decoder.end()
+    this.#rest = ''
+    if (rest !== '') this.#print(rest)
+  }
+
+  #take(text: string): void {
+    const lines = (this.#rest + text).split('\n')
+    this.#rest = lines.pop() ?? ''
+    for (const line of lines) this.#print(line)
+    if (this.#rest.length > LINE_CHARS_MAX) this.end()
+  }
+}

@@ -1,0 +1,77 @@
+import { WaiterError } from '@waiter/base'
+import type { TaskRunner } from '@waiter/schedulers'
+import { type ServiceDefinition, type StepRun, TASK_MS_MAX, type TaskRef } from '@waiter/services'
+
+const READ_WAIT_MS = 10_000
+
+export interface FollowedRun {
+  readonly run: StepRun
+  readonly tasks: TaskRunner
+  readonly wallMs: number
+  /** Returns the service of the run, unless its token has moved on. */
+  findWanted(): ServiceDefinition | undefined
+  start(definition: ServiceDefinition): Promise<void>
+  nameTask(place: string): TaskRef
+}
+
+/**
+ * Waits a while for the task of an unfinished run, and starts it if its place does not know it.
+ *
+ * @returns the changes of the run
+ * @throws WaiterError if the place does not answer
+ */
+export async function followRun(followed: FollowedRun): Promise<Partial<StepRun>> {
+  try {
+    return await readRun(followed)
+  } catch (error) {
+    if (!(error instanceof WaiterError) || error.code !== 'WTR_NO_SUCH_HOST') throw error
+    return { state: 'unknown', reason: `The host ${followed.run.task.place} has left the cluster.` }
+  }
+}
+
+async function readRun(followed: FollowedRun): Promise<Partial<StepRun>> {
+  const { run, tasks } = followed
+  // The first read does not wait, so that a new task starts at once.
+  const read = async (waitMs: number) => (await tasks.read(run.task, { from: Number.MAX_SAFE_INTEGER, waitMs })).state
+  const first = await read(0)
+  const state = first.kind !== 'unknown' && run.state === 'running' ? await read(READ_WAIT_MS) : first
+  if (state.kind === 'unknown') return await startRun(followed)
+  if (state.kind === 'lost') return { state: 'unknown', reason: `The host ${run.task.place} has not seen its end.` }
+  if (state.kind !== 'ended') return { state: 'running' }
+  if (state.exitCode === 0) return await completeRun(followed)
+  const isDropped = state.cause === 'not-started' && followed.findWanted() === undefined
+  return { state: isDropped ? 'dismissed' : 'failed', reason: state.message }
+}
+
+async function startRun({ run, tasks, wallMs, findWanted, start }: FollowedRun): Promise<Partial<StepRun>> {
+  // A place forgets old tasks, so its ignorance proves nothing then.
+  if (wallMs > run.atMs + TASK_MS_MAX) return { state: 'unknown', reason: 'Its host has no record of it any more.' }
+  const definition = findWanted()
+  if (definition === undefined) await tasks.stop(run.task, 'its token has moved on')
+  else await start(definition)
+  return { state: 'running' }
+}
+
+/** Goes on to the next host, or keeps the files of a step whose command has succeeded. */
+async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: FollowedRun): Promise<Partial<StepRun>> {
+  if (run.places !== undefined) {
+    const places = [...run.places, run.task.place]
+    const definition = findWanted()
+    const next = definition && (await tasks.place(definition, places).catch(() => undefined))
+    return next === undefined
+      ? { state: 'succeeded' }
+      : { state: 'running', places, task: nameTask(next), atMs: wallMs }
+  }
+  if (run.code === undefined) return { state: 'succeeded' }
+  try {
+    const kept = await tasks.keepFiles(run.task, run.code)
+    if (kept.kind === 'packing') return { state: 'running' }
+    return { state: 'succeeded', files: kept.kind === 'kept' ? kept.release : undefined }
+  } catch (error) {
+    if (!(error instanceof WaiterError) || error.retryable || error.code === 'WTR_NO_SUCH_HOST') throw error
+    return {
+      state: 'failed',
+      reason: `Its command succeeded, but the files that it wrote are not kept. ${error.message}`,
+    }
+  }
+}

@@ -1,0 +1,274 @@
+import { type Millis, WaiterError, type WorkQueue } from '@waiter/base'
+import {
+  addStepRun,
+  type Descriptor,
+  decideStep,
+  explainStep,
+  findUnfinishedRun,
+  isSingleInstance,
+  listStepKeys,
+  mayHaveRunUnrecorded,
+  type ReleaseStep,
+  type RolloutRecord,
+  releaseStepOf,
+  type ServiceDefinition,
+  type StepDecision,
+  type StepObstacle,
+  type StepRecord,
+  type StepRun,
+  type TokenRecord,
+  tokenEtag,
+} from '@waiter/services'
+import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
+import type { ManagedService } from '../services/managed-service.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+import { StepRuns } from './step-runs.ts'
+import { StepStore } from './step-store.ts'
+
+const TOKENS_AT_ONCE = 32
+/** The delay before the leader looks again for a place that can run a step. */
+const PLACE_RETRY_MS = 1_000
+/** How long a service keeps its first instance after its step, even if the request that asked for it has gone. */
+const EXPECT_REQUEST_MS = 30_000
+const NOT_LOADED: StepObstacle = { cause: 'release-step', message: 'The leader is loading its records.' }
+const BEGINNING: StepObstacle = { cause: 'release-step', message: 'A release step is about to begin.' }
+
+/** The leader's knowledge of tokens. */
+export interface StepTokens {
+  findLive(token: string): TokenRecord | undefined
+  findRollout(token: string): RolloutRecord | undefined
+  findLatest(token: string, requester: string | undefined): Descriptor | undefined
+  servicesOf(token: string): Iterable<ManagedService>
+}
+
+export interface StepSecrets {
+  revisionOf(service: ManagedService): number | undefined
+}
+
+/**
+ * Keeps a version from starting instances before its release step has succeeded. `decideStep` decides. This class gathers
+ * the facts and stores a run before its task starts; `StepRuns` does the rest. The autoscaler asks it before every start.
+ */
+export class ReleaseSteps {
+  readonly #state: LeaderState
+  readonly #tokens: StepTokens
+  readonly #secrets: StepSecrets
+  readonly #store: StepStore
+  readonly #runs: StepRuns
+  readonly #steps = new WeakMap<ManagedService, ReleaseStep | undefined>()
+  /** The services whose last scaling decision asked for an instance that their locks allow. */
+  readonly #wanting = new WeakSet<ManagedService>()
+  /** For each token, the service whose run is being placed and stored. */
+  readonly #beginning = new Map<string, ManagedService>()
+  readonly #due: WorkQueue<ManagedService>
+  /** The reason why no place was found for a service's step. */
+  readonly #unplaced = new WeakMap<ManagedService, WaiterError>()
+  #isReady = false
+
+  constructor(state: LeaderState, tokens: StepTokens, secrets: StepSecrets) {
+    this.#state = state
+    this.#tokens = tokens
+    this.#secrets = secrets
+    this.#store = new StepStore(state, token => this.#recordChanged(token))
+    this.#runs = new StepRuns(state, {
+      store: this.#store,
+      findLatest: token => this.#findLatest(token),
+      onEnd: (token, run) => this.#ended(token, run),
+    })
+    this.#due = state.openQueue({ work: service => this.#begin(service), atOnce: TOKENS_AT_ONCE })
+  }
+
+  /** Resolves when the stored records have been loaded. */
+  get ready(): Promise<void> {
+    return this.#store.mirror.ready
+  }
+
+  /** Watches the records until `stop`. @param loaded resolves when records, tokens, secrets and services are known */
+  async run(loaded: Promise<unknown>): Promise<void> {
+    void loaded.then(() => {
+      this.#isReady = true
+      for (const [token] of this.#store.mirror.entries()) {
+        this.#runs.mark(token)
+        this.tokenChanged(token)
+      }
+      for (const service of this.#state.services.values()) if (this.#wanting.has(service)) this.#state.touch(service)
+    })
+    await this.#store.mirror.run()
+  }
+
+  stop(): void {
+    this.#store.mirror.stop()
+  }
+
+  /** Forgets the finished runs of a deleted token, so that a new token of its name runs its steps. */
+  tokenChanged(token: string): void {
+    if (!this.#isReady || this.#store.find(token) === undefined || this.#tokens.findLive(token) !== undefined) return
+    void this.#store.update(token, record => {
+      const run = findUnfinishedRun(record)
+      return run && { runs: [run] }
+    })
+  }
+
+  /**
+   * Begins the step of a service that wants an instance, if it is due.
+   *
+   * @returns the reason why the service may not get that instance now
+   */
+  hold(service: ManagedService, wantsInstance: boolean): string | undefined {
+    if (wantsInstance) this.#wanting.add(service)
+    else this.#wanting.delete(service)
+    const obstacle = this.review(service)
+    return wantsInstance ? obstacle?.message : undefined
+  }
+
+  /** Updates what the service shows of release steps. @returns what keeps it from starting an instance */
+  review(service: ManagedService): StepObstacle | undefined {
+    const own = this.#stepOf(service) && ownTokenOf(service.definition)
+    let obstacle: StepObstacle | undefined
+    for (const token of own === undefined ? lockNamesOf(service) : [own])
+      obstacle ??= this.#findObstacle(service, token)
+    const newest = own === undefined ? undefined : this.#store.find(own)?.runs[0]
+    const isOwn = newest?.serviceId === service.id
+    service.hasMigrated = isOwn && newest.state === 'succeeded'
+    // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
+    const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
+    const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
+    if (service.obstacles.setStep(shown ?? null, this.#state.clock.nowMs())) this.#state.touch(service)
+    return obstacle
+  }
+
+  #findObstacle(service: ManagedService, token: string): StepObstacle | undefined {
+    const step = this.#stepOf(service)
+    if (!this.#isReady) return step && NOT_LOADED
+    const [record, beginning] = [this.#store.find(token), this.#beginning.get(token)]
+    if (beginning !== undefined && [beginning, service].some(({ definition }) => isSingleInstance(definition.core)))
+      return BEGINNING
+    if (step === undefined && record === undefined) return undefined
+    const decision = this.#decide(service, token, record)
+    if (decision.kind !== 'run') return explainStep(decision, token, service.id)
+    const unplaced = this.#unplaced.get(service)
+    // Where no task can run, the instances run the line that their command contains.
+    if (unplaced !== undefined && step?.isOnEachHost) return undefined
+    if (this.#wanting.has(service) && !this.#due.has(service)) this.#due.mark(service)
+    if (unplaced === undefined) return explainStep(decision, token, service.id)
+    const message = `Its release step cannot begin. ${unplaced.message}`
+    return { cause: unplaced.retryable ? 'release-step' : 'release-step-failed', message }
+  }
+
+  #decide(service: ManagedService, token: string, record: StepRecord | undefined): StepDecision {
+    const step = this.#stepOf(service)
+    // Most decisions need neither of these two facts, and both hash the token.
+    const isLatest = (): boolean => this.#findLatest(token)?.id === service.id
+    const mayHaveRun = (): boolean =>
+      service.instances.size > 0 ||
+      (record === undefined && !isLatest()) ||
+      mayHaveRunUnrecorded(step!.key, this.#tokens.findLive(token), this.#tokens.findRollout(token))
+    const secretsRevision = this.#secrets.revisionOf(service)
+    const isSingle = isSingleInstance(service.definition.core)
+    return decideStep({
+      record,
+      serviceId: service.id,
+      step,
+      isSingleInstance: isSingle,
+      secretsRevision,
+      isLatest,
+      mayHaveRun,
+    })
+  }
+
+  /** Chooses a place, and stores the run. */
+  async #begin(service: ManagedService): Promise<Millis | undefined> {
+    const token = ownTokenOf(service.definition)!
+    const isDue = (record: StepRecord | undefined): boolean =>
+      this.#state.services.get(service.id) === service &&
+      this.#wanting.has(service) &&
+      this.#decide(service, token, record).kind === 'run'
+    if (!isDue(this.#store.find(token))) return undefined
+    const place = await this.#place(service)
+    if (place === undefined) return this.#stepOf(service)?.isOnEachHost ? undefined : PLACE_RETRY_MS
+    if (this.#beginning.has(token) || !isDue(this.#store.find(token))) return PLACE_RETRY_MS
+    const run = this.#describeRun(service, token, place)
+    const keys = listStepKeys(this.#tokens.findLive(token), this.#tokens.findRollout(token))
+    const add = (record: StepRecord | undefined): StepRecord | undefined =>
+      this.#decide(service, token, record).kind === 'run' ? addStepRun(record, run, keys) : record
+    this.#beginning.set(token, service)
+    // The writer logs why it gives up, and the next attempt follows.
+    await this.#store.update(token, add).catch(() => undefined)
+    this.#beginning.delete(token)
+    if (this.#store.find(token)?.runs[0]?.task.id === run.task.id)
+      this.#state.log.info({ token, serviceId: service.id, host: place }, 'starting a release step')
+    this.#recordChanged(token)
+    return PLACE_RETRY_MS
+  }
+
+  async #place(service: ManagedService): Promise<string | undefined> {
+    try {
+      const { tasks } = this.#state.scheduler
+      if (tasks === undefined)
+        throw new WaiterError('Its platform runs no tasks.', { code: 'WTR_NO_TASKS', status: 400 })
+      const place = await tasks.place(service.definition)
+      this.#unplaced.delete(service)
+      return place
+    } catch (cause) {
+      const options = { code: 'WTR_START_FAILED', status: 503, retryable: true, cause }
+      this.#unplaced.set(service, cause instanceof WaiterError ? cause : new WaiterError(String(cause), options))
+      this.#state.touch(service)
+      return undefined
+    }
+  }
+
+  #describeRun(service: ManagedService, token: string, place: string): StepRun {
+    const { core, effective } = service.definition
+    const { key, isOnEachHost } = this.#stepOf(service)!
+    const { release, image, 'run-as-user': user } = effective
+    const latest = this.#tokens.findLive(token)!
+    // A container cannot write beside its code.
+    const keepsFiles = release !== undefined && image === undefined && !isOnEachHost
+    return {
+      key,
+      serviceId: service.id,
+      etag: tokenEtag(latest),
+      secretsRevision: this.#secrets.revisionOf(service),
+      version: effective.version,
+      isExclusive: isSingleInstance(core),
+      task: this.#runs.nameTask(place),
+      atMs: this.#state.clock.wallMs(),
+      places: isOnEachHost ? [] : undefined,
+      code: keepsFiles ? { token, owner: latest.owner, user, release } : undefined,
+      state: 'running',
+    }
+  }
+
+  #ended(token: string, { serviceId, state, reason, task }: StepRun): void {
+    const { log, services, clock } = this.#state
+    const fields = { token, serviceId, host: task.place, state, reason }
+    log[state === 'succeeded' ? 'info' : 'warn'](fields, 'a release step has ended')
+    const service = state === 'succeeded' ? services.get(serviceId) : undefined
+    if (service !== undefined) {
+      const { needs } = service
+      needs.expectsRequestUntilMs = Math.max(needs.expectsRequestUntilMs, clock.nowMs() + EXPECT_REQUEST_MS)
+      // The time of the step must not make the start look slow.
+      service.startingSinceMs = clock.wallMs()
+    }
+    this.#recordChanged(token)
+    this.tokenChanged(token)
+  }
+
+  #recordChanged(token: string): void {
+    if (!this.#isReady) return
+    this.#runs.mark(token)
+    for (const service of this.#tokens.servicesOf(token)) this.#state.touch(service)
+  }
+
+  /** Prefers the definition of the leader's service, which has its overrides. */
+  #findLatest(token: string): ServiceDefinition | undefined {
+    const { services, options } = this.#state
+    const latest = this.#tokens.findLatest(token, options.services.oneUser)?.definition
+    return latest && (services.get(latest.id)?.definition ?? latest)
+  }
+
+  #stepOf(service: ManagedService): ReleaseStep | undefined {
+    if (!this.#steps.has(service)) this.#steps.set(service, releaseStepOf(service.definition.core))
+    return this.#steps.get(service)
+  }
+}

@@ -1,0 +1,140 @@
+import { schedulerError } from '@waiter/schedulers'
+import { embedReleaseLine, retryStep, type StepRecord } from '@waiter/services'
+import t, { type Test } from 'tap'
+import { beginWithToken, type TokenWorld } from './support/token-world.ts'
+
+const STEP = { 'release-cmd': 'migrate' }
+const SINGLE = { ...STEP, 'single-instance': true }
+
+async function begin(t: Test) {
+  const w = await beginWithToken(t)
+  const { tasks } = w.scheduler
+  const begun: { readonly id: string; readonly version: string }[] = []
+  tasks.onBegin = (id, { definition }) => void begun.push({ id, version: definition.effective.version })
+  return {
+    w,
+    tasks,
+    runs: () => begun.map(({ version }) => version),
+    deploy: async (version: string, keys: object = STEP): Promise<void> => {
+      await w.write(version, keys)
+      await ask(w)
+    },
+    exit: async (code: number): Promise<void> => {
+      tasks.exit(begun.at(-1)!.id, code)
+      await w.pass(6_000, 250)
+    },
+  }
+}
+
+async function ask(w: TokenWorld): Promise<void> {
+  const { definition, reference } = w.resolve()
+  w.leader.need(definition, reference)
+  await w.pass(6_000, 250)
+}
+
+async function retry(w: TokenWorld): Promise<void> {
+  const { value, version } = (await w.store.get('release-steps/shop'))!
+  const record = JSON.parse(value) as StepRecord
+  await w.store.compareAndSet(
+    'release-steps/shop',
+    version,
+    JSON.stringify(retryStep(record, record.runs[0]?.key, false)),
+  )
+  await ask(w)
+}
+
+const summaryOf = (w: TokenWorld) => w.view(w.resolve().serviceId)?.summary
+
+t.test('a step outlasts its leader, and is not repeated by a rollback or a reboot', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  await deploy('1')
+  t.strictSame([w.versions(), summaryOf(w)?.startProgress], [[], 'Its release step runs.'])
+  await w.changeLeader()
+  await ask(w)
+  await exit(0)
+  t.strictSame(w.versions(), ['1'])
+  await deploy('2')
+  await exit(0)
+  await deploy('1')
+  await w.reboot()
+  await ask(w)
+  t.strictSame([w.versions(), runs()], [['1'], ['1', '2']])
+})
+
+t.test('the newest version waits for a running step, and those in between are skipped', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  for (const version of ['1', '2', '3']) await deploy(version)
+  t.strictSame([runs(), summaryOf(w)?.startProgress], [['1'], 'The release step of version 1 must end first.'])
+  await exit(0)
+  t.strictSame(runs(), ['1', '3'])
+})
+
+t.test('with single-instance, the old instance stops first, and a rollback waits for the step', async t => {
+  const { w, tasks, deploy, exit } = await begin(t)
+  await deploy('1', SINGLE)
+  await exit(0)
+  const { onBegin } = tasks
+  tasks.onBegin = (...task) => {
+    t.strictSame(w.versions(), [])
+    onBegin(...task)
+  }
+  await deploy('2', SINGLE)
+  await deploy('1', SINGLE)
+  t.strictSame([w.versions(), tasks.all.size], [[], 2])
+  await exit(0)
+  t.strictSame(w.versions(), ['1'])
+})
+
+t.test('a failed step runs again for a changed secret, but not for a request or a new leader', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  const setSecrets = async (revision: number): Promise<void> => {
+    const record = JSON.stringify({ id: 'abc', revision, secrets: [] })
+    await w.store.compareAndSet('secrets/shop', (await w.store.get('secrets/shop'))?.version ?? 0, record)
+  }
+  await setSecrets(1)
+  await deploy('1', { ...STEP, 'secrets-id': 'abc' })
+  await exit(1)
+  await w.changeLeader()
+  await ask(w)
+  t.match(summaryOf(w)?.problem, { message: 'Its release step failed. The command exited with code 1.' })
+  t.strictSame(runs(), ['1'])
+  await setSecrets(2)
+  await ask(w)
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1', '1']])
+})
+
+t.test('the leader does not guess the result of a step whose host is silent or has lost power', async t => {
+  const { w, tasks, deploy, exit, runs } = await begin(t)
+  await deploy('1')
+  const read = tasks.read.bind(tasks)
+  tasks.read = () => Promise.reject(schedulerError('WTR_HOST_UNREACHABLE', 'The host does not answer.'))
+  await w.pass(25_000)
+  t.match(summaryOf(w)?.startTrouble, /may still run on the host .* waiter retry shop$/)
+  tasks.read = read
+  tasks.lose()
+  await ask(w)
+  t.match(summaryOf(w)?.problem?.message, /cannot know whether it has finished/)
+  t.strictSame([w.versions(), runs()], [[], ['1']])
+  await retry(w)
+  await exit(0)
+  t.strictSame([w.versions(), runs()], [['1'], ['1', '1']])
+})
+
+t.test(
+  'a line in cmd gets no instance after its failure, and runs in the instance where there are no tasks',
+  async t => {
+    const { w, tasks, deploy, exit, runs } = await begin(t)
+    const line = (digit: string) => ({
+      release: `sha256:${digit.repeat(64)}`,
+      cmd: embedReleaseLine('migrate', 'serve'),
+    })
+    await deploy('1', line('1'))
+    await exit(1)
+    await ask(w)
+    t.strictSame([w.versions(), runs()], [[], ['1']])
+    tasks.place = () => Promise.reject(schedulerError('WTR_NO_TASKS', 'The platform cannot run tasks.'))
+    await deploy('2', line('2'))
+    t.strictSame([w.versions(), runs()], [['2'], ['1']])
+  },
+)

@@ -1,0 +1,88 @@
+import { quoteWord, type ServiceId } from '@waiter/base'
+import type { Obstacle } from '../diagnosis/causes.ts'
+import type { ReleaseStep } from './release-step.ts'
+import { findStepRun, findUnfinishedRun, type StepRecord, type StepRun } from './step-record.ts'
+
+/** One service of a token. */
+export interface StepInput {
+  readonly record: StepRecord | undefined
+  readonly serviceId: ServiceId
+  readonly step: ReleaseStep | undefined
+  readonly isSingleInstance: boolean
+  /** The present revision of the token's secrets, if it has any. */
+  readonly secretsRevision: number | undefined
+  /** Returns true if the token's latest write describes the service, and it is not withdrawn. */
+  isLatest(): boolean
+  /** Returns true if the service's code may have run without a record, as under an earlier release of Waiter. */
+  mayHaveRun(): boolean
+}
+
+export type StepDecision =
+  /** Instances may start. */
+  | { readonly kind: 'pass' }
+  /** The step must run now. */
+  | { readonly kind: 'run' }
+  /** No instance may start before this run has finished. */
+  | { readonly kind: 'wait'; readonly run: StepRun }
+  /** No instance may start, because this run has not succeeded. */
+  | { readonly kind: 'refuse'; readonly run: StepRun }
+  /** No instance may start, and the step does not run, because the token has moved on. */
+  | { readonly kind: 'skip' }
+
+/** Decides whether a service may start instances, or must first run its release step (rules RS1 to RS5, RS7). */
+export function decideStep(input: StepInput): StepDecision {
+  const { record, step } = input
+  const unfinished = findUnfinishedRun(record)
+  if (unfinished !== undefined && (unfinished.isExclusive || input.isSingleInstance))
+    return { kind: 'wait', run: unfinished }
+  const newest = findStepRun(record, step?.key)
+  if (step === undefined || newest?.state === 'succeeded') return { kind: 'pass' }
+  // Such an instance finds the mark of its line, or else runs the line by itself.
+  if (step.isOnEachHost && newest === undefined && input.mayHaveRun()) return { kind: 'pass' }
+  const failure = findFailure(input, step)
+  if (failure !== undefined) return { kind: 'refuse', run: failure }
+  if (unfinished !== undefined) return { kind: 'wait', run: unfinished }
+  return { kind: input.isLatest() ? 'run' : 'skip' }
+}
+
+/** A failure holds for its service and secrets. A run with an unknown result holds for all services of its code. */
+function findFailure({ record, serviceId, secretsRevision }: StepInput, { key }: ReleaseStep): StepRun | undefined {
+  return record?.runs.find(run =>
+    run.state === 'failed'
+      ? run.serviceId === serviceId && run.secretsRevision === secretsRevision
+      : run.state === 'unknown' && run.key === key,
+  )
+}
+
+/** The reason why a release step keeps instances from starting. */
+export type StepObstacle = Obstacle<'release-step' | 'release-step-unreachable' | 'release-step-failed'>
+
+/** Explains a decision to users. Returns undefined if instances may start. */
+export function explainStep(decision: StepDecision, token: string, serviceId: ServiceId): StepObstacle | undefined {
+  if (decision.kind === 'pass') return undefined
+  if (decision.kind === 'run') return { cause: 'release-step', message: 'Its release step comes first.' }
+  if (decision.kind === 'skip')
+    return { cause: 'release-step', message: 'Its release step does not run, because the token has moved on.' }
+  const { state, reason, task, version } = decision.run
+  const isOwn = decision.run.serviceId === serviceId
+  const subject = isOwn ? 'Its release step' : `The release step of version ${version}`
+  const retry = `waiter retry ${quoteWord(token)}`
+  if (state === 'running') return { cause: 'release-step', message: `${subject} ${isOwn ? 'runs' : 'must end first'}.` }
+  if (state === 'unreachable')
+    return {
+      cause: 'release-step-unreachable',
+      message: `${subject} may still run on the host ${task.place}, which does not answer.`,
+      advice: `If you are sure that it has ended, check its effects, and run: ${retry}`,
+    }
+  if (state === 'failed')
+    return {
+      cause: 'release-step-failed',
+      message: `${subject} failed. ${reason}`,
+      advice: `To read its output: waiter logs ${quoteWord(token)} --release`,
+    }
+  return {
+    cause: 'release-step-failed',
+    message: `${subject} no longer runs, and Waiter cannot know whether it has finished. ${reason}`,
+    advice: `Check its effects. To run it again: ${retry}`,
+  }
+}

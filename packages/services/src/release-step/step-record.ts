@@ -1,0 +1,96 @@
+import type { Millis, ServiceId } from '@waiter/base'
+import type { TaskCode, TaskRef } from '../tasks/task.ts'
+
+/** The limit on the runs that a token's record keeps. */
+export const STEP_RUNS_MAX = 32
+
+/**
+ * - `running`: the task is stored, and may have begun.
+ * - `unreachable`: the same, but its host does not answer.
+ * - `unknown`: it may have begun, no longer runs, and nobody has seen its end.
+ * - `dismissed`: it has not succeeded, and may run again. A user has asked for that, or it has never begun.
+ */
+export const STEP_STATES = ['running', 'unreachable', 'succeeded', 'failed', 'unknown', 'dismissed'] as const
+export type StepState = (typeof STEP_STATES)[number]
+
+/** One run of a release step. */
+export interface StepRun {
+  /** See `ReleaseStep`. */
+  readonly key: string
+  /** The service, the write of its token and the revision of its secrets for which the run was begun. */
+  readonly serviceId: ServiceId
+  readonly etag: string
+  readonly secretsRevision?: number | undefined
+  readonly version: string
+  /** True if no instance of the token may run beside it. */
+  readonly isExclusive: boolean
+  readonly task: TaskRef
+  /** The wall-clock time at which the task was stored. */
+  readonly atMs: Millis
+  /** For a step that runs on each host: the places at which it has succeeded before `task`. */
+  readonly places?: readonly string[] | undefined
+  /** Present if what the step writes beside the code is kept. */
+  readonly code?: TaskCode | undefined
+  readonly state: StepState
+  /** Why the run has not succeeded, as a sentence. */
+  readonly reason?: string | undefined
+  /** The release that contains the code together with what the step has written beside it. */
+  readonly files?: string | undefined
+}
+
+/** What became of the release steps of one token. */
+export interface StepRecord {
+  /** Newest first. Only the first one can be unfinished. */
+  readonly runs: readonly StepRun[]
+}
+
+/** Returns the run whose command may be running. */
+export function findUnfinishedRun(record: StepRecord | undefined): StepRun | undefined {
+  const run = record?.runs[0]
+  return run?.state === 'running' || run?.state === 'unreachable' ? run : undefined
+}
+
+/** Returns the newest run of a step. No run follows one that has succeeded. */
+export function findStepRun(record: StepRecord | undefined, key: string | undefined): StepRun | undefined {
+  return record?.runs.find(run => run.key === key)
+}
+
+/**
+ * Adds a run, and drops those that it replaces.
+ *
+ * @param keptKeys the steps of the versions to which the token can return
+ */
+export function addStepRun(record: StepRecord | undefined, run: StepRun, keptKeys: ReadonlySet<string>): StepRecord {
+  const isKept = ({ key, serviceId }: StepRun): boolean => keptKeys.has(key) && serviceId !== run.serviceId
+  return { runs: [run, ...(record?.runs.filter(isKept) ?? [])].slice(0, STEP_RUNS_MAX) }
+}
+
+/** Changes the run of a task, unless it has finished meanwhile. */
+export function changeStepRun(
+  record: StepRecord | undefined,
+  taskId: string,
+  changes: Partial<StepRun>,
+): StepRecord | undefined {
+  const run = findUnfinishedRun(record)
+  return run?.task.id === taskId ? { runs: record!.runs.with(0, { ...run, ...changes }) } : record
+}
+
+/**
+ * Applies `waiter retry` (rule RS6). Returns undefined if there is nothing to do.
+ *
+ * `waiter deploy` also retries a failed step or a withdrawn version. So a run whose host does not answer is given up only
+ * by a retry that has no other purpose.
+ */
+export function retryStep(
+  record: StepRecord | undefined,
+  key: string | undefined,
+  isWithdrawn: boolean,
+): StepRecord | undefined {
+  const runs = record?.runs ?? []
+  const isOver = (run: StepRun): boolean => run.key === key && (run.state === 'failed' || run.state === 'unknown')
+  if (runs.some(isOver)) return { runs: runs.map(run => (isOver(run) ? { ...run, state: 'dismissed' } : run)) }
+  const [newest] = runs
+  if (newest?.state !== 'unreachable' || isWithdrawn) return undefined
+  const state = newest.key === key ? 'dismissed' : 'unknown'
+  return { runs: runs.with(0, { ...newest, state, reason: 'Its host did not answer.' }) }
+}
