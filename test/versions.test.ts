@@ -24,7 +24,9 @@ t.test('under load, a good version takes over and bad ones are withdrawn, withou
 
   await t.test('the outcome is visible to users', async t => {
     const app = await waiter.api(`/apps/${slow!.serviceId}`)
-    t.match(app.withdrawn, [{ code: 'latency', reason: /Half of \d+ requests/, 'replaced-by': good!.serviceId }])
+    t.match(app.withdrawn, [
+      { code: 'latency', reason: /of \d+ requests have not ended/, 'replaced-by': good!.serviceId },
+    ])
     t.match(app['takes-over-from'], [{ state: 'withdrawn', 'service-id': good!.serviceId }])
     const [listed] = await waiter.api(`/apps?service-id=${errors!.serviceId}`)
     t.match(listed.withdrawn, [{ code: 'error-rate' }])

@@ -12,7 +12,7 @@ import {
 } from '@waiter/protocol'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { callInstance } from '@waiter/schedulers'
-import { createServicesConfig, DEFAULT_JUDGE, STORE_PREFIXES } from '@waiter/services'
+import { createServicesConfig, STORE_PREFIXES } from '@waiter/services'
 import { createMemoryStore } from '@waiter/store'
 import { MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { createToken, type TokenOptions } from './tokens.ts'
@@ -112,7 +112,7 @@ const leader: Leader = new MeasuredLeader({
     deploymentError: { minFailedInstances: 2, minHosts: 1 },
     brokenService: DEFAULT_BROKEN_SERVICE,
     limits: DEFAULT_SCALE_LIMITS,
-    succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
+    succession: { takeover: DEFAULT_TAKEOVER, probationMs: 600_000, holdMs: 60_000 },
   },
   callInstance,
   clock: epochClock,

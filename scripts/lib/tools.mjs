@@ -32,6 +32,7 @@ export const TOOLS = {
     raft: ['packages/raft-ts/simulation/command/main.ts', 'the consensus library under faults'],
     scaling: ['benchmarks/scaling/main.ts', 'cost and waiting time of the scaling policies'],
     tokens: ['packages/server/test/simulation/tokens/main.ts', 'writes of tokens in a whole cluster under faults'],
+    verdicts: ['benchmarks/verdicts/main.ts', 'how many good and how many bad versions are withdrawn'],
   },
   // These run as `npm run test:NAME`.
   real: {

@@ -1,13 +1,13 @@
 /**
  * A backend that is good or bad in one way. Usage: node backend.ts PORT MODE, where MODE is `good`, `crash` (ends before it listens),
- * `errors` (every second answer is a 500), `slow` (a second per answer) or `dies` (ends after some requests).
+ * `errors` (every second answer is a 500), `slow` (25 s per answer) or `dies` (ends after some requests).
  */
 
 // An import would also load Node's WebSocket client, which doubles the cost of a start.
 const { createServer } = process.getBuiltinModule('node:http')
 
 const GOOD_MS = 5
-const SLOW_MS = 1_000
+const SLOW_MS = 25_000
 const REQUESTS_BEFORE_DEATH = 40
 
 const [port = '', mode = 'good'] = process.argv.slice(2)

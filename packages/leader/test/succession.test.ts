@@ -1,4 +1,4 @@
-import { LATENCY_BUCKETS, latencyBucket, type TokenRecord, tokenEtag } from '@waiter/services'
+import { LATENCY_BUCKETS, latencyBucket, type ServiceDefinition, type TokenRecord, tokenEtag } from '@waiter/services'
 import t, { type Test } from 'tap'
 import type { SuccessionRequest } from '../../protocol/src/link/leader-link.ts'
 import type { LeaderSettings } from '../src/state/leader-settings.ts'
@@ -11,6 +11,9 @@ const MINUTE = 60_000
 interface WorldOptions {
   readonly load?: number
   readonly isHealthy?: boolean
+  readonly oldKeys?: Partial<TokenRecord>
+  /** The new version's service. */
+  readonly definition?: ServiceDefinition
   readonly settings?: Partial<LeaderSettings>
 }
 
@@ -20,9 +23,9 @@ async function world(t: Test, options: WorldOptions = {}) {
   await w.start(options.settings)
   t.teardown(() => w.stop())
   const base = { cluster: 'w', root: 'w', owner: 'alice', 'last-update-user': 'alice', cmd: 'serve' }
-  const old: TokenRecord = { ...base, version: '1', 'last-update-time': w.clock.nowMs() }
+  const old: TokenRecord = { ...base, ...options.oldKeys, version: '1', 'last-update-time': w.clock.nowMs() }
   const oldService = service('old', { 'scale-up-factor': 0.9 })
-  const newService = service('new')
+  const newService = options.definition ?? service('new')
   await w.store.compareAndSet('tokens/app', 0, JSON.stringify(old))
   const router = w.router('a')
   const source = (record: TokenRecord) => [{ token: 'app', version: tokenEtag(record) }]
@@ -51,8 +54,20 @@ async function world(t: Test, options: WorldOptions = {}) {
     const row = { serviceId: id, outstanding: 0, waiting: 0, total: finished, lastRequestMs: w.clock.nowMs() }
     w.leader.report(router.session ?? fail(), [{ ...row, instances: [], finished, failed, latencyCounts }])
   }
+  const totals = new Map<string, { finished: number; failed: number }>()
+  /** Reports 20 further requests of each of these services every second. The value is how many of them fail. */
+  const serve = async (secs: number, failures: Record<string, number>, latencyMs = 20) => {
+    for (let second = 0; second < secs; second++) {
+      for (const [id, count] of Object.entries(failures)) {
+        const { finished, failed } = totals.get(id) ?? { finished: 1_000, failed: 0 }
+        totals.set(id, { finished: finished + 20, failed: failed + count })
+        report(id, finished + 20 - (id === oldService.id ? 0 : 1_000), failed + count, latencyMs)
+      }
+      await w.pass(SECOND)
+    }
+  }
   const withdrawals = async () => JSON.parse((await w.store.get('withdrawals/app'))?.value ?? '{}').withdrawals
-  return { w, router, oldService, newService, request, latest, state, report, withdrawals }
+  return { w, router, oldService, newService, request, latest, state, report, serve, withdrawals }
 }
 
 function makeHealthy(w: LeaderWorld, id: string, count: number): void {
@@ -133,17 +148,16 @@ t.test('a version that does not become large enough takes over after a minute', 
 t.test(
   'a version that fails more often is withdrawn, its traffic moves back, and the withdrawal is stored',
   async t => {
-    const { w, oldService, newService, request, state, report, withdrawals } = await world(t, { load: 2 })
+    const { w, oldService, newService, request, state, report, serve, withdrawals } = await world(t, { load: 2 })
     report(oldService.id, 1_000)
     w.leader.succeed(request)
     await w.pass(SECOND)
     t.match(state(), { kind: 'ready' })
-    report(newService.id, 49, 49)
-    await w.pass(SECOND)
-    t.match(state(), { kind: 'ready' }, 'not before there are samples')
-    report(newService.id, 60, 50)
-    await w.quiesce()
-    t.match(state(), { kind: 'withdrawn', reason: /83.3 % of 60 requests failed/ })
+    await serve(1, { [newService.id]: 20 })
+    t.match(state(), { kind: 'ready', isCompared: true, isInDoubt: true })
+    await serve(8, { [newService.id]: 16, [oldService.id]: 0 })
+    t.match(state(), { kind: 'withdrawn', reason: /80.0 % of \d+ requests failed; .* at the same time, 0.0 %/ })
+    t.equal(state()?.isCompared, undefined)
     await w.pass(SECOND)
     t.match(await withdrawals(), [
       {
@@ -160,14 +174,45 @@ t.test(
   },
 )
 
+t.test('an outage that fails both versions withdraws none, and the comparison ends with it', async t => {
+  const { w, oldService, newService, request, state, report, serve } = await world(t, { load: 2 })
+  report(oldService.id, 1_000)
+  w.leader.succeed(request)
+  await w.pass(SECOND)
+  await serve(15, { [newService.id]: 0 })
+  await serve(1, { [newService.id]: 20 })
+  t.equal(state()?.isCompared, true)
+  await serve(150, { [newService.id]: 20, [oldService.id]: 20 })
+  await serve(60, { [newService.id]: 0, [oldService.id]: 0 })
+  t.strictSame([state()?.kind, state()?.isCompared], ['ready', undefined])
+})
+
+t.test('the old code gets no requests for a comparison with sessions, or after access was narrowed', async t => {
+  const stories = [
+    [{ definition: service('new', { affinity: 'cookie' }) }, 'withdrawn'],
+    [{ oldKeys: { authentication: 'disabled' } }, 'ready'],
+  ] as const
+  for (const [options, outcome] of stories) {
+    const { w, oldService, newService, request, state, report, serve } = await world(t, { load: 2, ...options })
+    report(oldService.id, 1_000)
+    w.leader.succeed(request)
+    await w.pass(SECOND)
+    await serve(10, { [newService.id]: 20 })
+    t.strictSame([state()?.kind, state()?.isCompared ?? false], ['ready', false])
+    await serve(10, { [newService.id]: 20 })
+    t.equal(state()?.kind, outcome)
+  }
+})
+
 t.test('a version that is much slower is withdrawn; one whose token opted out is not', async t => {
   for (const withdrawIfBad of [true, false]) {
-    const { w, oldService, newService, request, state, report } = await world(t, { load: 1 })
+    const { w, oldService, newService, request, state, report, serve } = await world(t, { load: 1 })
     report(oldService.id, 1_000)
     w.leader.succeed({ ...request, withdrawIfBad })
     await w.pass(SECOND)
-    report(newService.id, 100, 0, 900)
-    await w.pass(SECOND)
+    await serve(55, { [newService.id]: 0 }, 900)
+    t.strictSame([state()?.kind, state()?.isCompared ?? false], ['ready', false], 'it may be warming up')
+    await serve(20, { [newService.id]: 0 }, 900)
     t.equal(state()?.kind, withdrawIfBad ? 'withdrawn' : 'ready')
   }
 })
@@ -187,9 +232,9 @@ t.test('a version whose requests do not end is withdrawn', async t => {
     }
     w.leader.report(router.session ?? fail(), [{ ...row, instances: [], finished: 0, failed: 0, latencyCounts: [] }])
   }
-  await w.pass(2 * SECOND)
-  t.match(state(), { kind: 'ready' })
-  await w.pass(2 * SECOND)
+  await w.pass(10 * SECOND)
+  t.match(state(), { kind: 'ready', isCompared: true })
+  await w.pass(2 * MINUTE + 10 * SECOND)
   t.match(state(), { kind: 'withdrawn', reason: /of 59 requests have not ended after/ })
 })
 
@@ -326,8 +371,11 @@ t.test('a new leader knows that a version has taken over, and goes on watching i
   report(oldService.id, 1_000, 200)
   await w.pass(10 * SECOND)
   t.match(state(), { kind: 'ready' }, 'figures from before the change do not count against it')
-  report(newService.id, 1_100, 300)
-  await w.pass(SECOND)
+  for (let second = 1; second <= 8; second++) {
+    report(newService.id, 1_000 + second * 100, 200 + second * 100)
+    report(oldService.id, 1_000 + second * 100, 200)
+    await w.pass(SECOND)
+  }
   t.match(state(), { kind: 'withdrawn' })
 })
 

@@ -10,6 +10,7 @@ import {
   type TokenRecord,
 } from '@waiter/services'
 import t, { type Test } from 'tap'
+import { type HeaderReader, NO_HEAD } from '../src/versions/traffic-splitter.ts'
 import type { Choice } from '../src/versions/version-chooser.ts'
 import { createVersions } from './support/versions.ts'
 
@@ -425,3 +426,43 @@ t.test('a queued request fails if it may not follow an update, and its version c
     t.equal(w.versions.findReplacement(w.descriptors[0]!), expected)
   }
 })
+
+t.test('during a comparison, each request goes to one of the two versions', async t => {
+  const w = world(t, [{}, {}])
+  w.tell(1, 2)
+  w.tell(2, 2, [w.state(1, 'ready')])
+  const choice = w.choose()
+  const countOld = (head: HeaderReader = { get: () => undefined }): number =>
+    Array.from({ length: 100 }, () => choice.splitter?.pick(head) ?? choice.resolution).filter(
+      picked => picked.ok && picked.value.core.version === '1',
+    ).length
+  const compared = [{ ...w.state(1, 'ready'), isCompared: true }]
+  t.equal(countOld(), 0)
+  w.tell(2, 2, compared)
+  t.ok(Math.abs(countOld() - 50) <= 2, 'half of them')
+  t.equal(countOld(NO_HEAD), 0, 'no scheduled call')
+  w.tell(2, 18, compared)
+  t.ok(Math.abs(countOld() - 10) <= 2, 'fewer if the old version has shrunk')
+  w.tell(1, 0)
+  t.equal(countOld(), 0, 'none if it would have to start')
+  w.tell(1, 2)
+  w.tell(2, 2, [w.state(1, 'ready')])
+  t.equal(countOld(), 0, 'none afterwards')
+})
+
+t.test(
+  'a comparison never reaches old code beside a single instance, or another version than the last good one',
+  async t => {
+    const stories: readonly (readonly Partial<TokenRecord>[])[] = [
+      [{ 'single-instance': true }, { 'single-instance': true }],
+      [{ authentication: 'disabled' }, {}, {}],
+    ]
+    for (const changes of stories) {
+      const w = world(t, changes)
+      w.tell(1, 1)
+      w.tell(changes.length, 1, [{ ...w.state(1, 'ready'), isCompared: true }])
+      const choice = w.choose()
+      t.strictSame([w.versionOf(choice), choice.splitter], [String(changes.length), undefined])
+    }
+  },
+)

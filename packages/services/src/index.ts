@@ -418,16 +418,16 @@ export {
 export { decideLock, type LockInput, type LockMember, type LockWait } from './versions/decide-lock.ts'
 export { FAILURE_KINDS, type FailureCounts, type FailureKind } from './versions/failure-kinds.ts'
 export { type FormerVersion, formerVersions, latestUpdateMs, writesOf } from './versions/former-versions.ts'
+export { findCrashLoop } from './versions/judge-starts.ts'
 export {
-  DEFAULT_JUDGE,
-  type JudgeConfig,
-  type JudgeInput,
-  judgeVersion,
-  lingeringAfterMs,
-  type TrafficFigures,
-  type VersionVerdict,
-} from './versions/judge-version.ts'
-export { estimateQuantileMs, LATENCY_BUCKETS, latencyBucket } from './versions/latency-histogram.ts'
+  bucketBounds,
+  estimateQuantileMs,
+  LATENCY_BUCKETS,
+  latencyBucket,
+  medianBucket,
+} from './versions/latency-histogram.ts'
+export { Probation, type TrafficLook, type VersionTraffic, type VersionVerdict } from './versions/probation.ts'
+export type { TrafficFigures } from './versions/traffic-log.ts'
 export {
   joinTokenSets,
   ReferenceHistory,

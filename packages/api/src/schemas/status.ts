@@ -150,6 +150,10 @@ export const deploymentSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     ...deployment(),
     instances: z.int(),
+    doubt: z
+      .string()
+      .optional()
+      .describe('Present while requests of a new version go wrong, and Waiter may be about to withdraw it.'),
     symptom: z
       .enum(SYMPTOMS)
       .nullable()

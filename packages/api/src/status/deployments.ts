@@ -75,11 +75,12 @@ export class Deployments {
     const deployment = deploymentOf(standing)
     if (deployment.state === 'idle') this.#start(standing)
     const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester, standing)
-    const { service } = standing.latest
+    const { service, succession } = standing.latest
+    const doubt = succession?.isInDoubt ? { doubt: succession.reason } : {}
     // Without the service, only the stored reason of a withdrawal knows the symptom.
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
     const steps = await reportSteps(this.#parts, token, record)
-    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...failure, ...steps }
+    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...doubt, ...failure, ...steps }
   }
 
   /** Returns the state of the latest version's release step, and a piece of its output. */

@@ -37,10 +37,12 @@ const MS_PER_SECOND = 1_000
 /** The pause between two calls doubles up to the maximum. */
 const POLLING: BackoffLimits = { firstMs: 50, maxMs: 500 }
 /**
- * How long the CLI watches a new version after it starts to get requests. Under load, Waiter rolls back a failing
+ * How long the CLI watches a new version after it starts to get requests. Under load, Waiter doubts a bad
  * version within this time.
  */
 const OBSERVE_MS = 5_000
+/** The CLI watches a version that is in doubt for at most this long. That includes the warm-up of a slow one. */
+const DOUBT_MS_MAX = 90_000
 /** The maximum number of deployments that are polled concurrently. */
 const PARALLEL_MAX = 16
 
@@ -165,11 +167,17 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
     outcome = { ...report, state: state === 'probation' ? 'serving' : state }
     // Keep watching a version that is on probation or whose requests fail, because Waiter may be about to roll it back.
     const mayChange = state === 'probation' || (state === 'failed' && report.instances > 0)
+    const watch = planWatch(report, observeMs)
     observedSinceMs ??= performance.now()
-    if (!mayChange || performance.now() >= observedSinceMs + observeMs) break
-    tell(`Version ${version} gets the requests. Watching it for ${observeMs / MS_PER_SECOND} s.`)
+    if (!mayChange || performance.now() >= observedSinceMs + watch.ms) break
+    tell(`Version ${version} gets the requests. ${watch.text}`)
   }
   return outcome
+}
+
+function planWatch({ doubt }: DeploymentReport, observeMs: number): { ms: number; text: string } {
+  if (doubt !== undefined) return { ms: DOUBT_MS_MAX, text: doubt }
+  return { ms: observeMs, text: `Watching it for ${observeMs / MS_PER_SECOND} s.` }
 }
 
 const FAILURES = {

@@ -2,10 +2,12 @@ import type { Millis } from '@waiter/base'
 import type { SuccessionRequest, SuccessionState } from '@waiter/protocol'
 import { computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig } from '@waiter/scaling'
 import {
-  type JudgeConfig,
-  judgeVersion,
-  lingeringAfterMs,
+  findCrashLoop,
+  isSingleInstance,
+  Probation,
   type TrafficFigures,
+  type TrafficLook,
+  type VersionTraffic,
   type VersionVerdict,
 } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
@@ -13,7 +15,6 @@ import type { ManagedService } from './managed-service.ts'
 /** The cluster's settings for rollouts of new versions (docs/guides/versions.md). */
 export interface SuccessionSettings {
   readonly takeover: TakeoverConfig
-  readonly judge: JudgeConfig
   /** The probation period: how long after a takeover the new version is compared with its predecessor. */
   readonly probationMs: number
   /** How long the predecessor keeps its size in case of a rollback. */
@@ -22,10 +23,12 @@ export interface SuccessionSettings {
 
 /** A new version that is starting, or has requests during its probation, is reviewed at least this often. */
 const LOOK_EVERY_MS = 250
-/** The maximum number of stored samples of how many requests the new version has begun. This many cover two minutes. */
-const SAMPLES_MAX = 512
 /** A version is bad if no instance can start for this long, even if none has failed, such as without its image. */
 const PROBLEM_MS_MAX = 30_000
+const MIGRATED = 'Its migration has run, so the version before it now meets the new data.'
+const IN_DOUBT =
+  'More of its requests fail or are slow than before the update. Waiter is finding out whether it is at fault.'
+const COMPARED = 'The version before it gets some of the requests for a comparison.'
 
 /**
  * The rollout of one version over another. The new version first grows to the required size, then serves on probation.
@@ -52,9 +55,9 @@ export class Succession {
   #settledAtMs: Millis = Number.NEGATIVE_INFINITY
   /** The predecessor's traffic statistics from the time when it served the load. */
   #baseline: TrafficFigures
-  /** The successor's traffic statistics at the time of the takeover. */
-  #before: { readonly figures: TrafficFigures; readonly begun: number; readonly ended: number }
-  readonly #samples: { readonly atMs: Millis; readonly begun: number }[] = []
+  /** Judges the successor's requests. It exists while the successor serves. */
+  #probation: Probation | undefined
+  #doubt: Extract<VersionVerdict, { kind: 'doubt' }> | undefined
 
   constructor(
     request: SuccessionRequest,
@@ -67,7 +70,6 @@ export class Succession {
     this.predecessor = predecessor
     this.#startedAtMs = nowMs
     this.#baseline = predecessor?.traffic.copy() ?? NO_TRAFFIC
-    this.#before = this.#present()
   }
 
   get isPending(): boolean {
@@ -111,13 +113,14 @@ export class Succession {
   /**
    * Handles a router's repeated request for the rollout. A successor that can no longer serve becomes pending again.
    */
-  restart(settings: SuccessionSettings, nowMs: Millis): void {
+  restart(nowMs: Millis): void {
     if (this.#kind !== 'ready' || this.successor.healthyCount > 0) return
     this.#kind = 'pending'
     this.#reason = 'It is not healthy any more.'
     this.#startedAtMs = nowMs
     this.#healthySinceMs = null
-    this.#baseline = this.predecessor?.traffic.recent(settings.judge.samplesMin) ?? NO_TRAFFIC
+    this.#probation = undefined
+    this.#baseline = this.predecessor?.traffic.recent() ?? NO_TRAFFIC
   }
 
   /** @returns whether the state has changed, and when the next review is due */
@@ -125,14 +128,19 @@ export class Succession {
     if (this.#kind === 'withdrawn') return { isChanged: false, nextMs: Number.POSITIVE_INFINITY }
     if (this.#kind === 'pending')
       return { isChanged: this.#reviewPending(settings, nowMs), nextMs: nowMs + LOOK_EVERY_MS }
-    if (nowMs < this.#settledAtMs) {
+    if (nowMs < this.#settledAtMs || this.#probation === undefined) {
       this.#baseline = this.predecessor?.traffic.copy() ?? NO_TRAFFIC
-      this.#before = this.#present()
-    } else this.#sample(nowMs)
+      this.#beginProbation(nowMs)
+    }
     // Without requests, the verdict changes only through events, each of which causes a review.
     const isBusy =
       nowMs < this.#settledAtMs || this.successor.usage().outstanding > 0 || this.successor.problem !== null
     return { isChanged: false, nextMs: isBusy ? nowMs + LOOK_EVERY_MS : this.#readyAtMs + settings.probationMs }
+  }
+
+  /** While a version is in doubt, time alone can bring a verdict. */
+  get nextLookInMs(): Millis {
+    return this.#doubt === undefined ? Number.POSITIVE_INFINITY : LOOK_EVERY_MS
   }
 
   isOver(settings: SuccessionSettings, nowMs: Millis): boolean {
@@ -144,7 +152,20 @@ export class Succession {
     return this.#kind === 'ready' && this.request.withdrawIfBad ? this.#readyAtMs + settings.holdMs : 0
   }
 
-  judge(settings: SuccessionSettings, nowMs: Millis): VersionVerdict {
+  /**
+   * Judges the successor if it may be withdrawn.
+   * @returns the verdict, and whether routers must be told of a change of the doubt
+   */
+  judge(nowMs: Millis): { readonly verdict: VersionVerdict; readonly isNews: boolean } {
+    const verdict = this.isWithdrawable ? this.#findVerdict(nowMs) : KEEP
+    const [before, doubt] = [this.#doubt, verdict.kind === 'doubt' ? verdict : undefined]
+    this.#doubt = doubt
+    const isNews = before?.isCompared !== doubt?.isCompared || before?.isLive !== doubt?.isLive
+    if (verdict.kind !== 'withdraw' || !this.successor.hasMigrated) return { verdict, isNews }
+    return { verdict: { ...verdict, reason: `${verdict.reason.replace(/\.?$/, '.')} ${MIGRATED}` }, isNews }
+  }
+
+  #findVerdict(nowMs: Millis): VersionVerdict {
     const { successor, predecessor } = this
     // An instance that is still starting has its whole grace period.
     const isWaiting =
@@ -157,18 +178,21 @@ export class Succession {
       (successor.obstacles.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX)
     )
       return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startFailure}` }
-    return judgeVersion({
-      candidate: {
-        ...(this.#kind === 'ready' ? successor.traffic.since(this.#before.figures) : NO_TRAFFIC),
-        healthyInstances: successor.healthyCount,
-        failedInstances: successor.failedSince(this.#startedAtMs),
-        problem: successor.problem && successor.startFailure,
-        lingering: this.#lingering(settings.judge, nowMs),
-      },
-      predecessor: { ...this.#baseline, failedInstances: predecessor?.failedSince(this.#startedAtMs) ?? 0 },
-      hasSessions: [successor, predecessor].some(one => one?.definition.effective.affinity !== undefined),
-      config: settings.judge,
+    const { hasMigrated } = successor
+    const reason = findCrashLoop({
+      healthy: successor.healthyCount,
+      failed: successor.failedSince(this.#startedAtMs),
+      problem: successor.problem && successor.startFailure,
+      failedOfPredecessor: predecessor?.failedSince(this.#startedAtMs) ?? 0,
+      hasMigrated,
     })
+    if (reason !== undefined) return { kind: 'withdraw', code: 'crash-loop', reason }
+    // A session that begins at the predecessor would stay there after the comparison.
+    const mayCompare =
+      (predecessor?.healthyCount ?? 0) > 0 &&
+      !this.#hasSessions &&
+      ![successor, predecessor!].some(({ definition }) => isSingleInstance(definition.effective))
+    return this.#probation?.review(this.#look(nowMs), { mayCompare, hasMigrated }) ?? KEEP
   }
 
   withdraw(reason: string): void {
@@ -178,14 +202,11 @@ export class Succession {
 
   describe(): SuccessionState {
     const { predecessorId, token, version } = this.request
-    return {
-      predecessorId,
-      token,
-      version,
-      kind: this.#kind,
-      reason: this.#reason,
-      wanted: this.#wanted,
-    }
+    const state = { predecessorId, token, version, kind: this.#kind, reason: this.#reason, wanted: this.#wanted }
+    if (this.#kind !== 'ready' || this.#doubt === undefined) return state
+    const { isCompared, isLive } = this.#doubt
+    if (!isCompared && !isLive) return state
+    return { ...state, reason: isCompared ? `${IN_DOUBT} ${COMPARED}` : IN_DOUBT, isCompared, isInDoubt: isLive }
   }
 
   #reviewPending(settings: SuccessionSettings, nowMs: Millis): boolean {
@@ -193,7 +214,7 @@ export class Succession {
     // connections, count only those instances of the new version that accept them too.
     const isOldListening = this.predecessor !== undefined && countListening(this.predecessor) > 0
     const healthy = isOldListening ? countListening(this.successor) : this.successor.healthyCount
-    this.#baseline = this.predecessor?.traffic.recent(settings.judge.samplesMin) ?? NO_TRAFFIC
+    this.#baseline = this.predecessor?.traffic.recent() ?? NO_TRAFFIC
     this.#healthySinceMs = healthy === 0 ? null : (this.#healthySinceMs ?? nowMs)
     const decision = decideTakeover({
       healthy,
@@ -207,39 +228,32 @@ export class Succession {
     if (decision.kind === 'wait') return false
     this.#kind = 'ready'
     this.#readyAtMs = nowMs
-    this.#before = this.#present()
-    this.#samples.length = 0
-    this.#sample(nowMs)
+    this.#beginProbation(nowMs)
     return true
   }
 
-  #present(): { readonly figures: TrafficFigures; readonly begun: number; readonly ended: number } {
-    const { begun, ended } = this.successor.progress()
-    return { figures: this.successor.traffic.copy(), begun, ended }
+  #beginProbation(nowMs: Millis): void {
+    const options = { usual: this.#baseline, tookOverAtMs: this.#readyAtMs, hasSessions: this.#hasSessions }
+    this.#probation = new Probation(options, this.#look(nowMs))
   }
 
-  #sample(nowMs: Millis): void {
-    const last = this.#samples.at(-1)
-    if (last !== undefined && nowMs < last.atMs + LOOK_EVERY_MS) return
-    this.#samples.push({ atMs: nowMs, begun: this.successor.progress().begun })
-    if (this.#samples.length > SAMPLES_MAX) this.#samples.shift()
+  get #hasSessions(): boolean {
+    return [this.successor, this.predecessor].some(one => one?.definition.effective.affinity !== undefined)
   }
 
-  /**
-   * Returns how many of the new version's requests have been running unusually long. The number is a lower bound,
-   * because routers report only counts.
-   */
-  #lingering(config: JudgeConfig, nowMs: Millis) {
-    const afterMs = lingeringAfterMs(this.#baseline, config)
-    const sample = afterMs === undefined ? undefined : this.#samples.findLast(({ atMs }) => atMs <= nowMs - afterMs)
-    if (afterMs === undefined || sample === undefined) return { begun: 0, unfinished: 0, afterMs: 0 }
-    const begun = sample.begun - this.#before.begun
-    const ended = this.successor.progress().ended - this.#before.ended
-    return { begun, unfinished: Math.max(0, begun - ended), afterMs }
+  #look(nowMs: Millis): TrafficLook {
+    return { nowMs, own: trafficOf(this.successor), other: trafficOf(this.predecessor) }
   }
 }
 
-const NO_TRAFFIC: TrafficFigures = { finished: 0, failed: 0, latencyCounts: [] }
+const KEEP: VersionVerdict = { kind: 'keep' }
+const NO_TRAFFIC: VersionTraffic = { begun: 0, ended: 0, finished: 0, failed: 0, latencyCounts: [] }
+
+function trafficOf(service: ManagedService | undefined): VersionTraffic {
+  if (service === undefined) return NO_TRAFFIC
+  const { finished, failed, latencyCounts } = service.traffic
+  return { ...service.progress(), finished, failed, latencyCounts }
+}
 
 /** Counts the healthy instances that accept connections. One with a separate health check port may not do so yet. */
 function countListening(service: ManagedService): number {

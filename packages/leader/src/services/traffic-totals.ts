@@ -16,6 +16,7 @@ import type { LoadFigures } from './router-load.ts'
  */
 const SNAPSHOT_EVERY_MS = 5_000
 const SNAPSHOTS_MAX = 12
+const RECENT_REQUESTS_MIN = 50
 /** The empty histogram that all services share until their first latency is recorded. */
 const NO_LATENCIES = new Array<number>(LATENCY_BUCKETS).fill(0)
 
@@ -151,10 +152,10 @@ export class TrafficTotals implements TrafficFigures {
     return Object.fromEntries(FAILURE_KINDS.filter(kind => added(kind) > 0).map(kind => [kind, added(kind)]))
   }
 
-  /** Returns about the last minute of traffic, or all traffic if that minute had fewer than `samplesMin` requests. */
-  recent(samplesMin: number): TrafficFigures {
+  /** Returns about the last minute of traffic, or all traffic if that minute had too few requests. */
+  recent(): TrafficFigures {
     const oldest = this.#snapshots[0]
     const recent = oldest === undefined ? this.copy() : this.since(oldest.figures)
-    return recent.finished < samplesMin ? this.copy() : recent
+    return recent.finished < RECENT_REQUESTS_MIN ? this.copy() : recent
   }
 }

@@ -31,11 +31,11 @@ export class SuccessionController {
    * @returns how many instances the successor needs
    */
   want(request: SuccessionRequest, successor: ManagedService): number {
-    const { log, settings, clock } = this.#state
+    const { log, clock } = this.#state
     const { predecessorId, token } = request
     const known = successor.successions.get(keyOf(request))
     if (known !== undefined && known.request.version === request.version) {
-      known.restart(settings.succession, clock.nowMs())
+      known.restart(clock.nowMs())
       this.#announce(successor)
       return known.computeWanted()
     }
@@ -102,7 +102,7 @@ export class SuccessionController {
       if (outcome.isChanged) this.#tookOver(succession)
       if (this.#judge(succession, nowMs)) continue
       if (succession.isPending) size = Math.max(size, succession.computeWanted())
-      nextMs = Math.min(nextMs, outcome.nextMs)
+      nextMs = Math.min(nextMs, outcome.nextMs, nowMs + succession.nextLookInMs)
       const { predecessor } = succession
       const holdUntilMs = succession.holdsPredecessorUntilMs(settings)
       if (predecessor !== undefined && holdUntilMs > predecessor.needs.hold.untilMs) {
@@ -168,12 +168,13 @@ export class SuccessionController {
   /** Withdraws the new version if it performs badly. @returns true if the version is withdrawn */
   #judge(succession: Succession, nowMs: Millis): boolean {
     const { successor: service, request } = succession
-    const { log, clock, settings, services } = this.#state
+    const { log, clock, services } = this.#state
     const isWithdrawable = this.#mayWithdraw(request)
     if (isWithdrawable !== succession.isWithdrawable) this.#state.publish(service)
     succession.isWithdrawable = isWithdrawable
-    const verdict = isWithdrawable ? succession.judge(settings.succession, nowMs) : undefined
-    if (verdict?.kind !== 'withdraw') return false
+    const { verdict, isNews } = succession.judge(nowMs)
+    if (isNews) this.#state.publish(service)
+    if (verdict.kind !== 'withdraw') return false
     const { token, version, predecessorId } = request
     const facts = { serviceId: service.id, predecessorId, token, version, code: verdict.code, reason: verdict.reason }
     if (!this.#knowledge.observe(token, { kind: 'bad', withdrawal: { ...facts, atMs: clock.wallMs() } })) return false

@@ -2,7 +2,7 @@ import { type Logger, type ServiceId, silentLogger } from '@waiter/base'
 import type { HistoryHosts } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import type { CallInstance } from '@waiter/schedulers'
-import { createServicesConfig, DEFAULT_JUDGE, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
+import { createServicesConfig, type ServiceDefinition, type ServiceDescription } from '@waiter/services'
 import { createMemoryStore, storeUnavailable } from '@waiter/store'
 import { VirtualClock } from '@waiter/testkit/clock'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
@@ -22,7 +22,7 @@ export const SETTINGS: LeaderSettings = {
   deploymentError: { minFailedInstances: 2, minHosts: 1 },
   brokenService: { timeoutMins: 30, minHosts: 1 },
   limits: DEFAULT_SCALE_LIMITS,
-  succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
+  succession: { takeover: DEFAULT_TAKEOVER, probationMs: 600_000, holdMs: 60_000 },
 }
 
 /** A leader with everything around it under the test's control. */

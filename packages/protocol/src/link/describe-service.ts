@@ -84,7 +84,12 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     ...figures,
     lastRequestMs: summary.lastRequestMs,
     ...(standby && { standby }),
-    successions: summary.successions.map(({ version, kind, reason }) => ({ version, kind, reason })),
+    successions: summary.successions.map(({ version, kind, reason, isInDoubt }) => ({
+      version,
+      kind,
+      reason,
+      ...(isInDoubt && { isInDoubt }),
+    })),
   }
 }
 

@@ -68,6 +68,10 @@ export interface SuccessionState {
   readonly reason: string
   /** The number of instances that the new version needs. */
   readonly wanted: number
+  /** True if routers should send some of the requests to the predecessor, so that the leader can compare the two. */
+  readonly isCompared?: boolean
+  /** True if requests of the version go wrong, and a verdict may follow soon. */
+  readonly isInDoubt?: boolean
 }
 
 /** The tokens through which a service was reached. An empty list means that it was described by headers. */

@@ -22,6 +22,7 @@ import {
 } from '@waiter/services'
 import { routedPathOf } from '../tokens/routed-path.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
+import { NO_HEAD } from './traffic-splitter.ts'
 import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
 
 /**
@@ -30,7 +31,6 @@ import type { Choice, HeaderReader, VersionChooser } from './version-chooser.ts'
  */
 const ENTRIES_MAX = 20_000
 const NO_HEADERS: WaiterHeaders = new Map()
-const NO_HEAD: HeaderReader = { get: () => undefined }
 
 export interface DescriptorCacheOptions {
   readonly config: ServicesConfig

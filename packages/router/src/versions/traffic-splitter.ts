@@ -16,6 +16,9 @@ export interface HeaderReader {
   get(lowerName: string): string | undefined
 }
 
+/** Stands for the headers where there is no request of a client, as in a scheduled call. */
+export const NO_HEAD: HeaderReader = { get: () => undefined }
+
 /** Splits a token's requests between the newest version and the previous one. */
 export class TrafficSplitter {
   readonly #token: string

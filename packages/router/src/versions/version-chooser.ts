@@ -4,6 +4,7 @@ import type { LeaderStream, SuccessionRequest, SuccessionState } from '@waiter/p
 import {
   authorizeRequest,
   type Descriptor,
+  descriptionKey,
   type Entitlements,
   type FindRollout,
   findWithdrawal,
@@ -17,7 +18,7 @@ import type { ServiceTable } from '../services/service-table.ts'
 import type { Resolution, Selected } from './descriptor-cache.ts'
 import { listServingVersions, Rollout, type RolloutState, splitOf, type VersionFacts } from './rollout.ts'
 import { RolloutRequests } from './rollout-requests.ts'
-import { type HeaderReader, TrafficSplitter } from './traffic-splitter.ts'
+import { type HeaderReader, NO_HEAD, TrafficSplitter } from './traffic-splitter.ts'
 
 export type { HeaderReader }
 
@@ -72,6 +73,7 @@ export class VersionChooser implements VersionFacts {
   readonly #options: VersionChooserOptions
   readonly #followedByService = new Map<ServiceId, Set<Followed>>()
   #count = 0
+  #comparedCount = 0
 
   constructor(options: VersionChooserOptions) {
     this.#options = options
@@ -295,7 +297,8 @@ export class VersionChooser implements VersionFacts {
     const isFallback = chosen !== rollout.versions[0]
     followed.resolution = this.#permit(chosen, isFallback ? rollout.versions[0]!.serviceId : undefined, requester)
     if (isIdleSplit) followed.splitter = { pick: head => this.#pickAfresh(followed, head) }
-    else followed.splitter = chosen === newest && partner ? this.#split(newest, partner, requester) : undefined
+    else if (chosen !== newest) followed.splitter = undefined
+    else followed.splitter = partner ? this.#split(newest, partner, requester) : this.#compare(state, requester)
     if (followed.resolution.ok) this.#options.references.note(chosen)
     // The reference to the newest write makes the leader judge the version.
     if (rollout.isPassedOver()) this.#options.references.note(rollout.versions[0]!)
@@ -354,6 +357,34 @@ export class VersionChooser implements VersionFacts {
     }
     const token = newest.tokens.map(source => source.token).join(',')
     return new TrafficSplitter({ token, split, newest: own, former: other, nextCount: () => this.#count++ })
+  }
+
+  /**
+   * Sends some of the requests to the predecessor while the leader compares the two versions. It gets half of them, or
+   * its share of the instances if it has shrunk. It is never started for that.
+   */
+  #compare({ newest, predecessor }: RolloutState, requester: string | undefined): Choice['splitter'] {
+    if (predecessor === undefined || !this.isHealthy(predecessor.serviceId)) return undefined
+    const [summary, former] = [this.#summaryOf(newest.serviceId), this.#summaryOf(predecessor.serviceId)!]
+    const isWanted = (state: SuccessionState): boolean =>
+      state.isCompared === true &&
+      state.predecessorId === predecessor.serviceId &&
+      isAbout(newest)(state) &&
+      this.#isFallback(predecessor, state.token)
+    if (!summary?.successions.some(isWanted)) return undefined
+    const own = this.#permit(newest, undefined, requester)
+    const other = this.#permit(predecessor, newest.serviceId, requester)
+    if (!own.ok || !other.ok) return undefined
+    const split = { percent: 100 * Math.max(1 / 2, summary.healthy / (summary.healthy + former.healthy)) }
+    const nextCount = (): number => this.#comparedCount++
+    const splitter = new TrafficSplitter({ token: '', split, newest: own, former: other, nextCount })
+    return { pick: head => (head === NO_HEAD ? own : splitter.pick(head)) }
+  }
+
+  /** The leader has checked only that the token's fallback admits no further users, and no other earlier version. */
+  #isFallback({ discovery }: Descriptor, token: string): boolean {
+    const key = this.findRollout(token)?.fallback?.key
+    return discovery.records.some(one => one.token === token && descriptionKey(one.record) === key)
   }
 
   #permit(descriptor: Descriptor, fallbackFrom: ServiceId | undefined, requester: string | undefined): Resolution {

@@ -1,7 +1,7 @@
 import type { LeaderSettings, SuccessionSettings } from '@waiter/leader'
 import { DEFAULT_BROKEN_SERVICE, DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
 import { type ContactLimits, STOP_GRACE_MS_MIN } from '@waiter/schedulers'
-import { DEFAULT_JUDGE, PROBATION_MS } from '@waiter/services'
+import { PROBATION_MS } from '@waiter/services'
 import type { Settings } from '../config/schema.ts'
 import { toCapacity } from '../config/services-config.ts'
 import { instanceNetworkOf } from '../host.ts'
@@ -18,7 +18,6 @@ const SETTLE_MS = 5_000
  */
 const SUCCESSION: SuccessionSettings = {
   takeover: DEFAULT_TAKEOVER,
-  judge: DEFAULT_JUDGE,
   probationMs: PROBATION_MS,
   holdMs: 60_000,
 }

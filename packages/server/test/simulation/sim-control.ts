@@ -3,7 +3,6 @@ import { type LeaderSession, Leadership } from '@waiter/cluster'
 import { createCoordinatorHandlers, Leader, type LeaderSettings } from '@waiter/leader'
 import { type ClusterNode, createClusterHandlers, notLeader } from '@waiter/protocol'
 import { DEFAULT_SCALE_LIMITS, DEFAULT_TAKEOVER } from '@waiter/scaling'
-import { DEFAULT_JUDGE } from '@waiter/services'
 import { serveUnary } from './sim-clients.ts'
 import type { SimCluster } from './sim-cluster.ts'
 import type { SimRaft } from './sim-raft.ts'
@@ -22,7 +21,7 @@ export const SETTINGS: LeaderSettings = {
   deploymentError: { minFailedInstances: 1_000, minHosts: 1_000 },
   brokenService: { timeoutMins: 1_000, minHosts: 1_000 },
   limits: DEFAULT_SCALE_LIMITS,
-  succession: { takeover: DEFAULT_TAKEOVER, judge: DEFAULT_JUDGE, probationMs: 600_000, holdMs: 60_000 },
+  succession: { takeover: DEFAULT_TAKEOVER, probationMs: 600_000, holdMs: 60_000 },
 }
 
 interface ControlSession extends LeaderSession {

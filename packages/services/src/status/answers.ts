@@ -185,6 +185,8 @@ export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice'
   readonly instances: number
   /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
+  /** Present while requests of a version on probation go wrong, and a verdict may follow soon. */
+  readonly doubt?: string | undefined
   /** The newest run of the version's release step. Absent if there is none. */
   readonly 'release-step'?: StepReport | undefined
   /** Present while a release step of any version of the token runs. */

@@ -61,6 +61,8 @@ export interface ServiceStatus {
     readonly version: string
     readonly kind: 'pending' | 'ready' | 'withdrawn'
     readonly reason: string
+    /** True if requests of the version go wrong, and a verdict may follow soon. */
+    readonly isInDoubt?: boolean
   }[]
 }
 
