@@ -37,6 +37,7 @@ const FLOORS = {
   leader: [
     'leader',
     'routers|versions|scheduler|scaling|secrets|status',
+    'steps',
     'locks|schedules|stay',
     'state',
     'history',

@@ -1,5 +1,5 @@
 // Release steps with real processes on three hosts. packages/leader/test/release-steps.test.ts has the faults.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
@@ -89,6 +89,14 @@ t.test('an existing token keeps its line in cmd, which runs on each host but not
   t.notOk('release-cmd' in (await a.api('/token?token=blog')))
   await blog.untilOnAllHosts()
   t.equal(blog.runs(), '1 1 1')
+  // A host that has rebooted trusts none of the code that it has unpacked.
+  await run(['stop', 'blog', 'For a reboot'])
+  for (const name of 'abc') {
+    const markers = join(hosts.directoryOf(name), 'scheduler/releases/ready')
+    for (const marker of readdirSync(markers)) rmSync(join(markers, marker))
+  }
+  await run(['start', 'blog'])
+  t.strictSame([await blog.get(), blog.runs()], ['1', '1 1 1'])
 
   writeFileSync(blog.locked, '')
   t.match(await blog.deploy('2'), { code: 1, stderr: /\| the table is locked\n.*release step failed/s })

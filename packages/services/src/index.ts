@@ -287,6 +287,7 @@ export {
 export {
   addStepRun,
   changeStepRun,
+  findStepFiles,
   findStepRun,
   findUnfinishedRun,
   retryStep,

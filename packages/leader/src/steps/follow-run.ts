@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import type { TaskRunner } from '@waiter/schedulers'
-import { type ServiceDefinition, type StepRun, TASK_MS_MAX, type TaskRef } from '@waiter/services'
+import { type KeptFiles, type ServiceDefinition, type StepRun, TASK_MS_MAX, type TaskRef } from '@waiter/services'
 
 const READ_WAIT_MS = 10_000
 
@@ -52,26 +52,31 @@ async function startRun({ run, tasks, wallMs, findWanted, start }: FollowedRun):
   return { state: 'running' }
 }
 
-/** Goes on to the next host, or keeps the files of a step whose command has succeeded. */
+/** Keeps the files of a step whose command has succeeded, and goes on to the next host if it runs on each. */
 async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: FollowedRun): Promise<Partial<StepRun>> {
-  if (run.places !== undefined) {
-    const places = [...run.places, run.task.place]
-    const definition = findWanted()
-    const next = definition && (await tasks.place(definition, places).catch(() => undefined))
-    return next === undefined
-      ? { state: 'succeeded' }
-      : { state: 'running', places, task: nameTask(next), atMs: wallMs }
+  const kept = await keepFiles(tasks, run)
+  if (kept.kind === 'packing') return { state: 'running' }
+  const files = kept.kind === 'kept' ? kept.release : undefined
+  if (run.places === undefined) {
+    if (kept.kind !== 'refused') return { state: 'succeeded', files }
+    return { state: 'failed', reason: `Its command succeeded, but the files that it wrote are not kept. ${kept.why}` }
   }
-  if (run.code === undefined) return { state: 'succeeded' }
+  // A host whose files are not kept runs the line again when it lacks them.
+  const places = [...run.places, { place: run.task.place, files }]
+  const [definition, avoided] = [findWanted(), places.map(({ place }) => place)]
+  const next = definition && (await tasks.place(definition, avoided).catch(() => undefined))
+  if (next === undefined) return { state: 'succeeded', places }
+  return { state: 'running', places, task: nameTask(next), atMs: wallMs }
+}
+
+async function keepFiles(
+  tasks: TaskRunner,
+  { task, code }: StepRun,
+): Promise<KeptFiles | { readonly kind: 'refused'; readonly why: string }> {
   try {
-    const kept = await tasks.keepFiles(run.task, run.code)
-    if (kept.kind === 'packing') return { state: 'running' }
-    return { state: 'succeeded', files: kept.kind === 'kept' ? kept.release : undefined }
+    return code === undefined ? { kind: 'unchanged' } : await tasks.keepFiles(task, code)
   } catch (error) {
     if (!(error instanceof WaiterError) || error.retryable || error.code === 'WTR_NO_SUCH_HOST') throw error
-    return {
-      state: 'failed',
-      reason: `Its command succeeded, but the files that it wrote are not kept. ${error.message}`,
-    }
+    return { kind: 'refused', why: error.message }
   }
 }

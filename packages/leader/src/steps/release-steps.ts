@@ -223,7 +223,7 @@ export class ReleaseSteps {
     const { release, image, 'run-as-user': user } = effective
     const latest = this.#tokens.findLive(token)!
     // A container cannot write beside its code.
-    const keepsFiles = release !== undefined && image === undefined && !isOnEachHost
+    const keepsFiles = release !== undefined && image === undefined
     return {
       key,
       serviceId: service.id,

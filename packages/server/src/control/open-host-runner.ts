@@ -3,8 +3,9 @@ import { openReleaseRunner, type ReleaseRunner } from '@waiter/drivers/process'
 import type { HostReleases, ReleaseRecord } from '@waiter/releases'
 import { schedulerError } from '@waiter/schedulers'
 import {
+  CONFIG_TOKEN_VARIABLE,
+  findStepFiles,
   findStepRun,
-  privateIdentityOf,
   releaseStepOf,
   type ServiceDefinition,
   type StepRecord,
@@ -30,7 +31,7 @@ export function openHostRunner(
       const entry = await records.store.get(STORE_PREFIXES.releases + id)
       return entry && (JSON.parse(entry.value) as ReleaseRecord)
     },
-    findStepFiles: definition => findStepFiles(records, definition),
+    findStepFiles: definition => readStepFiles(records, definition, message.host.hostId),
     findIdentity: createFindIdentity(message),
     buildMsMax: settings['build-timeout-secs'] * 1000,
     openFiles: message.openFiles,
@@ -39,11 +40,17 @@ export function openHostRunner(
   })
 }
 
-async function findStepFiles(records: StoreWithCopy, { core }: ServiceDefinition): Promise<string | undefined> {
-  const token = core['release-cmd'] === undefined ? undefined : privateIdentityOf(core)?.token
-  if (token === undefined) return undefined
+async function readStepFiles(
+  records: StoreWithCopy,
+  { core, effective }: ServiceDefinition,
+  hostId: string,
+): Promise<string | undefined> {
+  // A token with a release never shares its service, so the description names the token.
+  const [step, token] = [releaseStepOf(core), core.env?.[CONFIG_TOKEN_VARIABLE]]
+  if (step === undefined || token === undefined) return undefined
   const { text, isConfirmed } = await readConfirmed(records, STORE_PREFIXES.releaseSteps + token)
-  const run = findStepRun(text === undefined ? undefined : (JSON.parse(text) as StepRecord), releaseStepOf(core)?.key)
-  if (isConfirmed || run?.state === 'succeeded') return run?.files
+  const run = findStepRun(text === undefined ? undefined : (JSON.parse(text) as StepRecord), step.key)
+  if (isConfirmed || step.isOnEachHost || run?.state === 'succeeded')
+    return findStepFiles(run, effective['run-as-user'], hostId)
   throw schedulerError('WTR_START_FAILED', `The release step of ${token} is unknown while the cluster has no leader.`)
 }

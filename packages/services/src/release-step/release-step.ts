@@ -12,7 +12,7 @@ export interface ReleaseStep {
   /** Identifies the code and the command. Versions that differ only in other parameters share a step. */
   readonly key: string
   readonly command: string
-  /** True for a Procfile's line that is part of `cmd`. It runs on each host, and what it writes stays there. */
+  /** True for a Procfile's line that is part of `cmd`. It runs on each host, and each host keeps its own files. */
   readonly isOnEachHost: boolean
 }
 

@@ -27,8 +27,8 @@ export interface StepRun {
   readonly task: TaskRef
   /** The wall-clock time at which the task was stored. */
   readonly atMs: Millis
-  /** For a step that runs on each host: the places at which it has succeeded before `task`. */
-  readonly places?: readonly string[] | undefined
+  /** For a step that runs on each host: the places at which it has succeeded, each with `files` of its own. */
+  readonly places?: readonly { readonly place: string; readonly files?: string | undefined }[] | undefined
   /** Present if what the step writes beside the code is kept. */
   readonly code?: TaskCode | undefined
   readonly state: StepState
@@ -53,6 +53,12 @@ export function findUnfinishedRun(record: StepRecord | undefined): StepRun | und
 /** Returns the newest run of a step. No run follows one that has succeeded. */
 export function findStepRun(record: StepRecord | undefined, key: string | undefined): StepRun | undefined {
   return record?.runs.find(run => run.key === key)
+}
+
+/** Returns the release from which a place runs the code of a step that has succeeded, if that is not the token's. */
+export function findStepFiles(run: StepRun | undefined, user: string, place: string): string | undefined {
+  if (run?.state !== 'succeeded' || run.code?.user !== user) return undefined
+  return (run.places?.find(one => one.place === place) ?? run).files
 }
 
 /**
