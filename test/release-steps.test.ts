@@ -90,7 +90,7 @@ t.test('an existing token keeps its line in cmd, which runs on each host but not
   await blog.untilOnAllHosts()
   t.equal(blog.runs(), '1 1 1')
   // A host that has rebooted trusts none of the code that it has unpacked.
-  await run(['stop', 'blog', 'For a reboot'])
+  t.match(await run(['stop', 'blog', 'For a reboot']), { code: 0 })
   for (const name of 'abc') {
     const markers = join(hosts.directoryOf(name), 'scheduler/releases/ready')
     for (const marker of readdirSync(markers)) rmSync(join(markers, marker))

@@ -15,6 +15,7 @@ import {
 import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/fetch-attempts.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
 import { BASE_IMAGES_MAX, DOCKERFILE_CHARS_MAX } from '../../packages/services/src/builds/dockerfile.ts'
+import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/release-step/release-step.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 
 const TIMEOUT = 'scheduler-config.process.build-timeout-secs'
@@ -41,6 +42,7 @@ export const BUILD_SECTION: LimitSection = {
       '`release-download-failed`; the container restarts',
       FIXED,
     ],
+    ['time of a [release step](../guides/release-steps.md)', duration(RELEASE_STEP_SECS_MAX * 1000), 'it fails', FIXED],
     ['time that an unused release stays unpacked', duration(UNUSED_DIRECTORY_KEPT_MS), 'it may be removed', FIXED],
   ],
 }

@@ -35,7 +35,7 @@ function run(state: StepRun['state'], changes: Partial<StepRun> = {}): StepRun {
 }
 
 function decide(runs: readonly StepRun[], changes: Partial<StepInput> = {}) {
-  const facts = { isSingleInstance: false, secretsRevision: undefined, isLatest: () => true, mayHaveRun: () => false }
+  const facts = { isSingleInstance: false, secretsRevision: undefined, isServing: () => true, mayHaveRun: () => false }
   return decideStep({ record: { runs }, serviceId: 'new', step: STEP, ...facts, ...changes })
 }
 
@@ -57,8 +57,8 @@ t.test('RS1 instances start only after the step of their code has succeeded, whi
   t.not(withoutRelease('1'), withoutRelease('2'))
 })
 
-t.test('RS2 a step runs only for the latest version, and never beside another', async t => {
-  t.equal(kindOf([], { isLatest: () => false }), 'skip')
+t.test('RS2 a step runs only for the version that should serve, and never beside another', async t => {
+  t.equal(kindOf([], { isServing: () => false }), 'skip')
   for (const state of ['running', 'unreachable'] as const) t.equal(kindOf([run(state, OTHER)]), 'wait')
   for (const state of ['failed', 'unknown', 'dismissed'] as const) t.equal(kindOf([run(state, OTHER)]), 'run')
 })
@@ -75,7 +75,7 @@ t.test('RS4 a failure holds until the description or the secrets change', async 
   const runs = [run('succeeded', OTHER), run('failed', { secretsRevision: 1 })]
   t.equal(kindOf(runs, { secretsRevision: 1 }), 'refuse')
   t.equal(kindOf(runs, { secretsRevision: 2 }), 'run')
-  t.equal(kindOf(runs, { secretsRevision: 2, isLatest: () => false }), 'skip')
+  t.equal(kindOf(runs, { secretsRevision: 2, isServing: () => false }), 'skip')
   t.equal(kindOf(runs, { secretsRevision: 1, serviceId: 'corrected' }), 'run')
 })
 

@@ -37,7 +37,7 @@ const BEGINNING: StepObstacle = { cause: 'release-step', message: 'A release ste
 export interface StepTokens {
   findLive(token: string): TokenRecord | undefined
   findRollout(token: string): RolloutRecord | undefined
-  findLatest(token: string, requester: string | undefined): Descriptor | undefined
+  findServing(token: string, requester: string | undefined): Descriptor | undefined
   servicesOf(token: string): Iterable<ManagedService>
 }
 
@@ -72,7 +72,7 @@ export class ReleaseSteps {
     this.#store = new StepStore(state, token => this.#recordChanged(token))
     this.#runs = new StepRuns(state, {
       store: this.#store,
-      findLatest: token => this.#findLatest(token),
+      findServing: token => this.#findServing(token),
       onEnd: (token, run) => this.#ended(token, run),
     })
     this.#due = state.openQueue({ work: service => this.#begin(service), atOnce: TOKENS_AT_ONCE })
@@ -158,10 +158,10 @@ export class ReleaseSteps {
   #decide(service: ManagedService, token: string, record: StepRecord | undefined): StepDecision {
     const step = this.#stepOf(service)
     // Most decisions need neither of these two facts, and both hash the token.
-    const isLatest = (): boolean => this.#findLatest(token)?.id === service.id
+    const isServing = (): boolean => this.#findServing(token)?.id === service.id
     const mayHaveRun = (): boolean =>
       service.instances.size > 0 ||
-      (record === undefined && !isLatest()) ||
+      (record === undefined && !isServing()) ||
       mayHaveRunUnrecorded(step!.key, this.#tokens.findLive(token), this.#tokens.findRollout(token))
     const secretsRevision = this.#secrets.revisionOf(service)
     const isSingle = isSingleInstance(service.definition.core)
@@ -171,7 +171,7 @@ export class ReleaseSteps {
       step,
       isSingleInstance: isSingle,
       secretsRevision,
-      isLatest,
+      isServing,
       mayHaveRun,
     })
   }
@@ -261,10 +261,10 @@ export class ReleaseSteps {
   }
 
   /** Prefers the definition of the leader's service, which has its overrides. */
-  #findLatest(token: string): ServiceDefinition | undefined {
+  #findServing(token: string): ServiceDefinition | undefined {
     const { services, options } = this.#state
-    const latest = this.#tokens.findLatest(token, options.services.oneUser)?.definition
-    return latest && (services.get(latest.id)?.definition ?? latest)
+    const serving = this.#tokens.findServing(token, options.services.oneUser)?.definition
+    return serving && (services.get(serving.id)?.definition ?? serving)
   }
 
   #stepOf(service: ManagedService): ReleaseStep | undefined {

@@ -19,8 +19,8 @@ const SILENT_MS = 10_000
 
 export interface StepRunsOptions {
   readonly store: StepStore
-  /** Returns the service of a token's latest version, unless that is withdrawn. */
-  findLatest(token: string): ServiceDefinition | undefined
+  /** Returns the service that should get the requests of a token. */
+  findServing(token: string): ServiceDefinition | undefined
   onEnd(token: string, run: StepRun): void
 }
 
@@ -74,8 +74,8 @@ export class StepRuns {
     const { tasks } = scheduler
     if (tasks === undefined) return { state: 'unknown', reason: 'Its platform is not configured any more.' }
     const findWanted = (): ServiceDefinition | undefined => {
-      const latest = this.#options.findLatest(token)
-      return latest?.id === run.serviceId ? latest : undefined
+      const serving = this.#options.findServing(token)
+      return serving?.id === run.serviceId ? serving : undefined
     }
     const start = (definition: ServiceDefinition): Promise<void> => {
       const { command } = releaseStepOf(definition.core)!

@@ -141,10 +141,9 @@ export class ServiceVersions {
     return this.#knowledge.findRollout(token)
   }
 
-  /** Resolves a token's latest version. Returns undefined if it is withdrawn. */
-  findLatest(token: string, requester: string | undefined): Descriptor | undefined {
-    const serving = this.#knowledge.servingOf(token, requester)
-    return serving?.discovery.records[0]?.record === this.#knowledge.findLive(token) ? serving : undefined
+  /** Resolves a token's latest version, or its fallback if the latest one is withdrawn. */
+  findServing(token: string, requester: string | undefined): Descriptor | undefined {
+    return this.#knowledge.servingOf(token, requester)
   }
 
   servicesOf(token: string): Iterable<ManagedService> {

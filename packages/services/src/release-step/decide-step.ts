@@ -11,8 +11,8 @@ export interface StepInput {
   readonly isSingleInstance: boolean
   /** The present revision of the token's secrets, if it has any. */
   readonly secretsRevision: number | undefined
-  /** Returns true if the token's latest write describes the service, and it is not withdrawn. */
-  isLatest(): boolean
+  /** Returns true for the token's latest version, or for its fallback if the latest one is withdrawn. */
+  isServing(): boolean
   /** Returns true if the service's code may have run without a record, as under an earlier release of Waiter. */
   mayHaveRun(): boolean
 }
@@ -42,7 +42,7 @@ export function decideStep(input: StepInput): StepDecision {
   const failure = findFailure(input, step)
   if (failure !== undefined) return { kind: 'refuse', run: failure }
   if (unfinished !== undefined) return { kind: 'wait', run: unfinished }
-  return { kind: input.isLatest() ? 'run' : 'skip' }
+  return { kind: input.isServing() ? 'run' : 'skip' }
 }
 
 /** A failure holds for its service and secrets. A run with an unknown result holds for all services of its code. */

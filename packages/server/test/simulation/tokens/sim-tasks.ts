@@ -32,7 +32,10 @@ export function connectTasks(world: TokenWorld, process: SimProcess): HostTasks 
   return {
     check: (place, definition) => send(place, tasks => tasks.check(place, definition)),
     start: (task, order) => send(task.place, tasks => tasks.start(task, order)),
-    read: (task, query) => send(task.place, tasks => tasks.read(task, query)),
+    read: async (task, query) => {
+      const report = await send(task.place, tasks => tasks.read(task, query))
+      return { ...report, state: world.mutant?.taskState?.(report.state) ?? report.state }
+    },
     send: (task, input) => send(task.place, tasks => tasks.send(task, input)),
     stop: (task, why) => send(task.place, tasks => tasks.stop(task, why)),
     keepFiles: (task, code) => send(task.place, tasks => tasks.keepFiles(task, code)),

@@ -1,6 +1,6 @@
 import type { OutcomeRow } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
-import { type StepRecord, type StepRun, STORE_PREFIXES } from '@waiter/services'
+import { type StepRecord, type TaskState, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { DEPLOYMENT_MUTANTS } from './deployment-mutants.ts'
 import type { Feature, Keys } from './mix.ts'
@@ -33,6 +33,8 @@ export interface TokenMutant {
   readonly callInstance?: CallInstance
   /** Changes what routers report about the requests at each instance. */
   readonly outcomes?: (row: OutcomeRow) => OutcomeRow
+  /** Changes what leaders learn about tasks. */
+  readonly taskState?: (state: TaskState) => TaskState
   /** Hosts report the end of an instance as soon as they have signalled it. */
   readonly confirmsEndAtSignal?: boolean
 }
@@ -211,17 +213,17 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     faults: ['leader-crash'],
     actions: ['good', 'rollback'],
     story: 'A new leader does not know which release steps have succeeded.',
-    leaderStore: store => withoutStepRuns(store, ({ state }) => state === 'succeeded'),
+    leaderStore: withoutSucceededSteps,
   },
   {
-    name: 'running-step-forgotten',
+    name: 'step-end-guessed',
     shownBy: 'step alone',
     token: 'plain',
     features: ['steps'],
-    faults: ['leader-crash'],
+    faults: [],
     actions: ['good', 'deploy'],
-    story: 'A new leader does not know that a release step is running.',
-    leaderStore: store => withoutStepRuns(store, ({ state }) => state === 'running'),
+    story: 'The leader takes a release step that is still running for one that has gone.',
+    taskState: state => (state.kind === 'running' ? { kind: 'lost' } : state),
   },
   {
     name: 'failed-step-passes',
@@ -269,14 +271,14 @@ function withoutWrites(store: KeyValueStore, prefix: string, isLost = (_value?: 
   }
 }
 
-/** Removes runs of release steps from the store when a leader begins to watch them. */
-function withoutStepRuns(store: KeyValueStore, isLost: (run: StepRun) => boolean): KeyValueStore {
+/** Removes the successful runs of release steps from the store when a leader begins to watch them. */
+function withoutSucceededSteps(store: KeyValueStore): KeyValueStore {
   return {
     ...store,
     watch: async function* (prefix, signal) {
       if (prefix === STORE_PREFIXES.releaseSteps)
         for await (const { key, version, value } of store.list(prefix)) {
-          const runs = (JSON.parse(value) as StepRecord).runs.filter(run => !isLost(run))
+          const runs = (JSON.parse(value) as StepRecord).runs.filter(({ state }) => state !== 'succeeded')
           await store.compareAndSet(key, version, JSON.stringify({ runs }))
         }
       yield* store.watch(prefix, signal)
