@@ -46,6 +46,8 @@ export class TokenChecks {
   readonly #calledAtMs = new Map<string, number>()
   /** When each scheduled call reached an instance, by token and by the time that the schedule names. */
   readonly #scheduledCalls = new Map<string, Map<string, number>>()
+  /** The leaders' orders to start instances that are not finished. */
+  readonly #orders = new Set<{ readonly id: ServiceId }>()
   #sampledAtMs = 0
 
   constructor(world: TokenWorld) {
@@ -161,6 +163,15 @@ export class TokenChecks {
 
   // -- T2: deleted tokens ----------------------------------------------------------------------------------------------
 
+  /** Follows a leader's order, which its fleet scheduler may take to a second host if the first is silent. */
+  followOrder<T>(id: ServiceId, result: Promise<T>): Promise<T> {
+    const order = { id }
+    const end = (): void => void this.#orders.delete(order)
+    this.#orders.add(order)
+    result.then(end, end)
+    return result
+  }
+
   /** A leader asks for more instances of a service. Its fleet scheduler may also move a failed one to another host. */
   orderedStart(definition: ServiceDefinition, leader: SimProcess, term: Term, by: 'leader' | 'fleet'): void {
     const { token } = programOf(definition)
@@ -169,7 +180,8 @@ export class TokenChecks {
     for (const one of this.#world.instances.values())
       if (one.definition.id === definition.id && this.#isAway(one.machine)) one.killedInTerm = undefined
     if (life === undefined || life.record !== undefined || term !== this.#world.newest?.term) return
-    if (!this.#knows(leader, life.sinceMs) || (by === 'fleet' && this.openRequests(token) > 0)) return
+    const isWanted = this.openRequests(token) > 0 || [...this.#orders].some(({ id }) => id === definition.id)
+    if (!this.#knows(leader, life.sinceMs) || (by === 'fleet' && isWanted)) return
     this.fail(
       'deleted',
       `the ${by} of term ${term} starts "${definition.effective.cmd}", whose token was deleted at ${life.sinceMs}`,

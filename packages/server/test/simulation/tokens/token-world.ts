@@ -112,12 +112,12 @@ export class TokenWorld extends SimCluster<WholeRouter> {
     const [create, scale] = [fleet.create.bind(fleet), fleet.scale.bind(fleet)]
     fleet.create = (definition, count, fence) => {
       if (count > 0) this.checks.orderedStart(definition, leader, term, 'leader')
-      return create(definition, count, fence)
+      return this.checks.followOrder(definition.id, create(definition, count, fence))
     }
     fleet.scale = (id, to, fence) => {
       const [service] = this.machines.flatMap(({ services }) => services.get(id) ?? [])
       if (service !== undefined) this.checks.orderedStart(service.definition, leader, term, 'leader')
-      return scale(id, to, fence)
+      return this.checks.followOrder(id, scale(id, to, fence))
     }
   }
 
