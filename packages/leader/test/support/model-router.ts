@@ -154,6 +154,13 @@ export class ModelRouter {
     this.#report(service)
   }
 
+  /** Reports what the instances have achieved with its requests. */
+  reportWork(definition: ServiceDefinition, work: ServiceLoadRow['work']): void {
+    const service = this.#open(definition)
+    service.traffic = { ...service.traffic, work }
+    this.#report(service)
+  }
+
   /** A session sends a quick request to its instance. @returns false if the router cannot reach the instance */
   useSession(serviceId: ServiceId, instanceId: InstanceId): boolean {
     const service = this.services.get(serviceId)
