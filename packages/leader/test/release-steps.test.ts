@@ -138,3 +138,24 @@ t.test(
     t.strictSame([w.versions(), runs()], [['2'], ['1']])
   },
 )
+
+t.test('after a step, the old code is never compared, and serves again only if nearly all requests fail', async t => {
+  for (const failedOfTen of [6, 10]) {
+    const { w, deploy, exit } = await begin(t)
+    for (const version of ['1', '2']) {
+      await deploy(version, { ...STEP, 'min-instances': 1 })
+      await exit(0)
+    }
+    const idle = { serviceId: w.resolve().serviceId, outstanding: 0, waiting: 0, instances: [], latencyCounts: [] }
+    const states = []
+    for (let second = 1; second <= 30; second++) {
+      const counts = { total: second * 10, finished: second * 10, failed: second * failedOfTen }
+      w.leader.report(w.front.session!, [{ ...idle, ...counts, lastRequestMs: w.clock.wallMs() }])
+      await w.pass(1_000, 250)
+      states.push(summaryOf(w)?.successions[0])
+    }
+    t.notOk(states.some(state => state?.isCompared))
+    const withdrawn = { kind: 'withdrawn', reason: /requests failed; .* Its migration has run/ }
+    t.match(states.at(-1), failedOfTen === 10 ? withdrawn : { kind: 'ready' })
+  }
+})
