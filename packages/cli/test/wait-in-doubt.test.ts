@@ -6,12 +6,12 @@ import { followAll } from '../src/status/wait.ts'
 const IN_DOUBT = { state: 'probation', doubt: 'Its requests fail.' }
 
 /** Follows a deployment whose reports are given, without the usual time of watching. */
-async function follow(reports: readonly object[]) {
+async function follow(reports: readonly object[], options: object = {}) {
   const [left, lines] = [[...reports], [] as string[]]
   const call = async () => ({ etag: 'E-1', version: '2', reason: 'Why.', instances: 1, ...left.shift() })
   const io = { out: () => undefined, err: (line: string) => lines.push(line) } as unknown as Io
   const written = { api: { call } as unknown as WaiterApi, token: 'shop', etag: 'E-1' }
-  const outcomes = await followAll(io, [written], { wait: true, observeMs: 0, pollMsMax: 50 })
+  const outcomes = await followAll(io, [written], { wait: true, observeMs: 0, pollMsMax: 50, ...options })
   return { state: outcomes.get('shop')?.state, left: left.length, lines }
 }
 
@@ -21,4 +21,8 @@ t.test('the command waits for the verdict on a version that is in doubt', async 
     lines: ['shop: Version 2 gets the requests. Its requests fail.', /Version 2 of shop was withdrawn/],
   })
   t.match(await follow([IN_DOUBT, { state: 'probation' }, { state: 'withdrawn' }]), { state: 'serving', left: 1 })
+})
+
+t.test('--watch-secs also limits the wait for a verdict', async t => {
+  t.match(await follow([IN_DOUBT, { state: 'withdrawn' }], { watchSecs: 0 }), { state: 'serving', left: 1 })
 })

@@ -27,12 +27,18 @@ const BROKEN_STATUSES = [500, 502, 503]
 
 /** Starts the token's version, and follows it until it serves or fails. Prints the progress and the result to stderr. */
 export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => void): Promise<Outcome> {
-  const { api, token, waitTimeout, isFirst = false } = rollout
+  const { api, token, waitTimeout, watchSecs, isFirst = false } = rollout
   const etag = await withRetries(tell, () => startAgainIfFailed(rollout, tell))
   // Without traffic or without a new version, watching would show nothing.
   const isWorthWatching = !(rollout.isUnchanged && etag === rollout.etag) && (await isBusy(api, token))
-  const observeMs = (rollout.watchSecs ?? (isWorthWatching ? WATCH_SECS : 0)) * MS_PER_SECOND
-  const options = { wait: true, pollMsMax: POLL_MS_MAX, observeMs, ...(waitTimeout !== undefined && { waitTimeout }) }
+  const observeMs = (watchSecs ?? (isWorthWatching ? WATCH_SECS : 0)) * MS_PER_SECOND
+  const options = {
+    wait: true,
+    pollMsMax: POLL_MS_MAX,
+    observeMs,
+    watchSecs,
+    ...(waitTimeout !== undefined && { waitTimeout }),
+  }
   const served: string[] = []
   const outcomes = await followAll(
     { ...io, out: line => void served.push(line) },

@@ -13,6 +13,8 @@ export interface WaitOptions {
   readonly waitTimeout?: number
   /** Overrides how long a version is watched after it starts to get requests. */
   readonly observeMs?: number
+  /** The user's own limit for that. It also holds for a version that is in doubt. */
+  readonly watchSecs?: number | undefined
   /** Overrides the longest pause between two calls. */
   readonly pollMsMax?: number
 }
@@ -150,7 +152,6 @@ async function* pollDeployment(
 async function follow(io: Io, written: Written, options: WaitOptions): Promise<Outcome> {
   const { token, etag } = written
   const tell = progressOf(io, token)
-  const { observeMs = OBSERVE_MS } = options
   let observedSinceMs: number | undefined
   let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
   for await (const report of pollDeployment(io, written, tell, options)) {
@@ -167,7 +168,7 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
     outcome = { ...report, state: state === 'probation' ? 'serving' : state }
     // Keep watching a version that is on probation or whose requests fail, because Waiter may be about to roll it back.
     const mayChange = state === 'probation' || (state === 'failed' && report.instances > 0)
-    const watch = planWatch(report, observeMs)
+    const watch = planWatch(report, options)
     observedSinceMs ??= performance.now()
     if (!mayChange || performance.now() >= observedSinceMs + watch.ms) break
     tell(`Version ${version} gets the requests. ${watch.text}`)
@@ -175,8 +176,9 @@ async function follow(io: Io, written: Written, options: WaitOptions): Promise<O
   return outcome
 }
 
-function planWatch({ doubt }: DeploymentReport, observeMs: number): { ms: number; text: string } {
-  if (doubt !== undefined) return { ms: DOUBT_MS_MAX, text: doubt }
+function planWatch({ doubt }: DeploymentReport, options: WaitOptions): { ms: number; text: string } {
+  const { observeMs = OBSERVE_MS, watchSecs } = options
+  if (doubt !== undefined && watchSecs === undefined) return { ms: DOUBT_MS_MAX, text: doubt }
   return { ms: observeMs, text: `Watching it for ${observeMs / MS_PER_SECOND} s.` }
 }
 
