@@ -152,7 +152,7 @@ for (const [token, affinity] of [
   ['updated-cookie', 'cookie'],
   ['updated-header', 'header:x-session'],
 ] as const)
-  t.test(`with ${affinity}, a session stays with its version through a traffic split and an update`, async t => {
+  t.test(`with ${affinity}, a session outlasts a split and an update, but not a rollback`, async t => {
     const version = (name: string) => ({ affinity, version: name, env: { VERSION: name }, 'concurrency-level': 6 })
     const openOn = (name: string) =>
       eventually(async () => {
@@ -166,6 +166,17 @@ for (const [token, affinity] of [
     for (const { pid, session } of [...sessions, ...sessions])
       t.strictSame(await pidsThroughAll(token, session), new Set([pid]))
     await write(token, version('3'))
-    await openOn('3')
+    const left = await openOn('3')
     for (const { pid, session } of sessions) t.strictSame(await pidsThroughAll(token, session), new Set([pid]))
+    const elsewhere = await eventually(async () => {
+      const report = JSON.parse((await waiter.request({ method: 'POST', path: `/token-deploy?token=${token}` })).text)
+      return report.elsewhere?.length === 2 ? report.elsewhere : undefined
+    }, 'the deployment to name both old versions')
+    t.match(elsewhere, [/^Sessions stay on 1 instance of version 2/, /^Sessions stay on 1 instance of version 1/])
+    t.equal((await waiter.request({ method: 'POST', path: `/token-rollback?token=${token}&to=1` })).status, 200)
+    await eventually(
+      async () => !(await pidsThroughAll(token, left.session)).has(left.pid) || undefined,
+      'the session to leave version 3',
+    )
+    t.strictSame(await pidsThroughAll(token, sessions[0]!.session), new Set([sessions[0]!.pid]))
   })

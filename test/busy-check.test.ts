@@ -28,3 +28,24 @@ t.test('a job that continues after its response finishes, and then its instance 
   const { stdout } = await run(['explain', 'jobs'])
   t.match(stdout.replaceAll(/\s+/g, ' '), 'stayed. The instance is busy: it answers GET /busy with 409.')
 })
+
+t.test('a single instance serves during its job, and the update follows', async t => {
+  const command = backendCommand(join(import.meta.dirname, 'support/held-job-backend.ts'))
+  const keys = { 'busy-check': '/busy', 'single-instance': true, 'concurrency-level': 8 }
+  const write = (version: string) =>
+    postToken(waiter, 'single', describeService(command, { ...keys, version, env: { VERSION: version } }))
+  const ask = async (path: string) => (await waiter.request({ path, headers: { 'x-waiter-token': 'single' } })).text
+  await write('1')
+  t.equal(await ask('/begin'), '1')
+  await write('2')
+  const status = await eventually(async () => {
+    t.equal(await ask('/'), '1')
+    const { stdout } = await run(['status', 'single'])
+    return stdout.includes('/busy') ? stdout.replaceAll(/\s+/g, ' ') : undefined
+  }, 'the status to name the job')
+  t.match(status, /Requests go to version 1, .* waits for the job that GET \/busy reports.* waiter kill waiter-/)
+  t.match(await waiter.api('/explain?name=single'), { deployment: { instead: '1', 'awaits-job': true } })
+  t.equal(await ask('/end'), '1')
+  await eventually(async () => (await ask('/')) === '2' || undefined, 'version 2 to serve', { timeoutMs: 60_000 })
+  t.equal(waiter.instanceProcesses().length, 1)
+})

@@ -136,6 +136,69 @@ t.test('the row of a token counts the instances of a superseded version', async 
   t.match(await rows({ changed: [failed] }), [{ 'wanted-instances': 0, reason: /^The next request starts it\.$/ }])
 })
 
+t.test('the row of a token counts a split, and versions that have left the history', async t => {
+  const { write, rows } = await world(t)
+  const one = await write('1')
+  const two = await write('2', { 'traffic-split': { percent: 10 } })
+  const sources = [{ token: 'shop', version: 'E-forgotten' }]
+  const old = { ...one, id: 'waiter-service-old', version: '0', sources, healthy: 3, isSuperseded: true } as const
+  const listed = await rows({ changed: [one, two, old] })
+  t.equal(listed.length, 1)
+  t.match(listed, [{ instances: 5, reason: /Version 0 still has 3 instances\.$/ }])
+})
+
+t.test('a single instance with a job is shown as the version that serves', async t => {
+  const { write, rows } = await world(t)
+  const one = await write('1', { 'single-instance': true })
+  const two = { ...(await write('2', { 'single-instance': true })), state: 'starting', healthy: 0 } as const
+  t.match(await rows({ changed: [one, two] }), [{ 'serving-version': null }])
+  t.match(await rows({ changed: [{ ...two, awaitsJob: true, reason: 'It waits for POST /job.' }] }), [
+    { 'serving-version': '1', reason: /^Requests go to version 1, .* It waits for POST \/job\.$/ },
+  ])
+})
+
+t.test('a deployment says how much traffic stays on other versions, and what ends that', async t => {
+  const endsAtMs = Date.UTC(2030, 0, 1)
+  const sessions = { instances: 2, idleSecs: 300 }
+  const [cookie, split] = [{ affinity: 'cookie' }, { 'traffic-split': { percent: 10 } }]
+  const kill = 'at the latest at 2030-01-01T00:00:00.000Z. To end that now: waiter kill ID'
+  for (const [before, after, running, remains, note] of [
+    [{}, {}, 0, { endsAtMs }, undefined],
+    [cookie, {}, 0, { endsAtMs, sessions }, undefined],
+    [
+      {},
+      split,
+      1,
+      undefined,
+      'Only 10 % of the requests go to the new version. The traffic-split gives 90 % to version 1. To end it: waiter update shop --traffic-split.percent 100',
+    ],
+    [
+      {},
+      {},
+      3,
+      { endsAtMs },
+      `There are still 3 open requests or streams at version 1. That ends when the clients have finished, ${kill}`,
+    ],
+    [
+      cookie,
+      cookie,
+      1,
+      { endsAtMs, sessions },
+      `Sessions stay on 2 instances of version 1, with 1 open request or stream. That ends when they have been idle for 300 s (session-idle-secs), ${kill}`,
+    ],
+  ] as const) {
+    const { write, post, link } = await world(t)
+    const [one, two] = [{ ...(await write('1', before)), running }, await write('2', after)]
+    const details = detailsOfView(exampleView(one.id))
+    link.explainServices = async () => [
+      { ...details, status: two },
+      { ...details, status: one, remains },
+    ]
+    const { elsewhere } = JSON.parse((await post('/token-deploy?token=shop')).text)
+    t.strictSame(elsewhere, note && [note.replace('ID', one.id)])
+  }
+})
+
 t.test('an update that keeps the version is told from the settings that serve', async t => {
   const { write, rows } = await world(t)
   const one = await write('1')

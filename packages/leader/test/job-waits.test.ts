@@ -66,7 +66,7 @@ for (const kind of ['busy', 'call'] as const) {
     w.leader.signal({ serviceId: old.serviceId, instanceId, kind: 'expire', drainTimeoutMs: 0 })
     await w.pass(5 * MINUTE, 5 * SECOND)
     t.ok(isServing())
-    t.match(w.leader.status.explain([old.serviceId])[0]?.status.reason, KINDS[kind].name)
+    t.match(w.leader.status.explain([old.serviceId])[0]?.status, { reason: KINDS[kind].name, awaitsJob: true })
     await end()
     t.strictSame(
       idsOf(w, old.definition).map(id => id === instanceId),

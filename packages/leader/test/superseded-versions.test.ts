@@ -1,5 +1,6 @@
+import { type Descriptor, RAW_SERVICE_ID_PREFIX } from '@waiter/services'
 import t, { type Test } from 'tap'
-import { beginWithToken } from './support/token-world.ts'
+import { beginWithToken, type TokenWorld } from './support/token-world.ts'
 
 const SECOND = 1_000
 const MINUTE = 60_000
@@ -104,3 +105,74 @@ t.test('a version that is superseded and written again within a moment can still
   }
   t.ok(await w.store.get('withdrawals/shop'))
 })
+
+/** Writes versions, each of which serves one request. */
+async function serveEach(w: TokenWorld, versions: readonly string[], keys: object = {}): Promise<Descriptor[]> {
+  const served: Descriptor[] = []
+  for (const version of versions) {
+    await w.write(version, { 'scaling-policy': 'waiter', ...keys })
+    served.push(w.resolve())
+    await w.visit()
+    await w.pass(3 * SECOND, 500)
+  }
+  return served
+}
+
+t.test('versions before the fallback stop at once', async t => {
+  const w = await beginWithToken(t)
+  await serveEach(w, ['1', '2', '3', '4', '5', '6', '7', '8'])
+  t.strictSame(w.versions(), ['7', '8'])
+})
+
+t.test('such a version stays for a running request, and the status finds it outside the history', async t => {
+  const w = await beginWithToken(t)
+  const [first] = await serveEach(w, ['1'])
+  await w.send(1, first!.definition)
+  await serveEach(w, ['2', '3', '4', '5', '6', '7', '8'])
+  t.strictSame(w.versions(), ['1', '7', '8'])
+  const found = w.leader.status
+    .explain([], 'shop')
+    .map(({ status, remains }) => [status.version, status.running, remains !== undefined])
+  t.strictSame(found, [
+    ['1', 1, true],
+    ['7', 0, true],
+  ])
+  await w.answer(first!.definition)
+  await w.pass(3 * SECOND, 500)
+  t.strictSame(w.versions(), ['7', '8'])
+})
+
+t.test('such a version stays if a client has named its service', async t => {
+  const w = await beginWithToken(t)
+  const [first] = await serveEach(w, ['1'])
+  w.leader.need(first!.definition, [{ token: RAW_SERVICE_ID_PREFIX + first!.serviceId, version: '' }])
+  await serveEach(w, ['2', '3', '4'])
+  await w.pass(2 * MINUTE, 10 * SECOND)
+  t.strictSame(w.versions(), ['1', '3', '4'])
+})
+
+t.test("such a version stays while it is a user's newest one that runs", async t => {
+  const w = await beginWithToken(t)
+  const keys = { 'run-as-user': '*', 'scaling-policy': 'waiter' }
+  await w.write('1', keys)
+  await w.visit(w.resolve('bob'))
+  await serveEach(w, ['2', '3'], keys)
+  t.strictSame(w.versions(), ['1', '2', '3'])
+})
+
+for (const [next, remains, versions] of [
+  ['3', { sessions: { instances: 1, idleSecs: 600 } }, ['2', '3']],
+  ['1', { sessions: undefined }, ['1']],
+] as const)
+  t.test(`sessions keep a version after an update, but not after a rollback: version ${next} follows`, async t => {
+    const w = await beginWithToken(t)
+    const keys = { affinity: 'cookie', 'session-idle-secs': 600, 'fallback-period-secs': 10 }
+    await serveEach(w, ['1'], keys)
+    const [left] = await serveEach(w, ['2'], keys)
+    await w.pass(11 * MINUTE, MINUTE)
+    w.front.useSession(left!.serviceId, w.scheduler.running(left!.serviceId)[0]!.instanceId)
+    await serveEach(w, [next], keys)
+    t.strictSame(w.leader.status.explain([left!.serviceId])[0]?.remains?.sessions, remains.sessions)
+    await w.pass(2 * MINUTE, 5 * SECOND)
+    t.strictSame(w.versions(), versions)
+  })

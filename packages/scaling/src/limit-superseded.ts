@@ -6,7 +6,7 @@ export interface LimitSupersededInput {
   readonly keepsSizeUntilMs: number
   /** Until this time requests may fall back to the version, so it keeps one instance. */
   readonly keepsOneUntilMs: number
-  /** True if the version that replaced this one has stopped, and this one has had no new request since. */
+  /** True if no request can fall back to the version, or if its successor has stopped and it has had no request since. */
   readonly isOutlived: boolean
   readonly nowMs: number
 }

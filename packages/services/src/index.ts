@@ -298,6 +298,7 @@ export {
 export { mayGoBack } from './rollout/going-back.ts'
 export { nextRollout, projectWithdrawals, type RolloutObservation, type RolloutStep } from './rollout/next-rollout.ts'
 export { findFallbackId, type VersionLookup } from './rollout/request-variant.ts'
+export { isRolledBack } from './rollout/rolled-back.ts'
 export { RolloutReader } from './rollout/rollout-reader.ts'
 export {
   descriptionKey,

@@ -1,6 +1,7 @@
 import {
   decideTokenDelete,
   createSimpleEntitlements,
+  isRolledBack,
   type JsonObject,
   mayGoBack,
   mayStandIn,
@@ -346,4 +347,39 @@ t.test('RO20 a rollback skips the versions that have failed to start and have ne
   t.equal(targetOf(notStarting(good().write('2')).serves().write('3')), '2', 'it has started after all')
   t.equal(targetOf(notStarting(good()).write('2')), '1', 'it had served before')
   t.equal(targetOf(notStarting(new Story().write('1')).write('2')), 409)
+})
+
+/** Writes the versions in turn, each of which serves. Returns the positions of those that count as rolled back at the end. */
+function findRolledBack(writes: readonly (string | readonly [string, JsonObject])[], story = new Story()): number[] {
+  const etags = writes.map(write => {
+    const [version, more] = typeof write === 'string' ? [write] : write
+    return tokenEtag(story.write(version, more).serves().token!)
+  })
+  return etags.flatMap((version, index) => (isRolledBack([{ token: 'app', version }], () => story.record) ? index : []))
+}
+
+t.test('RB1 a write that returns to an earlier description leaves the writes since then', async t => {
+  t.strictSame(findRolledBack(['1', '2', '1']), [1])
+  t.strictSame(findRolledBack(['0', '1', '2', '3', '1']), [2, 3])
+  t.strictSame(findRolledBack(['1', '2', '1', '2']), [0, 1, 2], 'the newest write of a version decides')
+  const steps = [10, 20, 30, 40, 50, 60, 70].map(percent => ['2', split(percent)] as const)
+  t.strictSame(findRolledBack(['1', ...steps, '1']), [1, 2, 3, 4, 5, 6, 7], 'the fallback has left the history')
+})
+
+t.test('RB2 other writes leave nothing, and the record outlasts the history', async t => {
+  t.strictSame(findRolledBack(['1', '2', ['2', MAINTENANCE], '2', '3']), [])
+  t.strictSame(findRolledBack(['1', '2', '1', ['1', MAINTENANCE], '1', '3', '4'], new Story(1)), [1])
+  const story = new Story()
+  for (let count = 0; count < 40; count++) story.write(String(count % 2)).serves()
+  t.equal(story.record?.rolledBack?.length, 32)
+})
+
+t.test('RB3 a version that still gets requests does not count as rolled back', async t => {
+  t.strictSame(findRolledBack(['1', '2', ['1', split(10)]]), [])
+  const story = new Story().write('1').serves().write('2').serves()
+  const left = [{ token: 'app', version: tokenEtag(story.token!) }]
+  story.write('1')
+  t.ok(isRolledBack(left, () => story.record))
+  story.fails()
+  t.notOk(isRolledBack(left, () => story.record))
 })

@@ -19,6 +19,7 @@ const deployment = () => ({
   state: z.enum(['idle', 'starting', 'probation', 'serving', 'withdrawn', 'failed', 'blocked']),
   reason: z.string(),
   instead: maybeText().meta({ description: 'The version that gets the requests in its place.' }),
+  'awaits-job': z.literal(true).optional().describe('Present while the job of a single instance is awaited.'),
 })
 
 const certificate = () =>
@@ -149,6 +150,9 @@ export const stepOutputSchema: z.ZodType = z.lazy(() =>
 export const deploymentSchema: z.ZodType = z.lazy(() =>
   z.strictObject({
     ...deployment(),
+    elsewhere: texts()
+      .optional()
+      .describe('Present if other versions still get traffic: how much, and what ends that.'),
     instances: z.int(),
     doubt: z
       .string()

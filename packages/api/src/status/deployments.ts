@@ -16,6 +16,7 @@ import {
 import {
   type DeploymentReport,
   deploymentOf,
+  describeTrafficElsewhere,
   editableOf,
   type HistoryEntry,
   historyOf,
@@ -79,8 +80,10 @@ export class Deployments {
     const doubt = succession?.isInDoubt ? { doubt: succession.reason } : {}
     // Without the service, only the stored reason of a withdrawal knows the symptom.
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
+    const elsewhere = describeTrafficElsewhere(standing, details)
     const steps = await reportSteps(this.#parts, token, record)
-    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...doubt, ...failure, ...steps }
+    const notes = { ...doubt, ...(elsewhere.length > 0 && { elsewhere }) }
+    return { ...deployment, instances: service?.healthy ?? 0, symptom, ...notes, ...failure, ...steps }
   }
 
   /** Returns the state of the latest version's release step, and a piece of its output. */

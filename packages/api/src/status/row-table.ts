@@ -92,11 +92,8 @@ export class RowTable {
   #rowOfService(id: ServiceId): StatusRow | undefined {
     const service = this.services.find(id)
     if (service === undefined || service.state === 'idle') return undefined
-    const coverings = service.sources.map(({ token }) => this.#covered.get(token)).filter(ids => ids !== undefined)
-    if (coverings.some(ids => ids.includes(id))) return undefined
-    // A failed attempt that has left the history of its token concerns nobody, and is deleted later.
-    const isLeftOver = service.isSuperseded && coverings.length > 0 && service.healthy + service.waiting === 0
-    return isLeftOver ? undefined : rowOfService(service)
+    const isCovered = service.sources.some(({ token }) => this.#covered.get(token)?.includes(id))
+    return isCovered ? undefined : rowOfService(service)
   }
 
   #rowOfToken(token: string): StatusRow | undefined {
@@ -110,10 +107,10 @@ export class RowTable {
     }
     const versions = this.#findPlainVersion(token, known, services) ?? this.#resolve(token, known.record)
     const standing = this.#inspector.standingOf(token, known.record, versions, services)
-    const ids = versions.map(({ serviceId }) => serviceId)
+    const ids = [...versions.map(({ serviceId }) => serviceId), ...standing.services.map(({ id }) => id)]
     this.#covered.set(token, ids)
     if (Number.isFinite(standing.untilMs)) this.#expiries.set(token, standing.untilMs)
-    const variants = services.filter(one => one.state !== 'idle' && !one.isSuperseded && !ids.includes(one.id))
+    const variants = services.filter(one => one.state !== 'idle' && !ids.includes(one.id))
     return rowOfToken(standing, variants.length)
   }
 

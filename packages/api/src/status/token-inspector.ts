@@ -110,7 +110,7 @@ export class TokenInspector {
     requester: string,
   ): Promise<Inspection & { readonly standing: TokenStanding }> {
     const versions = this.versionsOf(token, record, requester)
-    const found = await this.#ask([...new Set(versions.flatMap(({ serviceId }) => serviceId ?? []))])
+    const found = await this.#ask([...new Set(versions.flatMap(({ serviceId }) => serviceId ?? []))], token)
     const services = found.details.map(({ status }) => status)
     return { ...found, standing: this.standingOf(token, record, versions, services) }
   }
@@ -153,8 +153,8 @@ export class TokenInspector {
     return { advice: failure.advice, output: isInsider ? failure.output : [] }
   }
 
-  async #ask(serviceIds: readonly ServiceId[]): Promise<Inspection> {
-    const details = await this.link.explainServices(serviceIds)
+  async #ask(serviceIds: readonly ServiceId[], token?: string): Promise<Inspection> {
+    const details = await this.link.explainServices(serviceIds, token)
     if (details !== undefined) return { details, warnings: [] }
     const described = await Promise.all(serviceIds.map(id => this.link.describeServices(id)))
     return { details: described.flat(), warnings: [OLD_LEADER] }

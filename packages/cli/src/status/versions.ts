@@ -12,7 +12,16 @@ import { printable } from '../output/printable.ts'
 import { renderTable } from '../output/table.ts'
 import { ask } from './status-api.ts'
 import { clip, renderTime, widthOf, wrap } from './text.ts'
-import { areServing, followAll, poll, progressOf, type WaitOptions, waitIfWanted, wantsWait } from './wait.ts'
+import {
+  areServing,
+  followAll,
+  isJobAwaited,
+  poll,
+  progressOf,
+  type WaitOptions,
+  waitIfWanted,
+  wantsWait,
+} from './wait.ts'
 
 /** The length of a displayed etag, which is enough to distinguish a token's versions. */
 const ETAG_CHARS = 8
@@ -147,6 +156,7 @@ export async function waitForReplacement(
     () => ask(api, 'GET /explain', { name: token }),
     tell,
     options,
+    ({ deployment }) => isJobAwaited(deployment, options),
   )) {
     const left = instances.filter(instance => oldIds.includes(instance['instance-id'])).length
     idlePolls = status.state === 'idle' ? idlePolls + 1 : 0

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { Backoff, type BackoffLimits, WaiterError } from '@waiter/base'
-import type { DeploymentReport } from '@waiter/services/status'
+import type { Deployment, DeploymentReport } from '@waiter/services/status'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
@@ -78,6 +78,11 @@ export async function* poll<Answer>(
   }
 }
 
+/** Returns true while the default time-out does not run, because the job of a single instance has its own limit. */
+export function isJobAwaited(deployment: Deployment | null, { waitTimeout }: WaitOptions): boolean {
+  return deployment?.['awaits-job'] === true && waitTimeout === undefined
+}
+
 /** Returns a function that prints progress and skips consecutive duplicate lines. */
 export function progressOf(io: Io, token: string): (text: string) => void {
   let last = ''
@@ -112,16 +117,18 @@ export async function followAll(
         return { state: 'unknown', reason: error.message }
       })
       outcomes.set(written.token, outcome)
-      if (outcome.state === 'serving')
+      if (outcome.state !== 'serving') io.err(describeFailure(written, outcome))
+      else {
         io.out(printable(`Version ${outcome.version} of ${written.token} serves. ${outcome.reason}`))
-      else io.err(describeFailure(written, outcome))
+        for (const note of outcome.elsewhere ?? []) io.err(printable(`${written.token}: ${note}`))
+      }
     }
   }
   if (wantsWait(options)) await Promise.all(Array.from({ length: PARALLEL_MAX }, work))
   return outcomes
 }
 
-/** Yields the reports of a deployment, and prints the output of its release step. A step has a time limit of its own. */
+/** Yields the reports of a deployment, and prints the output of its release step. A step or a job has its own time limit. */
 async function* pollDeployment(
   io: Io,
   { api, token, etag }: Written,
@@ -132,7 +139,9 @@ async function* pollDeployment(
   let hasSeenRunning = false
   let shown: string | undefined
   const read = () => ask(api, 'POST /token-deploy', { token })
-  for await (const report of poll(read, tell, options, report => report['is-step-running'] === true)) {
+  const hasOwnLimit = (report: DeploymentReport): boolean =>
+    report['is-step-running'] === true || isJobAwaited(report, options)
+  for await (const report of poll(read, tell, options, hasOwnLimit)) {
     const step = report['release-step']
     hasSeenRunning ||= step?.state === 'running'
     // A step that had succeeded before this write is no news.

@@ -67,7 +67,7 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       void unary(callback, async () => ({ json: (await current().completeStatus()).read(call.request) })),
     explainServices: (call, callback) =>
       void unary(callback, async () => ({
-        json: JSON.stringify((await current().completeStatus()).explain(call.request.serviceIds)),
+        json: JSON.stringify((await current().completeStatus()).explain(call.request.serviceIds, call.request.token)),
       })),
     deleteService: (
       call: ServerUnaryCall<DeleteServiceRequest, DeleteServiceResponse>,

@@ -61,7 +61,6 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#state = state
     this.#subscriptions = subscriptions
     this.#routers = routers
-    this.status = new StatusReporter(state)
     this.#overrides = new StoreMirror({
       store: state.options.store,
       prefix: STORE_PREFIXES.overrides,
@@ -71,6 +70,7 @@ export class ServiceLifecycle implements ServiceCommands {
     })
     this.#versions = new ServiceVersions(state, this, this.#overrides)
     this.#locks = new InstanceLocks(state, this.#versions)
+    this.status = new StatusReporter(state, this.#versions)
     this.#secrets = new SecretsKeeper(state)
     this.#steps = new ReleaseSteps(state, this.#versions, this.#secrets)
     this.#versions.onTokenChange = token => {

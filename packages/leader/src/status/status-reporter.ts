@@ -6,6 +6,8 @@ import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
 import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import type { ServiceVersions } from '../versions/service-versions.ts'
+import { describeRemains } from './describe-remains.ts'
 import { gatherFacts } from './gather-facts.ts'
 import { StatusFeed } from './status-feed.ts'
 
@@ -19,17 +21,21 @@ const RECENT_MS = 60_000
 const SCALING_DOWN_MS = 15_000
 const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
 
+type Versions = Pick<ServiceVersions, 'supersededOf' | 'findSuperseded'>
+
 /** Reports the status of running and stopped services to routers. Statuses are computed only on demand. */
 export class StatusReporter {
   readonly #state: LeaderState
+  readonly #versions: Versions
   readonly #stopped = new BoundedMap<ServiceId, ServiceStatus>(STOPPED_MAX)
   readonly #histories = new BoundedMap<ServiceId, ServiceHistory>(STOPPED_HISTORIES_MAX)
   #feed: StatusFeed | undefined
   #feeds = 0
   #cancelDrop: () => void = () => undefined
 
-  constructor(state: LeaderState) {
+  constructor(state: LeaderState, versions: Versions) {
     this.#state = state
+    this.#versions = versions
   }
 
   /** Returns the changes after the cursor, as JSON of `StatusChanges`. */
@@ -44,19 +50,26 @@ export class StatusReporter {
     return this.#feed.read(cursor, clock.nowMs())
   }
 
-  /** Returns the status, instances and history of the given services. Unknown services are omitted. */
-  explain(serviceIds: readonly ServiceId[]): readonly ServiceDetails[] {
+  /**
+   * Returns the status, instances and history of the given services. Unknown services are omitted.
+   *
+   * @param token adds this token's superseded services, which may have left its history
+   */
+  explain(serviceIds: readonly ServiceId[], token = ''): readonly ServiceDetails[] {
     const { services, clock } = this.#state
-    return serviceIds.flatMap(id => {
-      const [status, service] = [this.#statusOf(id), services.get(id)]
-      if (status === undefined) return []
-      const failedPlaces = this.#failedPlacesOf(id)
-      if (service === undefined)
-        return [{ status, failedPlaces, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
-      return [
-        { status, failedPlaces, ...describeInstances(viewOf(service, clock), status), ...this.#historyOf(service) },
-      ]
-    })
+    return [...new Set([...serviceIds, ...this.#versions.supersededOf(token).map(({ id }) => id)])].flatMap(
+      (id): ServiceDetails[] => {
+        const [status, service] = [this.#statusOf(id), services.get(id)]
+        if (status === undefined) return []
+        const failedPlaces = this.#failedPlacesOf(id)
+        if (service === undefined)
+          return [{ status, failedPlaces, instances: [], ...(this.#histories.get(id) ?? NO_HISTORY) }]
+        const superseded = this.#versions.findSuperseded(service)
+        const remains = superseded && describeRemains(service, superseded, clock)
+        const instances = describeInstances(viewOf(service, clock), status)
+        return [{ status, failedPlaces, remains, ...instances, ...this.#historyOf(service) }]
+      },
+    )
   }
 
   /** Records the result of a review in the service's journal. */
@@ -131,7 +144,8 @@ export class StatusReporter {
     const change = service.decisions.list().at(-1)
     const hasShrunk = change !== undefined && change.to < change.from && clock.nowMs() < change.atMs + SCALING_DOWN_MS
     const isAtRest = lastDecision?.label === 'stable' && service.loads.outstanding === 0
-    return describeStatus({
+    const job = describeJob(service)
+    const status = describeStatus({
       standby: describeStandby(service),
       definition,
       summary: summarizeService(service),
@@ -139,12 +153,13 @@ export class StatusReporter {
       waiting: service.loads.waiting,
       // The feed renews a status over time only while it has recent requests, so without them this would go stale.
       isScalingDown: service.pendingRemovals > 0 || (hasShrunk && recent.requests > 0),
-      hold: describeJob(service) ?? (isAtRest ? lastDecision.hold : undefined),
+      hold: job ?? (isAtRest ? lastDecision.hold : undefined),
       known: gatherFacts(service, sinceMs, clock),
       sinceMs: journal.sinceMs,
       recent,
       errorsSinceMs: Math.round(wallTimeOf(traffic.failingSinceMs, clock)),
     })
+    return job === undefined ? status : { ...status, awaitsJob: true }
   }
 
   /** Returns the service's history, including that of its earlier runs. */

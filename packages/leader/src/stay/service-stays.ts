@@ -132,8 +132,9 @@ export class ServiceStays {
   }
 
   #sessionsOf(usedAtMs: Millis, deadlineMs: Millis): DecideStayInput['sessions'] {
-    const { definition, isWithdrawn, hasOnlyDeletedTokens } = this.#service
-    const secs = isWithdrawn || hasOnlyDeletedTokens ? undefined : sessionIdleSecsOf(definition.effective)
+    const { definition, isWithdrawn, hasOnlyDeletedTokens, needs } = this.#service
+    const haveEnded = isWithdrawn || hasOnlyDeletedTokens || needs.superseded?.isRolledBack
+    const secs = haveEnded ? undefined : sessionIdleSecsOf(definition.effective)
     return secs === undefined ? undefined : { secs, usedAtMs, deadlineMs }
   }
 }

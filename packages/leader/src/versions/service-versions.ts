@@ -1,5 +1,6 @@
 import type { Millis, ServiceId } from '@waiter/base'
 import type { SourceToken, SuccessionRequest } from '@waiter/protocol'
+import type { Superseded } from '@waiter/scaling'
 import type { InstanceRecord } from '@waiter/schedulers'
 import {
   type Descriptor,
@@ -66,6 +67,7 @@ export class ServiceVersions {
     this.#statusPages = new StatusPages(state, commands, this.#knowledge, this.#tracker)
     this.#superseded = new SupersededVersions(state, {
       findLive: token => this.#knowledge.findLive(token),
+      findRollout: token => this.#knowledge.findRollout(token),
       servicesOf: token => this.#tracker.servicesOf(token),
     })
     this.#alwaysOn = new AlwaysOnServices(state, {
@@ -148,6 +150,21 @@ export class ServiceVersions {
 
   servicesOf(token: string): Iterable<ManagedService> {
     return this.#tracker.servicesOf(token)
+  }
+
+  /** Returns the services to which a token has led, and that run although no token leads to them any more. */
+  supersededOf(token: string): readonly ManagedService[] {
+    return [...this.#tracker.servicesOf(token)].filter(
+      ({ staleness, requested }) => staleness !== undefined && requested > 0,
+    )
+  }
+
+  /** Says how a service is superseded at this moment. Its `needs` lag behind if it has just got a new reference. */
+  findSuperseded(service: ManagedService): Superseded | undefined {
+    if (service.needs.superseded !== undefined) return service.needs.superseded
+    const staleness = this.#knowledge.staleness(service)
+    const sinceMs = staleness?.sinceMs && this.momentOfWrite(staleness.sinceMs)
+    return staleness && this.#superseded.describe(service, { ...staleness, sinceMs })
   }
 
   /** Returns true if a token sends new requests to the service. */

@@ -1,6 +1,15 @@
 import type { Millis } from '@waiter/base'
 import type { Superseded } from '@waiter/scaling'
-import { computeTokenMetadata, isBypassService, type Staleness, type TokenRecord } from '@waiter/services'
+import {
+  computeTokenMetadata,
+  type FindRollout,
+  isBypassService,
+  isRolledBack,
+  RAW_SERVICE_ID_PREFIX,
+  type RolloutRecord,
+  type Staleness,
+  type TokenRecord,
+} from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
 
@@ -8,6 +17,7 @@ const MS_PER_SECOND = 1_000
 
 export interface TokenLookup {
   findLive(token: string): TokenRecord | undefined
+  readonly findRollout: FindRollout
   servicesOf(token: string): Iterable<ManagedService>
 }
 
@@ -27,7 +37,7 @@ export class SupersededVersions {
 
   review(service: ManagedService): void {
     const { staleness, needs } = service
-    needs.superseded = staleness && this.#describe(service, staleness)
+    needs.superseded = staleness && this.describe(service, staleness)
     if (staleness !== undefined) return
     const isStopping = service.deletion !== undefined || service.requested <= service.pendingRemovals
     if (isStopping) {
@@ -35,9 +45,10 @@ export class SupersededVersions {
     } else if (!this.#serving.has(service) && service.healthyCount > 0 && !isTakingOver(service)) this.#begin(service)
   }
 
-  #describe(service: ManagedService, staleness: Staleness): Superseded {
+  describe(service: ManagedService, staleness: Staleness): Superseded {
     const { succession, drainTimeoutMs } = this.#state.settings
     const sinceMs = staleness.sinceMs ?? service.lastModifiedMs
+    const isOutOfUse = this.#isOutOfUse(service, sinceMs)
     return {
       quietAtMs: Math.max(sinceMs, service.lastModifiedMs) + succession.holdMs,
       // Clients that bypass the routers may have cached the address of an instance, and cannot start another one.
@@ -45,8 +56,29 @@ export class SupersededVersions {
         ? Number.POSITIVE_INFINITY
         : sinceMs + this.#fallbackMsOf(service),
       endsAtMs: sinceMs + staleness.keepMs + drainTimeoutMs,
-      isOutlived: this.#outlived.get(service) === service.usage().total,
+      isOutlived: isOutOfUse || this.#outlived.get(service) === service.usage().total,
+      isOutOfUse,
+      isRolledBack: service.references.sourceTokens.every(sources => isRolledBack(sources, this.#tokens.findRollout)),
     }
+  }
+
+  /**
+   * Returns true if only sessions can still lead to a version: it is neither the latest version nor the fallback of any
+   * token, and routers prefer another version that serves.
+   */
+  #isOutOfUse(service: ManagedService, sinceMs: Millis): boolean {
+    if (isAddressedDirectly(service)) return false
+    return service.references.tokenNames.every(name => {
+      const record = this.#tokens.findRollout(name)
+      if (isOf(service, record?.latest) || isOf(service, record?.fallback)) return false
+      const isPreferred = (other: ManagedService): boolean =>
+        other.staleness === undefined || (isOf(other, record?.fallback) && (other.staleness.sinceMs ?? 0) > sinceMs)
+      const serves = (other: ManagedService): boolean => other.healthyCount > 0 && !isTakingOver(other)
+      const token = this.#tokens.findLive(name)
+      return [...this.#tokens.servicesOf(name)].some(
+        other => serves(other) && isPreferred(other) && isForSameRequests(service, other, token),
+      )
+    })
   }
 
   #begin(service: ManagedService): void {
@@ -70,6 +102,16 @@ export class SupersededVersions {
     const periods = tokens.map(one => computeTokenMetadata(one, this.#state.options.services)['fallback-period-secs'])
     return Math.max(0, ...periods) * MS_PER_SECOND
   }
+}
+
+function isOf({ references }: ManagedService, recorded: RolloutRecord['latest'] | undefined): boolean {
+  return references.sourceTokens.some(sources => sources.some(({ version }) => recorded?.etags.includes(version)))
+}
+
+/** Returns true if clients bypass the routers, or have named the service by its id. */
+function isAddressedDirectly({ definition, references }: ManagedService): boolean {
+  const sources = [...references.sourceTokens, ...(references.others ?? [])].flat()
+  return isBypassService(definition.effective) || sources.some(({ token }) => token.startsWith(RAW_SERVICE_ID_PREFIX))
 }
 
 function isTakingOver({ successions }: ManagedService): boolean {

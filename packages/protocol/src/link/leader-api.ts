@@ -94,7 +94,8 @@ export interface LeaderApi {
   viewServices(serviceId?: ServiceId): Promise<ClusterView>
   /** Reads status changes after a cursor. Like `explainServices`, it resolves to undefined if the leader runs 0.1.0. */
   readStatus(cursor: StatusCursor): Promise<StatusChanges | undefined>
-  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined>
+  /** @param token adds this token's superseded services that still run */
+  explainServices(serviceIds: readonly ServiceId[], token?: string): Promise<readonly ServiceDetails[] | undefined>
   /** Derives service details from `viewServices`, for a leader of release 0.1.0. */
   describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]>
   deleteService(serviceId: ServiceId): Promise<{ readonly isDeleted: boolean }>

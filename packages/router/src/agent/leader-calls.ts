@@ -94,8 +94,10 @@ export class LeaderCalls implements LeaderApi {
     return this.#callIfKnown((client, ...rest) => client.readStatus(cursor, ...rest))
   }
 
-  explainServices(serviceIds: readonly ServiceId[]): Promise<readonly ServiceDetails[] | undefined> {
-    return this.#callIfKnown((client, ...rest) => client.explainServices({ serviceIds: [...serviceIds] }, ...rest))
+  explainServices(serviceIds: readonly ServiceId[], token = ''): Promise<readonly ServiceDetails[] | undefined> {
+    return this.#callIfKnown((client, ...rest) =>
+      client.explainServices({ serviceIds: [...serviceIds], token }, ...rest),
+    )
   }
 
   async describeServices(serviceId?: ServiceId): Promise<readonly ServiceDetails[]> {

@@ -8,6 +8,7 @@ import {
   type Entitlements,
   type FindRollout,
   findWithdrawal,
+  isRolledBack,
   type ResolveInput,
   resolveDescriptor,
   stopsBeforeStart,
@@ -153,12 +154,14 @@ export class VersionChooser implements VersionFacts {
 
   /**
    * Returns the versions that may have a session of a request for which `chosen` was chosen. The requester is authorized
-   * for each of them. A withdrawal ends the sessions of a version.
+   * for each of them. A withdrawal or a rollback ends the sessions of a version.
    */
   findSessionVersions(chosen: Descriptor): readonly Descriptor[] {
     const versions = this.#sessionVersions.get(chosen) ?? this.#listSessionVersions(chosen)
     this.#sessionVersions.set(chosen, versions)
-    return versions.filter(version => version === chosen || !this.isWithdrawn(version))
+    return versions.filter(
+      version => version === chosen || !(this.isWithdrawn(version) || isRolledBack(version.tokens, this.findRollout)),
+    )
   }
 
   /** Returns true if one of the tokens has been written since this version was chosen. */

@@ -62,8 +62,12 @@ export interface Superseded {
   readonly fallbackEndsAtMs: Millis
   /** Whatever still runs on the version ends at this time. */
   readonly endsAtMs: Millis
-  /** True if the version that replaced this one has stopped, and this one has had no new request since. */
+  /** True if the version is out of use, or if its successor has stopped and it has had no new request since. */
   readonly isOutlived: boolean
+  /** True if no token and no client has a use for the version, apart from its sessions and running requests. */
+  readonly isOutOfUse?: boolean
+  /** True if a rollback has left the version, which ends its sessions. */
+  readonly isRolledBack?: boolean
 }
 
 /** Returns true if a request is in flight, waiting or announced. */

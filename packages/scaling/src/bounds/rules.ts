@@ -89,7 +89,8 @@ export const LAST_INSTANCE_RULES: readonly Rule[] = [
     summary: 'At least 1, until the sessions have been idle for `session-idle-secs`.',
     find(facts) {
       const { effective, nowMs, superseded } = facts
-      const secs = facts.isWithdrawn || facts.hasOnlyDeletedTokens ? undefined : sessionIdleSecsOf(effective)
+      const haveEnded = facts.isWithdrawn || facts.hasOnlyDeletedTokens || superseded?.isRolledBack
+      const secs = haveEnded ? undefined : sessionIdleSecsOf(effective)
       if (secs === undefined) return undefined
       const usedAtMs = facts.hasSessionRequests ? nowMs : facts.usedAtMs
       const verdict = decideStay({ sessions: { secs, usedAtMs, deadlineMs: superseded?.endsAtMs ?? NEVER }, nowMs })
@@ -121,16 +122,16 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'withdrawn',
-    summary: 'Exactly 1 for a withdrawn version, so that it can be examined.',
+    summary: 'Exactly 1 for a withdrawn version, so that it can be examined, until the token has moved on.',
     find({ isWithdrawn, superseded }) {
-      if (!isWithdrawn || superseded === undefined) return undefined
+      if (!isWithdrawn || superseded === undefined || superseded.isOutOfUse) return undefined
       return { atLeast: 1, atMost: 1, reason: 'The version was withdrawn, and keeps one instance for debugging.' }
     },
   },
   {
     name: 'superseded',
     summary:
-      'A superseded version keeps at least 1 while it is used. Then it gets at most what its requests need, and 1 in the fallback period. It starts only for a request.',
+      'A superseded version keeps at least 1 while it is used. Then it gets at most what its requests need, and 1 as the fallback. It starts only for a request.',
     find: boundSuperseded,
   },
   {
@@ -165,7 +166,7 @@ export const POLICY_RULES: readonly Rule[] = [
   {
     name: 'rollback',
     summary:
-      'At least its former size, for a while after another version has taken over, unless that version has stopped.',
+      'At least its former size, for a while after another version has taken over, unless that version has stopped or is the fallback now.',
     find({ hold, nowMs, superseded }) {
       if (nowMs >= hold.untilMs || superseded?.isOutlived) return undefined
       return { atLeast: hold.size, untilMs: hold.untilMs, reason: 'The version keeps its size in case of a rollback.' }

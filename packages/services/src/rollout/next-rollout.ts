@@ -7,6 +7,7 @@ import { canonicalJson, type JsonObject } from '../values/json.ts'
 import { writesOf } from '../versions/former-versions.ts'
 import { WITHDRAWALS_PER_TOKEN_MAX, type Withdrawal, type WithdrawalRecord } from '../versions/withdrawal.ts'
 import { allowsWithdrawal, mayGoBack, narrowsAccess } from './going-back.ts'
+import { findLeftWrites } from './rolled-back.ts'
 import {
   descriptionKey,
   isLatestWithdrawn,
@@ -161,7 +162,10 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, co
     .map(one => (one.key === key ? { ...one, version: latest.etags[0]! } : one))
   // A version takes over anew when its share of the requests changes, and when it is retried.
   const goesOn = isSame && !usesFallback(record) && !splitsTraffic(write)
-  return { ...record, latest, parentEtag, takeover: goesOn ? record.takeover : undefined, fallback, withdrawn }
+  const takeover = goesOn ? record.takeover : undefined
+  const left = isSame ? [] : findLeftWrites(record, write)
+  const rolledBack = [...new Set([...left, ...(record.rolledBack ?? [])])].slice(0, IDS_MAX)
+  return { ...record, latest, parentEtag, takeover, fallback, withdrawn, ...(left.length > 0 && { rolledBack }) }
 }
 
 /** Chooses the fallback for the version that a write describes. */

@@ -38,6 +38,8 @@ export interface RolloutRecord {
   readonly fallback?: (RecordedVersion & { readonly supersededAtMs: Millis }) | undefined
   /** Newest first. */
   readonly withdrawn: readonly WithdrawnVersion[]
+  /** The etags of the writes that a rollback has left, newest first. Their sessions end. Absent before 0.4.0. */
+  readonly rolledBack?: readonly string[] | undefined
   /** The `keyWithoutSecrets` of the versions that have failed to start and have never served, newest first. */
   readonly failedStarts?: readonly string[] | undefined
 }

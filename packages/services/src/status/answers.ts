@@ -33,7 +33,7 @@ export interface StatusRow {
   readonly 'wanted-version': string | null
   /** The service that gets the requests, or null if none is running. */
   readonly 'service-id': string | null
-  /** The number of healthy instances of the serving version, and of superseded versions that still run. */
+  /** The number of healthy instances of all versions. */
   readonly instances: number
   readonly 'wanted-instances': number
   readonly 'running-requests': number
@@ -131,6 +131,8 @@ export interface Deployment {
   readonly reason: string
   /** The version that gets the requests instead of the current one, if any. */
   readonly instead: string | null
+  /** Present while an update or a restart waits for the job of a single instance. Releases before 0.4.0 omit it. */
+  readonly 'awaits-job'?: true
 }
 
 /** A host or a platform's machine at which a service has failed to start. `time` is that of the last failure. */
@@ -181,6 +183,8 @@ export interface HistoryEntry {
 }
 
 export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice' | 'output'> {
+  /** For each other version that still gets traffic although this one serves: how much, and what ends that. */
+  readonly elsewhere?: readonly string[]
   /** Healthy instances of the version. */
   readonly instances: number
   /** Absent if the leader runs a release before 0.4.0. */

@@ -9,7 +9,8 @@ export function deploymentOf(standing: TokenStanding): Deployment {
   const [state, reason] = judge(standing)
   const instead =
     chosen.serviceId === latest.serviceId || obstacle !== undefined ? null : (chosen.record.version ?? null)
-  return { etag: latest.etag, version: latest.record.version ?? null, state, reason, instead }
+  const job = latest.service?.awaitsJob && { 'awaits-job': latest.service.awaitsJob }
+  return { etag: latest.etag, version: latest.record.version ?? null, state, reason, instead, ...job }
 }
 
 function judge({ latest, obstacle, withdrawsBadVersions }: TokenStanding): readonly [Deployment['state'], string] {

@@ -29,4 +29,5 @@ export {
   resolveVersion,
   type TokenVersion,
 } from './token-versions.ts'
+export { describeTrafficElsewhere } from './traffic-elsewhere.ts'
 export type * from './usage-history.ts'

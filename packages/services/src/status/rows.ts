@@ -23,10 +23,11 @@ export function rowOfService(service: ServiceStatus): StatusRow {
 
 /** @param variants how many services run with this token for other users, or with other parameters */
 export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
-  const { token, record, versions, chosen, obstacle } = standing
+  const { token, record, services, chosen, obstacle } = standing
   const others = variants === 0 ? '' : ` Services for other users or parameters: ${variants}.`
   const retiring = findRetiring(standing)
-  const figures = figuresOf(chosen.service, [...new Set(versions.flatMap(({ service }) => service ?? []))])
+  const figures = figuresOf(chosen.service, services)
+  const beside = services.filter(service => service !== chosen.service && hasInstances(service))
   const notes = retiring.map(one => {
     const subject =
       one.version === chosen.record.version ? 'Its earlier settings still have' : `Version ${one.version} still has`
@@ -39,20 +40,22 @@ export function rowOfToken(standing: TokenStanding, variants = 0): StatusRow {
     ...verdictOf(diagnose(standing), notes.join('') + others),
     'wanted-version': record.version ?? null,
     ...figures,
-    instances: retiring.reduce((sum, { healthy }) => sum + healthy, figures.instances),
-    'wanted-instances': retiring.reduce((sum, { wanted }) => sum + wanted, figures['wanted-instances']),
+    instances: beside.reduce((sum, { healthy }) => sum + healthy, figures.instances),
+    'wanted-instances': beside.reduce((sum, { wanted }) => sum + wanted, figures['wanted-instances']),
     ...(obstacle === undefined ? {} : { 'serving-version': null }),
   }
 }
 
 /** Returns the superseded versions that still have instances. The older side of a traffic split is not superseded. */
-function findRetiring({ versions, chosen, predecessor, percent }: TokenStanding): readonly ServiceStatus[] {
+function findRetiring({ services, versions, chosen, predecessor, percent }: TokenStanding): readonly ServiceStatus[] {
   const partner = percent < 100 ? predecessor?.service : undefined
-  const older = new Set(versions.slice(versions.indexOf(chosen)).flatMap(({ service }) => service ?? []))
-  // A failed attempt still wants an instance for a while, but never gets one.
-  const hasInstances = (service: ServiceStatus): boolean =>
-    service.healthy > 0 || (service.wanted > 0 && !service.isCrashing)
-  return [...older].filter(service => service !== chosen.service && service !== partner && hasInstances(service))
+  const newer = versions.slice(0, versions.indexOf(chosen) + 1).map(({ service }) => service)
+  return services.filter(service => !newer.includes(service) && service !== partner && hasInstances(service))
+}
+
+/** A failed attempt still wants an instance for a while, but never gets one. */
+function hasInstances({ healthy, wanted, state }: ServiceStatus): boolean {
+  return healthy > 0 || (wanted > 0 && state !== 'failing')
 }
 
 function instancesOf({ healthy, wanted }: ServiceStatus): number {

@@ -41,7 +41,7 @@ export interface ServiceStatus {
   readonly facts?: TroubleFacts | undefined
   /** True if only tokens have led to the service, and none does any more. */
   readonly isSuperseded?: true | undefined
-  /** True if the single instance of an earlier version has a job, and serves in this one's place until that has ended. */
+  /** True while a single instance serves on for its job, of this service or of the version that it replaces. */
   readonly awaitsJob?: true | undefined
   /** True if instances fail to start. False if the platform does not even try to start them. */
   readonly isCrashing: boolean
@@ -98,6 +98,10 @@ export interface ServiceDetails extends ServiceHistory {
   readonly instances: readonly Timed<ExplainedInstance>[]
   /** Leaders of earlier releases omit it. */
   readonly failedPlaces?: readonly Timed<ExplainedFailedPlace>[]
+  /** Present for a superseded version. Whatever runs on it ends at `endsAtMs`. Releases before 0.4.0 omit it. */
+  readonly remains?:
+    | { readonly endsAtMs: Millis; readonly sessions?: { readonly instances: number; readonly idleSecs: number } }
+    | undefined
   /** The latest failure, present while the service needs attention. `description` determines who may read `output`. */
   readonly failure?:
     | { readonly advice: string | null; readonly output: readonly string[]; readonly description: ServiceDescription }

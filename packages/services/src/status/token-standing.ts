@@ -43,6 +43,8 @@ export interface TokenStanding {
   readonly token: string
   readonly record: TokenRecord
   readonly versions: readonly VersionStanding[]
+  /** The services of the versions, and then the superseded ones that have left the token's history. */
+  readonly services: readonly ServiceStatus[]
   readonly latest: VersionStanding
   /** The version that gets the requests. */
   readonly chosen: VersionStanding
@@ -75,7 +77,10 @@ export function computeStanding(input: StandingInput): TokenStanding {
     : extendFallback(metadata['fallback-period-secs'], record, rollout)
   const versions = joinVersions(input)
   const latest = versions[0]!
-  const fallbackMs = percent < 100 || latest.service?.awaitsJob ? Number.POSITIVE_INFINITY : periodSecs * MS_PER_SECOND
+  const fallbackMs =
+    percent < 100 || (latest.service?.awaitsJob && !latest.isHealthy)
+      ? Number.POSITIVE_INFINITY
+      : periodSecs * MS_PER_SECOND
   const fallbackUntilMs = record['last-update-time'] + fallbackMs
   // If the latest version is invalid, requests fail. Earlier invalid ones are skipped.
   const mayServe = (one: VersionStanding): boolean =>
@@ -92,10 +97,12 @@ export function computeStanding(input: StandingInput): TokenStanding {
   const predecessor =
     others.find(({ isHealthy }) => isHealthy) ??
     others.find(({ service }) => service?.state === 'idle' && !service.needsAttention)
+  const superseded = input.services.filter(({ isSuperseded, state }) => isSuperseded && state !== 'idle')
   return {
     token,
     record,
     versions,
+    services: [...new Set([...versions.flatMap(({ service }) => service ?? []), ...superseded])],
     latest,
     chosen,
     predecessor: nowMs < fallbackUntilMs ? predecessor : undefined,

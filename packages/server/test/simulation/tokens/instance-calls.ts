@@ -40,7 +40,7 @@ export function requestFromInstance(
       fail(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }))
       return
     }
-    const tookMs = 5 + world.random.below(CALL_MS_MAX)
+    const tookMs = instance.callMs ?? 5 + world.random.below(CALL_MS_MAX)
     world.checks.called(instance, String((headers as Record<string, string>)['x-waiter-schedule']))
     instance.serve(clock, tookMs, {
       onAnswer: statusCode => onResponse(Object.assign([], { statusCode, headers: {} })),

@@ -58,7 +58,7 @@ async function sendBadRoute(world: TokenWorld, trio: Trio): Promise<void> {
   await trio.passUntil(() => time.nowMs >= endMs && trio.badRequests === 0, 600_000, 'the bad route is not answered')
 }
 
-function replaceLeader({ controls, time }: TokenWorld): void {
+export function replaceLeader({ controls, time }: TokenWorld): void {
   const leader = controls.find(({ leads }) => leads)
   leader?.crash()
   time.after(1_000, () => leader?.start())

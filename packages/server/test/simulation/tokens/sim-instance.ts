@@ -32,6 +32,8 @@ export class SimInstance {
   restartedInTerm: Term | undefined
   killedInTerm: Term | undefined
   wasOfferedStandby = false
+  /** How long its scheduled calls take, if that is not left to chance. */
+  callMs: number | undefined
   /** Set if all requests go wrong, although the health check passes. */
   sickness: Sickness | undefined
   readonly exited = Promise.withResolvers<void>()

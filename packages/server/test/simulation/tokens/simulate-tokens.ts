@@ -7,6 +7,7 @@ import '../../../../api/src/secrets/secrets-rollout.ts'
 import '../../../../api/src/secrets/token-secrets.ts'
 import '../../../../api/src/status/deployments.ts'
 import { Clients } from './clients.ts'
+import { requireGoodEnding } from './ending-checks.ts'
 import { requireAnswers, requireChangesEnded, requireRemoval, requireRest, requireSchedules } from './final-checks.ts'
 import { describeMix, drawMix, drawSteps, type MixChoice } from './mix.ts'
 import { Operator } from './operator.ts'
@@ -78,7 +79,7 @@ export async function simulateTokens(options: TokenSimulationOptions): Promise<T
   return { seed, mix: describeMix(mix), faults, counts, ...(hasDigest && { digest: hash.digest('hex') }), violation }
 }
 
-/** Lets the last changes end, then lets the tokens rest, gives each a bad version, and deletes them. A sick instance comes last. */
+/** Lets the last changes end, then lets the tokens rest, gives each a bad version, and deletes them. Further tokens come last. */
 async function windDown(world: TokenWorld, users: readonly { operator: Operator; clients: Clients }[]): Promise<void> {
   const { time } = world
   const performAll = async (perform: (operator: Operator) => Promise<void>): Promise<void> => {
@@ -103,4 +104,5 @@ async function windDown(world: TokenWorld, users: readonly { operator: Operator;
   await performAll(operator => operator.perform('remove'))
   await requireRemoval(world)
   await requireSickReplaced(world)
+  await requireGoodEnding(world)
 }

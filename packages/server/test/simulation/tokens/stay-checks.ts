@@ -31,6 +31,7 @@ export class StayChecks {
     this.#sessions.set(session, { instance, term: this.#world.newest?.term })
     if (before === undefined || before === instance || checks.wasAway(before.machine, before.startedAtMs)) return
     if (!checks.tokens.isInHistory(before) || checks.tokens.wasWithdrawn(before.program)) return
+    if (checks.tokens.wasRolledBack(before.program)) return
     const atMs = time.nowMs
     const mayBeHurried = this.#mayLoseRoom(before) || checks.changes.isReplacing(before)
     time.after(STOPPED_MS, () => {

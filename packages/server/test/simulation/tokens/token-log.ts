@@ -32,6 +32,8 @@ export class TokenLog {
   readonly #secrets = new Map<string, SecretsRecord>()
   /** The versions that were withdrawn at any time, as `token version`. */
   readonly #withdrawn = new Set<string>()
+  /** The versions that were followed by an earlier one at any time, in the same form. */
+  readonly #left = new Set<string>()
   readonly #releases = new Set<string>()
 
   constructor(world: TokenWorld) {
@@ -76,6 +78,10 @@ export class TokenLog {
     return this.#withdrawn.has(`${token} ${version}`)
   }
 
+  wasRolledBack({ token, version }: Program): boolean {
+    return this.#left.has(`${token} ${version}`)
+  }
+
   isSplit(token: string): boolean {
     return this.find(token)?.record?.['traffic-split'] !== undefined
   }
@@ -101,6 +107,13 @@ export class TokenLog {
     const { nowMs } = this.#world.time
     const record = stored.deleted === true ? undefined : stored
     const life = this.find(token)
+    const earlier = writesOf(life?.record).map(({ version }) => version)
+    // The operator numbers the versions, and a rollback may go further back than the history.
+    const isLater = (version: string | undefined): boolean =>
+      Number(version?.slice(1)) > Number(record?.version?.slice(1))
+    const isUndone = (version: string | undefined, index: number): boolean =>
+      index < earlier.indexOf(record?.version) || isLater(version)
+    for (const version of earlier.filter(isUndone)) this.#left.add(`${token} ${version}`)
     if (life?.record?.maintenance !== undefined) life.maintenanceAtMs = nowMs
     if (life?.record !== undefined && record !== undefined) Object.assign(life, { record, isKilled: false })
     else this.#lives.set(token, { record, sinceMs: nowMs, goodSinceMs: undefined })

@@ -35,6 +35,8 @@ export interface TokenMutant {
   readonly outcomes?: (row: OutcomeRow) => OutcomeRow
   /** Changes what leaders learn about tasks. */
   readonly taskState?: (state: TaskState) => TaskState
+  /** Routers do not report the scheduled calls that run. */
+  readonly hidesCalls?: boolean
   /** Hosts report the end of an instance as soon as they have signalled it. */
   readonly confirmsEndAtSignal?: boolean
 }
@@ -174,6 +176,15 @@ export const TOKEN_MUTANTS: readonly TokenMutant[] = [
     actions: ['good'],
     story: 'A router does not store that it has begun a scheduled call.',
     routerStore: store => withoutWrites(store, STORE_PREFIXES.schedules),
+  },
+  {
+    name: 'call-unreported',
+    shownBy: 'job serves',
+    token: 'plain',
+    faults: [],
+    actions: ['deploy'],
+    story: 'Routers report a scheduled call like any other request.',
+    hidesCalls: true,
   },
   {
     name: 'monitor-wakes',

@@ -132,6 +132,10 @@ export class WholeRouter implements RouterProcess {
       router.table.collectLoads = all =>
         collect(all).map(row => ({ ...row, outcomes: (row.outcomes ?? []).map(change) }))
     }
+    if (world.mutant?.hidesCalls) {
+      const collect = router.table.collectLoads.bind(router.table)
+      router.table.collectLoads = all => collect(all).map(row => ({ ...row, runningCall: '' }))
+    }
     const controls = world.controls.map(({ name }) => name)
     this.agent = new RouterAgent({
       locator: new ControlDirectory({ controls, clients, clock, log }),

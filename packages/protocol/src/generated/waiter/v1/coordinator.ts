@@ -668,6 +668,8 @@ export interface ReadStatusResponse {
 
 export interface ExplainServicesRequest {
   serviceIds: string[];
+  /** Adds the superseded services of this token that still run. Leaders of releases before 0.4.0 ignore it. */
+  token: string;
 }
 
 export interface ExplainServicesResponse {
@@ -6044,13 +6046,16 @@ export const ReadStatusResponse: MessageFns<ReadStatusResponse> = {
 };
 
 function createBaseExplainServicesRequest(): ExplainServicesRequest {
-  return { serviceIds: [] };
+  return { serviceIds: [], token: "" };
 }
 
 export const ExplainServicesRequest: MessageFns<ExplainServicesRequest> = {
   encode(message: ExplainServicesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.serviceIds) {
       writer.uint32(10).string(v!);
+    }
+    if (message.token !== "") {
+      writer.uint32(1042).string(message.token);
     }
     return writer;
   },
@@ -6074,6 +6079,14 @@ export const ExplainServicesRequest: MessageFns<ExplainServicesRequest> = {
             }
 
             message.serviceIds.push(reader.string());
+            continue;
+          }
+          case 130: {
+            if (tag !== 1042) {
+              break;
+            }
+
+            message.token = reader.string();
             continue;
           }
         }

@@ -1,0 +1,28 @@
+import { type Clocks, wallTimeOf } from '@waiter/base'
+import type { Superseded } from '@waiter/scaling'
+import { sessionIdleSecsOf } from '@waiter/services'
+import type { ServiceDetails } from '@waiter/services/status'
+import type { ManagedService } from '../services/managed-service.ts'
+import { isEnded } from '../services/tracked-instance.ts'
+
+const MS_PER_SECOND = 1_000
+
+/** Says what keeps clients on a superseded version, and for how long at most. */
+export function describeRemains(
+  service: ManagedService,
+  superseded: Superseded,
+  clocks: Clocks,
+): ServiceDetails['remains'] {
+  const { loads, definition, deletion, isWithdrawn } = service
+  const endsAtMs = Math.round(wallTimeOf(deletion?.drainUntilMs ?? superseded.endsAtMs, clocks))
+  const idleSecs = isWithdrawn || superseded.isRolledBack ? undefined : sessionIdleSecsOf(definition.effective)
+  if (idleSecs === undefined) return { endsAtMs }
+  const idleSinceMs = clocks.nowMs() - idleSecs * MS_PER_SECOND
+  const instances = [...service.instances.values()].filter(
+    record =>
+      !isEnded(record) &&
+      (loads.hasSessionRequests(record.instanceId) ||
+        (loads.lastSessionMs(record.instanceId) ?? idleSinceMs) > idleSinceMs),
+  ).length
+  return instances === 0 ? { endsAtMs } : { endsAtMs, sessions: { instances, idleSecs } }
+}
