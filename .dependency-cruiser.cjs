@@ -36,6 +36,7 @@ const FLOORS = {
   schedulers: ['composite|fleet', 'platform', 'health', 'scheduler', 'output'],
   leader: [
     'leader',
+    'tasks',
     'routers|versions|scheduler|scaling|secrets|status',
     'steps',
     'locks|schedules|stay',

@@ -216,6 +216,10 @@ t.test('status and deployments', async t => {
   const build = { token: 'shown', source: `sha256:${'0'.repeat(64)}`, command: 'true', description: { mem: 64 } }
   await check(t, { ...post('/builds', build), status: 404 })
   await check(t, { ...post('/image-check', { token: 'shop', image: 'shop', description: {} }), status: 400 })
+  const task = `/tasks/${JSON.parse((await check(t, post('/tasks', { token: 'shown' }))).text).id}`
+  await check(t, { ...post(task, { token: 'shown', command: 'cat' }), method: 'PUT' })
+  await check(t, { path: `${task}?wait-ms=1000` })
+  await check(t, post(`${task}/input`, { signal: 'SIGKILL' }))
   await check(t, { ...post('/release-check', { description: {} }), status: 204 })
   await check(t, { path: `/release-archives/${build.source}`, status: 404 })
   await check(t, { ...post('/token-unlock?token=shown', {}), status: 409 })

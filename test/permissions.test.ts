@@ -97,9 +97,12 @@ const QUERIES: Readonly<Record<string, string>> = {
   '/releases/{id}': 'token=hers',
 }
 const RELEASE = `sha256:${'0'.repeat(64)}`
+const TASK = `run-${'0'.repeat(32)}.no-host`
 const BODIES: Readonly<Record<string, unknown>> = {
   '/token': { ...hers, version: '2' },
   '/registry-logins': { username: 'robot', password: SECRET },
+  '/tasks': { token: 'hers' },
+  '/tasks/{id}': { token: 'hers', command: 'true' },
   '/image-check': { token: 'hers', image: 'shop', description: hers },
   '/builds': { token: 'hers', source: RELEASE, command: 'true', description: hers },
   '/eject': { instance: { id: instance.id, 'service-id': serviceId }, 'period-in-ms': 1, reason: 'test' },
@@ -109,7 +112,6 @@ const BODIES: Readonly<Record<string, unknown>> = {
   },
 }
 const PARTS: Readonly<Record<string, string>> = {
-  id: serviceId,
   'service-id': serviceId,
   iid: instance.id,
   'goal-state': 'exist',
@@ -120,7 +122,8 @@ const IS_OF_NOBODY = /^\/(?:waiter-(?:auth|consent|interstitial|async)|\.well-kn
 
 async function call(operation: Operation, user: User | undefined): Promise<TestResponse> {
   const { method, pattern, permission } = operation
-  const parts = pattern.includes('/releases/') ? ({ id: RELEASE } as typeof PARTS) : PARTS
+  const id = pattern.includes('/releases/') ? RELEASE : pattern.startsWith('/tasks/') ? TASK : serviceId
+  const parts: typeof PARTS = { ...PARTS, id }
   const path = pattern.replaceAll(/\{([a-z-]+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? 'x'))
   const query = QUERIES[pattern] ?? ''
   const headers = {
@@ -129,7 +132,10 @@ async function call(operation: Operation, user: User | undefined): Promise<TestR
     ...(pattern === '/token' && method !== 'GET' ? { 'if-match': 'E-0' } : {}),
     ...(permission === 'use' ? { ...of('hers'), 'x-waiter-timeout': '1000' } : {}),
   }
-  const body = method === 'POST' ? { body: JSON.stringify(BODIES[pattern] ?? {}) } : {}
+  const body =
+    method === 'POST' || (pattern === '/tasks/{id}' && method === 'PUT')
+      ? { body: JSON.stringify(BODIES[pattern] ?? {}) }
+      : {}
   return await waiter.request({ method, path: query === '' ? path : `${path}?${query}`, headers, ...body })
 }
 

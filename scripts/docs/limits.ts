@@ -88,6 +88,7 @@ import {
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
 import { BUILD_SECTION } from './build-limits.ts'
+import { TASK_SECTION } from './task-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 import {
   bytes,
@@ -474,5 +475,6 @@ export const LIMITS: readonly LimitSection[] = [
     ],
   },
   BUILD_SECTION,
+  TASK_SECTION,
   ...DEPLOYMENT_LIMITS,
 ]

@@ -35,6 +35,7 @@ import { addMetricsRoutes } from './monitoring/metrics.ts'
 import { addStateRoutes } from './monitoring/state.ts'
 import { addStatusRoutes } from './monitoring/status-routes.ts'
 import { InstanceWatch } from './operations/instance-watch.ts'
+import { addTaskRoutes } from './tasks/task-routes.ts'
 import { addBuildRoutes } from './releases/build-routes.ts'
 import { addReleaseRoutes } from './releases/release-routes.ts'
 import { addSecretRoutes } from './secrets/secret-routes.ts'
@@ -158,6 +159,7 @@ function addEndpoints(
   addDataRoutes(endpoints, parts)
   addReleaseRoutes(endpoints, parts)
   addBuildRoutes(endpoints, parts)
+  addTaskRoutes(endpoints, parts)
   const tokenWatchers = addTokenListRoutes(endpoints, parts)
   // Register this before `/apps/:id`, which would treat `instances` as a service id.
   addInstanceWatchRoutes(endpoints, parts, watch)

@@ -13,6 +13,7 @@ import { addInstanceCommands, addInstanceSignals } from './instance-commands.ts'
 import type { Io } from './io.ts'
 import { printable } from './output/printable.ts'
 import { addRegistryCommands } from './registry-commands.ts'
+import { addRun } from './run-command.ts'
 import { addSecretCommands } from './secret-commands.ts'
 import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
@@ -104,6 +105,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   addKill(add)
   addPing(add)
   addLogs(add)
+  addRun(add)
   addSimulate(add)
   addTokenCommands(add)
   addInstanceCommands(add)
@@ -133,7 +135,7 @@ function reportNotFound(io: Io, command: Command, error: unknown): number {
   if (!isNotFound(error)) throw error
   const { json, yaml } = command.opts()
   const line = `No matching data found: ${error.message}`
-  if (json || yaml || ['logs', 'export', 'open'].includes(command.name())) io.err(`waiter: ${line}`)
+  if (json || yaml || ['logs', 'export', 'open', 'run'].includes(command.name())) io.err(`waiter: ${line}`)
   else io.out(printable(line))
   return EXIT.failed
 }

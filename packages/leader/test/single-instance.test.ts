@@ -8,6 +8,7 @@ import {
   type ServiceDefinition,
   type TokenRecord,
 } from '@waiter/services'
+import { MemoryTasks } from '@waiter/testkit/memory-scheduler'
 import t, { type Test } from 'tap'
 import type { LeaderSettings } from '../src/state/leader-settings.ts'
 import { causeOf } from './support/causes.ts'
@@ -20,11 +21,12 @@ const RECIPE = { 'max-instances': 1, 'fallback-period-secs': 0, 'stale-timeout-m
 /** A leader with one token, `db`. */
 class LockWorld extends LeaderWorld {
   silent: readonly SilentHost[] = []
+  readonly tasks = new MemoryTasks('host-a', this.clock)
   #record: TokenRecord | undefined
 
   static async open(t: Test, settings: Partial<LeaderSettings> = {}): Promise<LockWorld> {
     const world = new LockWorld()
-    Object.assign(world.scheduler, { findSilentHosts: () => world.silent })
+    Object.assign(world.scheduler, { findSilentHosts: () => world.silent, tasks: world.tasks })
     await world.start(settings)
     t.teardown(() => world.stop())
     return world
@@ -53,6 +55,14 @@ class LockWorld extends LeaderWorld {
   async ask({ definition, reference }: Descriptor): Promise<void> {
     this.leader.need(definition, reference)
     await this.pass(500)
+  }
+
+  /** Asks once for an exclusive task. @returns why it waits */
+  async runTask(id: string, { definition }: Descriptor): Promise<string | undefined> {
+    const order = { definition, command: 'work', timeMsMax: 3_600_000, client: { user: 'alice' } }
+    const request = { task: { id, place: 'host-a' }, order, token: 'db', isExclusive: true }
+    const [waiting] = await Promise.all([this.leader.tasks.start(request), this.pass(2_000)])
+    return waiting
   }
 
   /** The versions of all running instances. */
@@ -219,4 +229,47 @@ t.test('an old version on a returning host ends first, even if its stored record
   world.silent = []
   await world.pass(10_000)
   t.strictSame(world.running, ['2'])
+})
+
+t.test('an exclusive task runs beside no instance, also during an update and under a new leader', async t => {
+  const world = await LockWorld.open(t)
+  const first = await world.deploy('1', SINGLE)
+  world.tasks.onBegin = () => t.strictSame(world.running, [])
+  await world.runTask('first', first)
+  t.equal(await world.runTask('first', first), undefined)
+  t.match(await world.runTask('second', first), /Another task/)
+  await world.stop()
+  await world.start()
+  const second = await world.deploy('2', SINGLE)
+  await world.pass(20_000)
+  await world.ask(second)
+  t.strictSame(world.running, [])
+  world.tasks.exit('first', 0)
+  await world.pass(2_000)
+  t.strictSame(world.running, ['2'])
+})
+
+t.test('a task whose client leaves while it waits never starts, and frees the lock', async t => {
+  const world = await LockWorld.open(t)
+  const version = await world.deploy('1', SINGLE)
+  world.silent = [{ hostId: 'host-b', contact: 'lost', instances: 'some' }]
+  t.match(await world.runTask('first', version), /unreachable host/)
+  await world.pass(20_000)
+  world.silent = []
+  await world.pass(2_000)
+  t.match(world.tasks.all.get('first')?.state, { cause: 'not-started' })
+  t.strictSame(world.running, ['1'])
+})
+
+t.test('a task on a lost host keeps the lock until an administrator releases it', async t => {
+  const world = await LockWorld.open(t)
+  const version = await world.deploy('1', SINGLE)
+  await world.runTask('first', version)
+  await world.runTask('first', version)
+  world.silent = [{ hostId: 'host-a', contact: 'given-up', instances: 'none' }]
+  await world.pass(2_000)
+  await world.ask(version)
+  t.strictSame([world.running, (await world.lock())?.['awaited-hosts']], [[], ['host-a']])
+  await world.release()
+  t.strictSame(world.running, ['1'])
 })

@@ -13,6 +13,8 @@ export {
   ListServicesRequest,
   ListServicesResponse,
   PeerRouter,
+  PlaceTaskResponse,
+  StartTaskResponse,
   ReadDemandResponse,
   ReadLogRequest,
   ReadLogResponse,

@@ -103,7 +103,16 @@ export type {
   ScalingPolicy,
   Traffic,
 } from './scaling-policy.ts'
-export { Budget, type CapacityConfig, type Claim, type Quota, quotaOf, shareCapacity } from './share-capacity.ts'
+export {
+  Budget,
+  type CapacityConfig,
+  type Claim,
+  type Quota,
+  quotaOf,
+  type Resources,
+  shareCapacity,
+  subtractClaims,
+} from './share-capacity.ts'
 export { MemoryReplacements } from './sick/memory-replacements.ts'
 export type { Hang } from './sick/results.ts'
 export { type SickInstance, SickInstances } from './sick/sick-instances.ts'

@@ -54,6 +54,24 @@ export function quotaOf(user: string, { quotas }: CapacityConfig): Quota {
   return quotas.get(user) ?? quotas.get('*') ?? NO_QUOTA
 }
 
+/** Returns the limits that are left beside one instance of each claim. */
+export function subtractClaims(config: CapacityConfig, claims: Iterable<Pick<Claim, 'user' | 'size'>>): CapacityConfig {
+  let left = config
+  for (const { user, size } of claims) {
+    // A share is a fraction of a limit, so no limit may reach zero.
+    const subtract = ({ cpus, memMb }: Resources): Resources => ({
+      cpus: Math.max(Number.EPSILON, cpus - size.cpus),
+      memMb: Math.max(Number.EPSILON, memMb - size.memMb),
+    })
+    const quota = quotaOf(user, left)
+    left = {
+      capacity: subtract(left.capacity),
+      quotas: new Map(left.quotas).set(user, { ...quota, ...subtract(quota) }),
+    }
+  }
+  return left
+}
+
 /** A limit, and how much of it is used. */
 export class Budget {
   readonly #limit: Resources

@@ -477,6 +477,7 @@ export {
   type TaskRef,
   type TaskReport,
   type TaskCode,
+  type TaskRequest,
   type TaskState,
   type TerminalSize,
 } from './tasks/task.ts'

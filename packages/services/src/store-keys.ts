@@ -122,6 +122,8 @@ const KINDS = {
     content: 'the open deployments of tokens, in their order',
     writers: ['routers'],
   },
+  /** Task id → `TaskRecord` of `@waiter/leader`. */
+  tasks: { prefix: 'tasks/', content: 'the tasks that may be running', writers: ['leader'] },
   /** Token name → `ScheduleRecord`. */
   schedules: { prefix: 'schedules/', content: 'the last and next calls of schedules', writers: ['routers', 'leader'] },
   /** Service id → `HistoryRecord` of `@waiter/leader`. Leaders of 0.1.0 ignore these keys. */

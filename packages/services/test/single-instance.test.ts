@@ -173,6 +173,14 @@ const ROWS: readonly Row[] = [
     'a',
     OLD_WAITS,
   ],
+  [
+    'Y11 a task ends what has run',
+    { holder: 'a', hasTask: true, a: 'single current active', b: NEXT },
+    'a',
+    'a',
+    { a: 'task', b: 'task' },
+  ],
+  ['Y11 nothing starts beside a task', { holder: 'a', hasTask: true, b: NEXT }, null, '', { b: 'task' }],
   ['Y10 two current services run', { mode: 'stop-first', a: 'current active', b: 'current wants' }, undefined, '', {}],
 ]
 

@@ -6,7 +6,7 @@ export const GROUPS: readonly (readonly [heading: string, commands: readonly str
   ['Get started:', ['up', 'deploy', 'status', 'logs', 'rollback']],
   [
     'Run an application:',
-    ['open', 'secrets', 'registry', 'data', 'history', 'explain', 'restart', 'retry', 'maintenance'],
+    ['open', 'run', 'secrets', 'registry', 'data', 'history', 'explain', 'restart', 'retry', 'maintenance'],
   ],
   [
     'Edit tokens (a token is the stored description of a service):',

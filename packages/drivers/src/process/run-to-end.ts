@@ -80,13 +80,14 @@ export async function runToEnd(host: CommandHost, run: Command): Promise<Outcome
 /**
  * Renders the script that runs the command. It waits for a line on descriptor 3, which Waiter sends when the limits are
  * in place. If that closes because Waiter has died, it kills its process group. The input passes through `cat`, because
- * Node gives a child a socket, which cannot be opened as `/dev/stdin`.
+ * Node gives a child a socket, which cannot be opened as `/dev/stdin`. Neither helper is a child of the command, which may
+ * wait for all its children.
  */
 function renderWrapper(openFiles: number | null, { hasInput, outputs }: Command): string {
   const ignoreSignals = "trap '' HUP INT QUIT USR1 USR2"
   return `read -r -u 3 _ || exit 1
 ( { ${ignoreSignals}; read -r -u 3 _; kill -KILL 0; } >/dev/null 2>&1 & )
-exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat 2>/dev/null)` : '</dev/null'}
+exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &)` : '</dev/null'}
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null`}
 exec "$0" -c "$1"${outputs === undefined ? ' 2>&1' : ''}`
 }

@@ -106,6 +106,10 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
       }),
     readDemand: ({ request: { token, seconds } }, callback) =>
       void unary(callback, async () => ({ demandJson: JSON.stringify(await current().readDemand(token, seconds)) })),
+    placeTask: ({ request }, callback) =>
+      void unary(callback, async () => ({ place: await current().tasks.place(JSON.parse(request.definitionJson)) })),
+    startTask: ({ request }, callback) =>
+      void unary(callback, async () => ({ waiting: (await current().tasks.start(JSON.parse(request.json))) ?? '' })),
     readHistory: ({ request }, callback) =>
       void unary(callback, async () => ({
         json: JSON.stringify(await current().readHistory(JSON.parse(request.queryJson))),

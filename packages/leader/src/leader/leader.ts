@@ -184,6 +184,10 @@ export class Leader {
     return this.#lifecycle.tokens
   }
 
+  get tasks(): ServiceLifecycle['tasks'] {
+    return this.#lifecycle.tasks
+  }
+
   get status(): StatusReporter {
     return this.#lifecycle.status
   }

@@ -22,6 +22,7 @@ import type { RouterSession } from '../state/router-session.ts'
 import { StatusReporter } from '../status/status-reporter.ts'
 import { StayKeeper } from '../stay/stay-keeper.ts'
 import { ReleaseSteps } from '../steps/release-steps.ts'
+import { LeaderTasks } from '../tasks/leader-tasks.ts'
 import { ServiceVersions } from '../versions/service-versions.ts'
 import { InstanceCounters } from './instance-counters.ts'
 import { ServiceReviewer } from './service-reviewer.ts'
@@ -31,6 +32,7 @@ export class ServiceLifecycle implements ServiceCommands {
   readonly reviewer: ServiceReviewer
   readonly autoscaler: Autoscaler
   readonly status: StatusReporter
+  readonly tasks: LeaderTasks
   readonly counters: InstanceCounters = new InstanceCounters({
     findService: id => this.#state.services.get(id),
     findWrittenAt: token => this.#versions.findLive(token)?.['last-update-time'],
@@ -80,6 +82,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#versions.onAbsent = (serviceId, tokens) => this.#locks.noteAbsent(serviceId, tokens)
     const stays = new StayKeeper(state)
     this.autoscaler = new Autoscaler(state, this.#locks, this.#steps, stays)
+    this.tasks = new LeaderTasks(state, this.#locks, this.autoscaler.shares)
     this.reviewer = new ServiceReviewer(state, this, subscriptions, {
       successions: this.#versions.successions,
       autoscaler: this.autoscaler,
@@ -104,12 +107,18 @@ export class ServiceLifecycle implements ServiceCommands {
 
   /** Watches overrides and tokens until `stop`. */
   async run(): Promise<void> {
-    const loaded = Promise.all([this.#versions.tokensLoaded, this.#steps.ready, this.listed.then(() => this.#restored)])
+    const loaded = Promise.all([
+      this.#versions.tokensLoaded,
+      this.#steps.ready,
+      this.tasks.loaded,
+      this.listed.then(() => this.#restored),
+    ])
     const watching = Promise.all([
       this.#locks.run(loaded),
       this.#steps.run(Promise.all([loaded, this.#secrets.ready])),
       this.#overrides.run(),
       this.#secrets.run(),
+      this.tasks.run(),
       this.#versions.run(),
     ])
     // Recompute all definitions, because a service may still use overrides that were deleted while no node led.
@@ -125,6 +134,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#locks.stop()
     this.#steps.stop()
     this.#secrets.stop()
+    this.tasks.stop()
     this.status.stop()
   }
 

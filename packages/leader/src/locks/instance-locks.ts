@@ -35,6 +35,13 @@ export interface LockTokens {
   isCurrent(service: ManagedService): boolean
 }
 
+/** A task that has a token's lock, or waits for it. */
+interface TaskHold {
+  readonly place: string
+  /** Called if an administrator says that the task on an unreachable host has ended. */
+  release(): void
+}
+
 /**
  * Keeps the versions of a token from running at the same time, if the token asks for that. `decideLock` decides; this
  * class gathers the facts, stores the holder, and stops old versions. The autoscaler asks it before every start.
@@ -59,6 +66,7 @@ export class InstanceLocks {
   /** The tokens of each service that the scheduler does not list, but that an unreachable host may still run. */
   readonly #absent = new BoundedMap<ServiceId, readonly string[]>(ABSENT_MAX)
   readonly #modes = new WeakMap<TokenRecord, LockInput['mode']>()
+  readonly #holds = new Map<string, TaskHold>()
   #isReady = false
 
   constructor(state: LeaderState, tokens: LockTokens) {
@@ -155,9 +163,28 @@ export class InstanceLocks {
     if (this.#store.find(token) !== undefined) this.#reconcile(token)
   }
 
+  /** Gives a token's lock to a task, or takes it back. The task may start when `explainHold` has no objection. */
+  hold(token: string, task: TaskHold | undefined): void {
+    if (task === undefined) this.#holds.delete(token)
+    else this.#holds.set(token, task)
+    this.#reconcile(token)
+  }
+
+  /** Says why an instance of the token may still be running. Returns undefined if none is. */
+  explainHold(token: string): string | undefined {
+    if (!this.#isReady) return NOT_LOADED.message
+    this.#reconcile(token)
+    const services = [...(this.#members.get(token) ?? [])].filter(service => this.#isMember(service, token))
+    const silent = this.#findSilentHosts(token, services, this.#store.find(token)).awaited.map(one => one.hostId)
+    if (silent.length > 0) return describeObstacle(describeWait('silent-host', token, silent))
+    if (!services.some(service => this.#admitted.has(service))) return undefined
+    return 'The single instance is stopping, and requests wait until the command has ended. --beside would avoid that.'
+  }
+
   /** Brings one token's lock up to date. */
   #reconcile(token: string): void {
     if (!this.#isReady || this.#state.isStopped) return
+    this.#dropReleasedHold(token)
     const all = [...(this.#members.get(token) ?? [])]
     const stored = this.#store.find(token)
     const services = all.filter(service => this.#isMember(service, token))
@@ -169,6 +196,7 @@ export class InstanceLocks {
       members: services.map(service => this.#describe(service)),
       holder: stored?.holder,
       isHostSilent: hosts.awaited.length > 0,
+      hasTask: this.#holds.has(token),
     })
     // A host is often silent for a moment after an election. Record it only once it counts as lost.
     const awaited = hosts.awaited.some(({ contact }) => contact !== 'up') ? hosts.awaited.map(one => one.hostId) : []
@@ -186,8 +214,15 @@ export class InstanceLocks {
       const described = wait && describeWait(wait, token, awaited)
       this.#showWait(service, token, wait === 'other-version' ? (jobWait ?? described) : described)
     }
-    if (hosts.awaited.length > 0 || working !== undefined) this.#waiting.markAfter(token, WAIT_CHECK_MS)
+    if (hosts.awaited.length > 0 || working !== undefined || this.#holds.has(token))
+      this.#waiting.markAfter(token, WAIT_CHECK_MS)
     if (record === undefined && all.length === 0) this.#located.delete(token)
+  }
+
+  #dropReleasedHold(token: string): void {
+    const hold = this.#holds.get(token)
+    if (hold === undefined || !this.#store.find(token)?.['released-hosts'].includes(hold.place)) return
+    if (this.#state.scheduler.findSilentHosts?.(() => false).some(({ hostId }) => hostId === hold.place)) hold.release()
   }
 
   /** Stops the versions that must end, unless they have a job. @returns the service whose job is awaited */
@@ -205,7 +240,7 @@ export class InstanceLocks {
 
   /** Returns true if the token has a lock, or is about to get one. */
   #isInUse(token: string): boolean {
-    if (this.#modeOf(token) !== 'none' || this.#store.find(token) !== undefined) return true
+    if (this.#modeOf(token) !== 'none' || this.#store.find(token) !== undefined || this.#holds.has(token)) return true
     for (const { definition } of this.#members.get(token) ?? []) if (isSingleInstance(definition.core)) return true
     return false
   }
@@ -272,6 +307,7 @@ export class InstanceLocks {
       this.#located.add(token)
     const awaited = all.filter(({ hostId, instances }) => {
       if (stored?.['released-hosts'].includes(hostId)) return false
+      if (this.#holds.get(token)?.place === hostId) return true
       if (instances !== 'unknown') return instances === 'some'
       return !this.#located.has(token) || stored?.['awaited-hosts'].includes(hostId)
     })

@@ -41,6 +41,7 @@ const MESSAGES: Readonly<Record<Exclude<LockWait, 'silent-host'>, string>> = {
   'other-version': 'The instance of another version must end first.',
   'own-instance': 'The previous instance must end first.',
   'not-stored': 'The leader is recording which version may run.',
+  task: 'A command of waiter run must end first.',
   superseded: 'This version gets no instance, because another version has replaced it.',
 }
 
@@ -57,6 +58,7 @@ export function describeJobWait({ id, needs: { jobWait } }: ManagedService): Sta
 
 /** Explains a wait to users. @param hostIds the lost hosts that may run an instance */
 export function describeWait(wait: LockWait, token: string, hostIds: readonly string[]): StartWait {
+  if (wait === 'task') return { cause: 'single-instance', message: MESSAGES.task, awaitsTask: true }
   if (wait !== 'silent-host') return { cause: 'single-instance', message: MESSAGES[wait] }
   if (hostIds.length === 0) return { cause: 'single-instance', message: 'A host has yet to report its instances.' }
   return {

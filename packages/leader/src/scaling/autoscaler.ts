@@ -49,7 +49,7 @@ export class Autoscaler {
   readonly #steps: ReleaseSteps
   readonly #stays: StayKeeper
   readonly #policies: PolicyRunner
-  readonly #shares: Shares
+  readonly shares: Shares
   readonly #limit: InstanceLimit
 
   constructor(state: LeaderState, locks: InstanceLocks, steps: ReleaseSteps, stays: StayKeeper) {
@@ -59,7 +59,7 @@ export class Autoscaler {
     this.#stays = stays
     this.#policies = new PolicyRunner(state)
     this.standby = new StandbyKeeper(state)
-    this.#shares = new Shares(state, this.standby)
+    this.shares = new Shares(state, this.standby)
     this.#limit = new InstanceLimit(state)
   }
 
@@ -83,7 +83,7 @@ export class Autoscaler {
   adopt(service: ManagedService): void {
     this.#limit.refuseOversize(service)
     this.standby.adopt(service)
-    this.#report(service, this.#shares.adopt(service, service.standby === undefined ? service.requested : 0))
+    this.#report(service, this.shares.adopt(service, service.standby === undefined ? service.requested : 0))
     this.#begin(service, decisionOf(service.requested, service.requested, 'First look at this service.'))
   }
 
@@ -98,7 +98,7 @@ export class Autoscaler {
 
   forget(service: ManagedService): void {
     this.standby.forget(service)
-    this.#shares.forget(service)
+    this.shares.forget(service)
   }
 
   /** Returns the earliest time of the next decision. Decisions are rate-limited, except for cold starts. */
@@ -181,7 +181,7 @@ export class Autoscaler {
     const hold = this.#steps.hold(service, admitted > from)
     if (hold !== undefined) bounds.push(boundOf('release-step', { atMost: from, reason: hold }))
 
-    const cut = this.#shares.claim(service, from, countBelow('share', draft), isReplacing)
+    const cut = this.shares.claim(service, from, countBelow('share', draft), isReplacing)
     if (cut !== undefined) bounds.push(boundOf('share', { atMost: cut.count, reason: describeObstacle(cut.shortage) }))
     // A service of deleted tokens keeps what it has and wants no more, so it lacks nothing.
     this.#report(service, service.hasOnlyDeletedTokens ? null : (cut?.shortage ?? limit?.shortage ?? null))

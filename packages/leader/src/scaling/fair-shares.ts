@@ -1,5 +1,5 @@
 import type { Millis } from '@waiter/base'
-import { type CapacityConfig, CapacityUsage, shareInTurns } from '@waiter/scaling'
+import { type CapacityConfig, CapacityUsage, type Claim, shareInTurns, subtractClaims } from '@waiter/scaling'
 import type { ManagedService } from '../services/managed-service.ts'
 import { type Shortage, STANDBY_GIVES_WAY } from '../services/service-obstacles.ts'
 import type { LeaderState } from '../state/leader-state.ts'
@@ -19,6 +19,9 @@ import { takeCapacityFromStandby } from './standby-room.ts'
 /** WebSockets do not end by themselves, so they are closed when a service's last instance has drained for this long. */
 const CLOSE_STREAMS_AFTER_MS = 10_000
 
+/** The room that a task needs. */
+export type TaskClaim = Pick<Claim, 'user' | 'size'>
+
 /**
  * Keeps services within the cluster's capacity and their users' quotas. Free capacity is granted immediately. Shares
  * are computed only when capacity runs out, and services above their share must then scale down.
@@ -30,6 +33,8 @@ export class FairShares {
   readonly #calls: CallFinder
   readonly #standby: StandbyKeeper
   readonly #accounts = new Map<ManagedService, ShareAccount>()
+  /** Tasks keep their room until they end, and the services share the rest. */
+  readonly #tasks = new Set<TaskClaim>()
   #rebalancedAtMs: Millis = Number.NEGATIVE_INFINITY
   /** When the shares are computed next, or `Infinity` while there is no shortage. */
   #rebalanceAtMs: Millis = Number.POSITIVE_INFINITY
@@ -103,6 +108,29 @@ export class FairShares {
     return takeCapacityFromStandby(this.#standby, { usage: this.#usage, accounts: this.#accounts }, account, missing)
   }
 
+  /** Counts a task, if it fits into the free room. @returns the limit that it would exceed */
+  reserve(task: TaskClaim): string | undefined {
+    if (this.#tasks.has(task)) return undefined
+    const { inCluster, inQuota } = this.#usage.roomFor(task)
+    if (Math.min(inCluster, inQuota) < 1) {
+      takeCapacityFromStandby(this.#standby, { usage: this.#usage, accounts: this.#accounts }, task, 1)
+      return `${describeLimit(task.user, inQuota <= inCluster)}.`
+    }
+    this.#tasks.add(task)
+    this.#usage.set(task, 1)
+    return undefined
+  }
+
+  isReserved(task: TaskClaim): boolean {
+    return this.#tasks.has(task)
+  }
+
+  release(task: TaskClaim): void {
+    if (!this.#tasks.delete(task)) return
+    this.#usage.set(task, 0)
+    this.#rebalanceSoon()
+  }
+
   forget(service: ManagedService): void {
     const account = this.#accounts.get(service)
     if (account === undefined) return
@@ -131,12 +159,13 @@ export class FairShares {
     this.#rebalanceAtMs = Number.POSITIVE_INFINITY
     this.#rebalancedAtMs = nowMs
     const accounts = [...this.#accounts.values()]
-    ShareAccount.updateClaims(this.#accounts, this.#config, nowMs)
+    const config = subtractClaims(this.#config, this.#tasks)
+    ShareAccount.updateClaims(this.#accounts, config, nowMs)
     this.#surging = accounts.filter(({ hasSurge }) => hasSurge)
     this.#calls.update(this.#accounts, nowMs)
     this.#isAnyWaiting = accounts.some(({ waitingSinceMs }) => waitingSinceMs !== undefined)
     const isRoomAwaited = accounts.some(({ waitingSinceMs, wanted }) => waitingSinceMs !== undefined && wanted > 0)
-    for (const [account, { count, borrows }] of shareInTurns(accounts, this.#config, nowMs)) {
+    for (const [account, { count, borrows }] of shareInTurns(accounts, config, nowMs)) {
       const { service } = account
       if (borrows && !account.borrows) this.#logBorrowing(account)
       account.borrows = borrows
@@ -176,7 +205,10 @@ export class FairShares {
 }
 
 function describeShortage({ user, wanted }: ShareAccount, granted: number, isQuota: boolean): Shortage {
-  const limit = isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
-  const message = `${limit}: the service gets ${granted} of ${wanted} instances.`
+  const message = `${describeLimit(user, isQuota)}: the service gets ${granted} of ${wanted} instances.`
   return { cause: isQuota ? 'quota' : 'cluster-full', message }
+}
+
+function describeLimit(user: string, isQuota: boolean): string {
+  return isQuota ? `The quota of ${user} is used up (scaling.quotas)` : 'The cluster is full (scaling.capacity)'
 }

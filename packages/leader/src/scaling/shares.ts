@@ -2,7 +2,7 @@ import type { ManagedService } from '../services/managed-service.ts'
 import type { Shortage } from '../services/service-obstacles.ts'
 import type { Lingering } from '../services/staying-instances.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { FairShares } from './fair-shares.ts'
+import { FairShares, type TaskClaim } from './fair-shares.ts'
 import { PlatformShares } from './platform-shares.ts'
 import type { StandbyKeeper } from './standby-keeper.ts'
 
@@ -41,6 +41,19 @@ export class Shares {
     // Their room is free only when they have ended.
     const most = Math.min(count, Math.max(from, count - lingering.length))
     return most < to ? { count: most, shortage } : undefined
+  }
+
+  /** Counts a task against the configured limits, if it fits. @returns the limit that it would exceed */
+  reserve(task: TaskClaim): string | undefined {
+    return this.#configured?.reserve(task)
+  }
+
+  isReserved(task: TaskClaim): boolean {
+    return this.#configured?.isReserved(task) ?? true
+  }
+
+  release(task: TaskClaim): void {
+    this.#configured?.release(task)
   }
 
   forget(service: ManagedService): void {

@@ -19,7 +19,7 @@ const PLATFORM_RETRY_MS = 2_000
 export function takeCapacityFromStandby(
   standby: StandbyKeeper,
   { usage, accounts }: { readonly usage: CapacityUsage; readonly accounts: ReadonlyMap<ManagedService, ShareAccount> },
-  taker: ShareAccount,
+  taker: Pick<ShareAccount, 'user' | 'size'>,
   missing: number,
 ): boolean {
   const actual = new Map<ShareAccount, number>()

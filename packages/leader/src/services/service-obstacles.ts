@@ -22,6 +22,8 @@ export const FIRST_START_WAITS = 'The first instance waits for a free core, beca
 export type StartWait = Obstacle<'single-instance' | 'single-instance-lock'> & {
   /** True if the instance of another version has a job, and serves the requests until that has ended. */
   readonly awaitsJob?: true
+  /** True if a task has the lock, so no start is under way. */
+  readonly awaitsTask?: true
 }
 
 /** Says who makes room for a service on a full platform: instances on standby, services that run, or nobody. */

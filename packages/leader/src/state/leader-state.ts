@@ -138,7 +138,11 @@ export class LeaderState {
   }
 
   /** Opens the writer of the records below a prefix of `STORE_PREFIXES`. It ends with the term. */
-  openWriter(prefix: string, namedBy: 'token' | 'serviceId', mirror?: RecordWriterOptions['mirror']): RecordWriter {
+  openWriter(
+    prefix: string,
+    namedBy: 'token' | 'serviceId' | 'task',
+    mirror?: RecordWriterOptions['mirror'],
+  ): RecordWriter {
     const { store, ownStore = store, clock, log } = this.options
     const logFieldsOf = (name: string) => ({ [namedBy]: name })
     return new RecordWriter({ store: ownStore, prefix, mirror, clock, signal: this.signal, log, logFieldsOf })

@@ -18,7 +18,8 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
   const { loads, starts, startingSinceMs } = service
   const live = [...service.instances.values()].filter(record => !isEnded(record))
   const lost = live.filter(({ hostContact }) => hostContact !== undefined)
-  const isStarting = service.healthyCount === 0 && !service.obstacles.lockWait?.awaitsJob
+  const { lockWait } = service.obstacles
+  const isStarting = service.healthyCount === 0 && !lockWait?.awaitsJob && !lockWait?.awaitsTask
   const platform = live.find(({ isPlatformDown }) => isPlatformDown)?.extra['platform']
   return {
     overridden: Object.keys(service.appliedOverrides ?? {}),

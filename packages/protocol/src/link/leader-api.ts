@@ -1,6 +1,6 @@
 import type { InstanceId, Millis, RouterId, ServiceId, Term } from '@waiter/base'
 import type { InstanceRecord, LogEntry, LogPiece, LogRange, OutputChunk, OutputQuery } from '@waiter/schedulers'
-import type { ServiceDefinition } from '@waiter/services'
+import type { ServiceDefinition, TaskRequest } from '@waiter/services'
 import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/services/status'
 import type { LeaderStream, ServiceSummary, SourceToken } from './leader-link.ts'
 
@@ -122,6 +122,10 @@ export interface LeaderApi {
   readDemand(token: string, seconds: number): Promise<RecordedDemand>
   /** Resolves to undefined if the leader's release keeps no history. */
   readHistory(query: HistoryQuery): Promise<UsageHistory | undefined>
+  /** Chooses the host for a task of a service. */
+  placeTask(definition: ServiceDefinition): Promise<string>
+  /** Starts a task, unless it has started before. @returns why it waits, or undefined */
+  startTask(request: TaskRequest): Promise<string | undefined>
   /** Streams a full list, then changes. The stream ends with the connection, or when `signal` aborts. */
   watchInstances(signal: AbortSignal): AsyncIterable<InstancesChange>
 }

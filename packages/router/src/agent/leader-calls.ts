@@ -29,6 +29,8 @@ import type {
   DeleteServiceResponse,
   ListLogsResponse,
   ListServicesResponse,
+  PlaceTaskResponse,
+  StartTaskResponse,
   ReadDemandResponse,
   ReadLogResponse,
   ReadOutputResponse,
@@ -37,12 +39,15 @@ import type {
   WatchInstancesResponse,
 } from '@waiter/protocol/messages'
 import type { LogEntry, LogPiece, LogRange, OutputQuery } from '@waiter/schedulers'
+import type { ServiceDefinition, TaskRequest } from '@waiter/services'
 import type { HistoryQuery, ServiceDetails, StatusChanges, StatusCursor, UsageHistory } from '@waiter/services/status'
 import { joinInstances } from './join-pieces.ts'
 
 /** How long a call waits for a new leader. */
 const LEADER_WAIT_MS = 1_500
 const LEADER_RETRY_MS = 100
+/** The leader calls hosts for a task, and one of them may be silent. */
+const TASK_CALL_MS_MAX = 15_000
 /**
  * The page size of a service listing, in characters. Pages are large because a busy leader adds a delay to each page
  * that is requested.
@@ -167,6 +172,18 @@ export class LeaderCalls implements LeaderApi {
 
   readHistory(query: HistoryQuery): Promise<UsageHistory | undefined> {
     return this.#callIfKnown((client, ...rest) => client.readHistory({ queryJson: JSON.stringify(query) }, ...rest))
+  }
+
+  async placeTask(definition: ServiceDefinition): Promise<string> {
+    const request = { definitionJson: JSON.stringify(definition) }
+    const call: StartCall<PlaceTaskResponse> = (client, ...rest) => client.placeTask(request, ...rest)
+    return (await this.#call(call, TASK_CALL_MS_MAX)).place
+  }
+
+  async startTask(request: TaskRequest): Promise<string | undefined> {
+    const json = JSON.stringify(request)
+    const call: StartCall<StartTaskResponse> = (client, ...rest) => client.startTask({ json }, ...rest)
+    return (await this.#call(call, TASK_CALL_MS_MAX)).waiting || undefined
   }
 
   async readDemand(token: string, seconds: number): Promise<RecordedDemand> {

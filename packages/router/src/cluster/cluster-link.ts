@@ -9,6 +9,6 @@ export interface ClusterLink {
   leave(nodeId: string, force: boolean): Promise<void>
   /** Starts or joins a build on one of the hosts, and yields its events. */
   build(call: BuildCall): AsyncGenerator<BuildEvent>
-  /** The tasks of all hosts. */
-  readonly tasks: Pick<TaskClients, 'read'>
+  /** Reaches a task on its host, without the leader. */
+  readonly tasks: Pick<TaskClients, 'read' | 'send'>
 }

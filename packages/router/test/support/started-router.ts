@@ -106,6 +106,14 @@ export class FakeLink implements LeaderLink {
     return undefined
   }
 
+  async placeTask(): Promise<string> {
+    return 'host-a'
+  }
+
+  async startTask(): Promise<undefined> {
+    return undefined
+  }
+
   async readDemand(): ReturnType<LeaderLink['readDemand']> {
     return { sinceMs: 0, untilMs: 0, intervalMs: 1_000, startSeconds: null, intervals: [] }
   }

@@ -197,3 +197,12 @@ t.test('the requested count is published again after a failed kill', async t => 
   await t.rejects(scheduler.kill({ ...instance!, graceMs: 0, reason: 'idle' }, FENCE))
   await view.until('the count', () => view.history.at(-1)?.kind === 'service')
 })
+
+t.test('a task of a remote platform is refused, although the hosts have tasks', async t => {
+  const { scheduler, stop } = openComposite({ east: () => new Driver() }, { hosts: new MemoryScheduler() })
+  t.teardown(stop)
+  await t.rejects(scheduler.tasks!.place(define('e')), {
+    code: 'WTR_NO_TASKS',
+    message: /platform east cannot run tasks/,
+  })
+})

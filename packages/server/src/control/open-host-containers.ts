@@ -1,11 +1,12 @@
 import {
+  ContainerTasks,
   type HostEngine,
   type HostImages,
   openHostEngine,
   openImageBuilds,
   prepareContainers,
 } from '@waiter/drivers/containers'
-import type { BuildOffer, OpenContainers, ReleaseRunner, StartStep } from '@waiter/drivers/process'
+import type { BuildOffer, OpenContainers, ReleaseRunner, StartStep, TaskDriver } from '@waiter/drivers/process'
 import type { ContainerSettings } from '../config/containers-schema.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { type ImageParts, openHostImages } from './open-host-images.ts'
@@ -16,6 +17,7 @@ export interface HostContainers {
   readonly images: HostImages
   readonly open: OpenContainers
   readonly buildOffer: BuildOffer
+  readonly tasks: TaskDriver
   /** The steps that provide the image of a service. */
   readonly startSteps: readonly StartStep[]
 }
@@ -36,5 +38,6 @@ export function openHostContainers(
   const options = { pulls: images, pidsMax: settings['pids-max'] }
   const { builder, startStep } = openImageBuilds(engine, parts.runner.host, options)
   const buildOffer = { builder, allowsCommands: settings['allow-commands'] }
-  return { engine, images, open, buildOffer, startSteps: [images.startStep, startStep] }
+  const tasks = new ContainerTasks(engine, settings['pids-max'])
+  return { engine, images, open, buildOffer, tasks, startSteps: [images.startStep, startStep] }
 }

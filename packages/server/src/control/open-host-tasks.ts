@@ -14,7 +14,7 @@ export function openHostTasks(message: ControlStart, host: ReleaseRunner['host']
     dataDir,
     startSteps: parts.startSteps,
     processes: new ProcessTasks(host, dataDir),
-    containers: undefined,
+    containers: parts.containers?.tasks,
     allowsCommands,
     files: new StepFiles(host),
     environmentFor: definition =>

@@ -8,6 +8,7 @@ export const FEATURES_SINCE = {
   objects: '0.3.0',
   release: '0.3.0',
   secrets: '0.3.0',
+  tasks: '0.4.0',
 } as const satisfies Record<string, WaiterRelease>
 export type Feature = keyof typeof FEATURES_SINCE
 

@@ -31,3 +31,4 @@ export {
 } from './token-versions.ts'
 export { describeTrafficElsewhere } from './traffic-elsewhere.ts'
 export type * from './usage-history.ts'
+export { planRun, type RunPlan, refuseRun } from '../tasks/plan-run.ts'

@@ -17,6 +17,15 @@ export interface TaskOrder {
   readonly client?: TaskClient
 }
 
+/** Asks the leader to start a task of a token. */
+export interface TaskRequest {
+  readonly task: TaskRef
+  readonly order: TaskOrder
+  readonly token: string
+  /** Whether the token's instances must end first, and stay away until the task is over. */
+  readonly isExclusive: boolean
+}
+
 /** The user who follows a task. The task waits until its output is read, and is stopped when the client has gone. */
 interface TaskClient {
   readonly user: string

@@ -24,10 +24,12 @@ export interface LockInput {
   readonly holder: ServiceId | null | undefined
   /** True if an unreachable host may run an instance of the token. */
   readonly isHostSilent: boolean
+  /** True if a task waits for the lock, or has it. */
+  readonly hasTask?: boolean
 }
 
 /** The reason why a service may not start an instance now. */
-export type LockWait = 'silent-host' | 'other-version' | 'own-instance' | 'not-stored' | 'superseded'
+export type LockWait = 'silent-host' | 'other-version' | 'own-instance' | 'not-stored' | 'superseded' | 'task'
 
 export interface LockDecision {
   /** The holder to store, as in `LockInput`. */
@@ -38,13 +40,19 @@ export interface LockDecision {
   readonly waits: ReadonlyMap<ServiceId, LockWait>
 }
 
-/** Decides which service of a token may start an instance, and which ones must end first (rules Y1 to Y10). */
+/** Decides which service of a token may start an instance, and which ones must end first (rules Y1 to Y11). */
 export function decideLock(input: LockInput): LockDecision {
   const { mode, members, holder, isHostSilent } = input
   if (isHostSilent) return { holder, stops: [], waits: waitsOf(members, () => 'silent-host') }
+  if (input.hasTask) return decideForTask(input)
   const isLocked =
     mode === 'single-instance' || members.some(one => one.isSingleInstance && (one.hasRun || one.isCurrent))
   return isLocked ? decideExclusive(input) : decideUnlocked(input)
+}
+
+function decideForTask({ members, holder }: LockInput): LockDecision {
+  const stops = members.filter(one => one.hasRun).map(({ id }) => id)
+  return { holder: stops.length > 0 ? holder : null, stops, waits: waitsOf(members, () => 'task') }
 }
 
 function decideExclusive(input: LockInput): LockDecision {

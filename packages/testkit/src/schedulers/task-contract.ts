@@ -131,7 +131,9 @@ const CASES: Readonly<Record<string, (world: World) => Promise<void>>> = {
     await start(`${awaitSize('31 91')}; echo ready; ${awaitSize('40 100')}; echo $TERM`, { client: { user, terminal } })
     await followTask(tasks, task, READY)
     await tasks.send(task, { user, size: { rows: 40, columns: 100 } })
-    assert.match((await followTask(tasks, task)).stdout, /vt100\r\n$/)
+    const seen = await followTask(tasks, task)
+    assert.match(seen.stdout, /vt100\r\n$/)
+    assert.deepEqual(endOf(seen), ['exited', 0])
   },
   'a client gets all of a long output': async ({ tasks, task, start }) => {
     await start(FLOOD, { client: { user } })

@@ -1,5 +1,5 @@
 import { type IncomingMessage, request } from 'node:http'
-import { pipeline, Readable } from 'node:stream'
+import { type Duplex, pipeline, Readable } from 'node:stream'
 import { readLines } from '@waiter/schedulers/driver'
 import { describeSilence, EngineError, readEngineError } from './engine-error.ts'
 import { type EngineVersion, negotiateVersion, type VersionAnswer } from './engine-version.ts'
@@ -78,6 +78,33 @@ export class EngineClient {
       throw this.#explain(call, cause)
     } finally {
       response.destroy()
+    }
+  }
+
+  /** Connects to the input and output of a container that has not started yet. @throws EngineError */
+  async attach(name: string): Promise<Duplex> {
+    const query = { stream: true, stdin: true, stdout: true, stderr: true }
+    const call: EngineCall = { method: 'POST', path: `/containers/${name}/attach`, query }
+    const path = (await this.#prefix()) + call.path + renderQuery(query)
+    const headers = { connection: 'Upgrade', upgrade: 'tcp' }
+    const { promise, resolve, reject } = Promise.withResolvers<Duplex>()
+    const outgoing = request({ socketPath: this.socket, agent: false, method: call.method, path, headers })
+    const timer = setTimeout(() => outgoing.destroy(new Error('it did not answer')), TIMEOUT_MS)
+    outgoing.on('error', reject).once('response', async response => {
+      const text = await readText(response).catch(() => '')
+      reject(readEngineError(`POST ${call.path}`, response.statusCode ?? 0, text))
+    })
+    outgoing.once('upgrade', (_response, socket, head) => {
+      socket.unshift(head)
+      resolve(socket)
+    })
+    outgoing.end()
+    try {
+      return await promise
+    } catch (cause) {
+      throw this.#explain(call, cause)
+    } finally {
+      clearTimeout(timer)
     }
   }
 

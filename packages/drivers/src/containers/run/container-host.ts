@@ -251,7 +251,7 @@ class ContainerHost implements ContainerRuntime {
 }
 
 /** Finds the directories that the start steps have provided. Only Waiter can write the folders that contain them. */
-function findDirectories({ additions }: ContainerStart): readonly HostDirectory[] {
+export function findDirectories({ additions }: ContainerStart): readonly HostDirectory[] {
   const paths = [
     ['data', additions.dataDirectory],
     ['release', additions.workingDirectory],

@@ -1,5 +1,5 @@
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
-import { containerPortsOf, type ServiceDefinition } from '@waiter/services'
+import { containerPortsOf, type ServiceDefinition, type TaskOrder } from '@waiter/services'
 import type { EngineFacts } from './engine-facts.ts'
 
 export const OWNER_LABEL = 'waiter.owner'
@@ -37,6 +37,8 @@ export interface ContainerSpecInput {
   readonly pidsMax: number
 }
 
+type CommonInput = Omit<ContainerSpecInput, 'instanceId' | 'network'>
+
 /** The places of host directories inside a container. A release is where a pod has it. */
 const TARGETS = { data: '/waiter/data', release: '/waiter/release' } as const
 
@@ -45,14 +47,50 @@ const TARGETS = { data: '/waiter/data', release: '/waiter/release' } as const
  * token reaches `HostConfig` except numbers.
  */
 export function createContainerSpec(input: ContainerSpecInput): object {
-  const { definition, directories, network, facts } = input
+  const { definition, network } = input
+  const common = renderCommon(input, definition.effective.cmd, { 'waiter.instance': input.instanceId })
+  const ports = containerPortsOf(definition).map(port => `${port}/tcp`)
+  return {
+    ...common,
+    ExposedPorts: Object.fromEntries(ports.map(port => [port, {}])),
+    HostConfig: {
+      ...common.HostConfig,
+      LogConfig: { Type: 'json-file', Config: { 'max-size': ENGINE_LOG_SIZE, 'max-file': '2' } },
+      ...(network.kind === 'direct'
+        ? { NetworkMode: network.name }
+        : { PortBindings: renderBindings(ports, network.address, network.ports) }),
+    },
+    ...(network.kind === 'direct' && { NetworkingConfig: renderEndpoint(network.name, network.address) }),
+  }
+}
+
+/** Creates that body for a task. Its keeper attaches to the streams, so the engine keeps no copy of the output. */
+export function createTaskSpec(input: CommonInput, id: string, { command, client }: TaskOrder): object {
+  // The init process then sends signals to the whole process group, as Waiter does for a process.
+  const environment = { ...input.environment, TINI_KILL_PROCESS_GROUP: '1' }
+  const common = renderCommon({ ...input, environment }, command, { 'waiter.task': id })
+  const hasInput = client !== undefined
+  return {
+    ...common,
+    Tty: client?.terminal !== undefined,
+    OpenStdin: hasInput,
+    StdinOnce: hasInput,
+    AttachStdin: hasInput,
+    AttachStdout: true,
+    AttachStderr: true,
+    HostConfig: { ...common.HostConfig, LogConfig: { Type: 'none' } },
+  }
+}
+
+/** Renders what the containers of instances and of tasks have in common. */
+function renderCommon(input: CommonInput, cmd: string, label: object) {
+  const { definition, directories, facts } = input
   const { effective } = definition
   const has = (kind: HostDirectory['kind']): boolean => directories.some(directory => directory.kind === kind)
   const { command, variables } = carryDottedNames({
-    command: effective.cmd,
+    command: cmd,
     variables: { ...input.environment, ...(has('data') && { WAITER_DATA: TARGETS.data }) },
   })
-  const ports = containerPortsOf(definition).map(port => `${port}/tcp`)
   const [directory] = directories
   return {
     Image: input.image,
@@ -62,8 +100,7 @@ export function createContainerSpec(input: ContainerSpecInput): object {
     // In a rootless engine, root is the account that runs the engine.
     ...(directory && { User: facts.isRootless ? '0:0' : `${directory.uid}:${directory.gid}` }),
     ...(has('release') && { WorkingDir: TARGETS.release }),
-    Labels: { [OWNER_LABEL]: input.ownerId, 'waiter.service': definition.id, 'waiter.instance': input.instanceId },
-    ExposedPorts: Object.fromEntries(ports.map(port => [port, {}])),
+    Labels: { [OWNER_LABEL]: input.ownerId, 'waiter.service': definition.id, ...label },
     Healthcheck: { Test: ['NONE'] },
     StopTimeout: Math.ceil(computeStopGraceMs(effective) / 1_000),
     HostConfig: {
@@ -72,7 +109,6 @@ export function createContainerSpec(input: ContainerSpecInput): object {
       RestartPolicy: { Name: 'no' },
       SecurityOpt: ['no-new-privileges'],
       CapDrop: ['NET_RAW'],
-      LogConfig: { Type: 'json-file', Config: { 'max-size': ENGINE_LOG_SIZE, 'max-file': '2' } },
       Mounts: directories.map(({ kind, path }) => ({
         Type: 'bind',
         Source: path,
@@ -80,11 +116,7 @@ export function createContainerSpec(input: ContainerSpecInput): object {
         ReadOnly: kind === 'release',
       })),
       ...renderLimits(input),
-      ...(network.kind === 'direct'
-        ? { NetworkMode: network.name }
-        : { PortBindings: renderBindings(ports, network.address, network.ports) }),
     },
-    ...(network.kind === 'direct' && { NetworkingConfig: renderEndpoint(network.name, network.address) }),
   }
 }
 
@@ -92,7 +124,7 @@ export function computeCpuShares(cpus: number): number {
   return Math.min(CPU_SHARES.max, Math.max(CPU_SHARES.min, Math.round(cpus * CPU_SHARES.each)))
 }
 
-function renderLimits({ definition: { effective }, facts, pidsMax }: ContainerSpecInput): object {
+function renderLimits({ definition: { effective }, facts, pidsMax }: CommonInput): object {
   const bytes = Math.max(MEM_MB_MIN, Math.ceil(effective.mem)) * BYTES_PER_MIB
   return {
     ...(facts.limitsMemory && { Memory: bytes }),

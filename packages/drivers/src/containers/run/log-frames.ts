@@ -26,22 +26,34 @@ export const LOG_START: LogPosition = { stdout: [0, 0], stderr: [0, 0] }
  * @throws Error if the bytes have another format
  */
 export function splitFrames(buffer: Buffer): { readonly frames: readonly LogFrame[]; readonly rest: Buffer } {
-  const frames: LogFrame[] = []
+  const { pieces, rest } = splitPieces(buffer)
+  const frames = pieces.flatMap(({ stream, payload }) => {
+    const space = payload.indexOf(SPACE)
+    const second = Math.floor(Date.parse(payload.toString('latin1', 0, Math.max(0, space))) / 1_000)
+    // A piece without a time is an error message of the engine.
+    return Number.isNaN(second) ? [] : [{ stream, second, bytes: payload.subarray(space + 1) }]
+  })
+  return { frames, rest }
+}
+
+interface Piece {
+  readonly stream: StreamName
+  readonly payload: Buffer
+}
+
+/** Like `splitFrames`, for pieces without a time. */
+export function splitPieces(buffer: Buffer): { readonly pieces: readonly Piece[]; readonly rest: Buffer } {
+  const pieces: Piece[] = []
   let at = 0
   while (buffer.length - at >= HEAD_BYTES) {
     const length = buffer.readUInt32BE(at + LENGTH_AT)
     if (length > FRAME_BYTES_MAX) throw new Error(`a piece of a container's output has ${length} bytes`)
     const end = at + HEAD_BYTES + length
     if (end > buffer.length) break
-    const payload = buffer.subarray(at + HEAD_BYTES, end)
-    const space = payload.indexOf(SPACE)
-    const second = Math.floor(Date.parse(payload.toString('latin1', 0, Math.max(0, space))) / 1_000)
-    // A piece without a time is an error message of the engine.
-    if (!Number.isNaN(second))
-      frames.push({ stream: buffer[at] === STDERR ? 'stderr' : 'stdout', second, bytes: payload.subarray(space + 1) })
+    pieces.push({ stream: buffer[at] === STDERR ? 'stderr' : 'stdout', payload: buffer.subarray(at + HEAD_BYTES, end) })
     at = end
   }
-  return { frames, rest: buffer.subarray(at) }
+  return { pieces, rest: buffer.subarray(at) }
 }
 
 /** Drops the pieces that an earlier connection has delivered, because the engine can only resume at a whole second. */

@@ -172,7 +172,7 @@ export class HostTaskRunner implements HostTasks {
     const name = driverOf(order.definition)
     const driver = this.#options[name]!
     const args = [driver.program, this.#records.folder, id]
-    const env = { PATH: process.env['PATH'] }
+    const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
     const child = spawn(process.execPath, args, { cwd: '/', detached: true, env, stdio: ['pipe', 'ignore', 'ignore'] })
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     child.unref()

@@ -594,6 +594,25 @@ export interface AnswerOfRouter {
   answerJson: string;
 }
 
+export interface PlaceTaskRequest {
+  /** JSON of ServiceDefinition (packages/services). */
+  definitionJson: string;
+}
+
+export interface PlaceTaskResponse {
+  place: string;
+}
+
+export interface StartTaskRequest {
+  /** JSON of TaskRequest (packages/services). */
+  json: string;
+}
+
+export interface StartTaskResponse {
+  /** Why the task waits. Empty if it has started. */
+  waiting: string;
+}
+
 export interface ReadDemandRequest {
   token: string;
   /** How far to look back. */
@@ -5372,6 +5391,190 @@ export const AnswerOfRouter: MessageFns<AnswerOfRouter> = {
   },
 };
 
+function createBasePlaceTaskRequest(): PlaceTaskRequest {
+  return { definitionJson: "" };
+}
+
+export const PlaceTaskRequest: MessageFns<PlaceTaskRequest> = {
+  encode(message: PlaceTaskRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.definitionJson !== "") {
+      writer.uint32(10).string(message.definitionJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlaceTaskRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlaceTaskRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.definitionJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePlaceTaskResponse(): PlaceTaskResponse {
+  return { place: "" };
+}
+
+export const PlaceTaskResponse: MessageFns<PlaceTaskResponse> = {
+  encode(message: PlaceTaskResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.place !== "") {
+      writer.uint32(10).string(message.place);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PlaceTaskResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePlaceTaskResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.place = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStartTaskRequest(): StartTaskRequest {
+  return { json: "" };
+}
+
+export const StartTaskRequest: MessageFns<StartTaskRequest> = {
+  encode(message: StartTaskRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.json !== "") {
+      writer.uint32(10).string(message.json);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StartTaskRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStartTaskRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.json = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStartTaskResponse(): StartTaskResponse {
+  return { waiting: "" };
+}
+
+export const StartTaskResponse: MessageFns<StartTaskResponse> = {
+  encode(message: StartTaskResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.waiting !== "") {
+      writer.uint32(10).string(message.waiting);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StartTaskResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStartTaskResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.waiting = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseReadDemandRequest(): ReadDemandRequest {
   return { token: "", seconds: 0 };
 }
@@ -6265,6 +6468,26 @@ export const CoordinatorServiceService = {
     responseSerialize: (value: ReadHistoryResponse): Buffer => Buffer.from(ReadHistoryResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReadHistoryResponse => ReadHistoryResponse.decode(value),
   },
+  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  placeTask: {
+    path: "/waiter.v1.CoordinatorService/PlaceTask" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: PlaceTaskRequest): Buffer => Buffer.from(PlaceTaskRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PlaceTaskRequest => PlaceTaskRequest.decode(value),
+    responseSerialize: (value: PlaceTaskResponse): Buffer => Buffer.from(PlaceTaskResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PlaceTaskResponse => PlaceTaskResponse.decode(value),
+  },
+  /** Starts a task, unless it has started before or must wait. */
+  startTask: {
+    path: "/waiter.v1.CoordinatorService/StartTask" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: StartTaskRequest): Buffer => Buffer.from(StartTaskRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): StartTaskRequest => StartTaskRequest.decode(value),
+    responseSerialize: (value: StartTaskResponse): Buffer => Buffer.from(StartTaskResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): StartTaskResponse => StartTaskResponse.decode(value),
+  },
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics: {
     path: "/waiter.v1.CoordinatorService/ReportExternalMetrics" as const,
@@ -6336,6 +6559,10 @@ export interface CoordinatorServiceServer extends UntypedServiceImplementation {
   readDemand: handleUnaryCall<ReadDemandRequest, ReadDemandResponse>;
   /** The recorded past of services, for `/history`. Releases before 0.3.0 lack this call. */
   readHistory: handleUnaryCall<ReadHistoryRequest, ReadHistoryResponse>;
+  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  placeTask: handleUnaryCall<PlaceTaskRequest, PlaceTaskResponse>;
+  /** Starts a task, unless it has started before or must wait. */
+  startTask: handleUnaryCall<StartTaskRequest, StartTaskResponse>;
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics: handleUnaryCall<ReportExternalMetricsRequest, ReportExternalMetricsResponse>;
   /** Healthy instances of all services: everything first, then every service whose healthy instances changed. */
@@ -6510,6 +6737,38 @@ export interface CoordinatorServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReadHistoryResponse) => void,
+  ): ClientUnaryCall;
+  /** Chooses the host for a task. Releases before 0.4.0 lack this call and the next. */
+  placeTask(
+    request: PlaceTaskRequest,
+    callback: (error: ServiceError | null, response: PlaceTaskResponse) => void,
+  ): ClientUnaryCall;
+  placeTask(
+    request: PlaceTaskRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: PlaceTaskResponse) => void,
+  ): ClientUnaryCall;
+  placeTask(
+    request: PlaceTaskRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: PlaceTaskResponse) => void,
+  ): ClientUnaryCall;
+  /** Starts a task, unless it has started before or must wait. */
+  startTask(
+    request: StartTaskRequest,
+    callback: (error: ServiceError | null, response: StartTaskResponse) => void,
+  ): ClientUnaryCall;
+  startTask(
+    request: StartTaskRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: StartTaskResponse) => void,
+  ): ClientUnaryCall;
+  startTask(
+    request: StartTaskRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: StartTaskResponse) => void,
   ): ClientUnaryCall;
   /** Load that instances of bypass services report themselves. */
   reportExternalMetrics(

@@ -1,0 +1,31 @@
+import type { Command } from 'commander'
+import { type AddCommand, wholeNumber } from './add-command.ts'
+import { withExamples } from './help/format-help.ts'
+
+const TIMEOUT_S_MAX = 86_400
+
+/** Adds `waiter run`. */
+export function addRun(add: AddCommand): void {
+  const run: Command = add('run [words...]', "run a command with a token's code, secrets and data", async context => {
+    const { runTask } = await import('./run/run-task.ts')
+    // Commander drops the `--`, which alone tells a token from the first word of the command.
+    const all = (run.parent as Command).args
+    return await runTask(
+      context,
+      run.args,
+      all.includes('--') ? all.length - all.indexOf('--') - 1 : undefined,
+      run.opts(),
+    )
+  })
+    .usage('[options] [token] -- <command...>')
+    .option('--beside', 'with single-instance: leave the instance running')
+    .option('--latest', 'use the latest version, even if another one gets the requests')
+    .option('--timeout <seconds>', 'stop it after this time (default: 3600)', wholeNumber(1, TIMEOUT_S_MAX))
+    .option('-T, --no-terminal', 'give it no terminal, even if you are at one')
+  withExamples(
+    run,
+    ['run shop -- python manage.py shell', 'open a Django shell'],
+    ['run -- bash', 'look around, with the token of this folder'],
+    ["run shop -- 'pg_dump $DATABASE_URL' >dump", 'one quoted word is a line for the shell'],
+  )
+}

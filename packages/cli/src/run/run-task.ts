@@ -1,0 +1,87 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { quoteWord } from '@waiter/base'
+import { chooseToken } from '../commands/choose-token.ts'
+import { findToken } from '../commands/find.ts'
+import type { CommandContext } from '../context.ts'
+import { cliError } from '../errors.ts'
+import type { Io } from '../io.ts'
+import { attach, readTerminalSize } from './attach.ts'
+import { TaskClient, type TaskPage } from './task-client.ts'
+
+const START_RETRY_MS = 250
+/** As with `docker run`, this code says that Waiter has failed, and not the command. */
+const EXIT_UNKNOWN = 125
+
+export interface RunOptions {
+  readonly beside?: boolean
+  readonly latest?: boolean
+  readonly timeout?: number
+  readonly terminal?: boolean
+}
+
+/**
+ * `waiter run`: runs a command on a host, and returns its exit code.
+ *
+ * @param commandLength how many of the words follow the `--`, or undefined if there is none
+ */
+export async function runTask(
+  context: CommandContext,
+  words: readonly string[],
+  commandLength: number | undefined,
+  options: RunOptions,
+): Promise<number> {
+  const { io } = context
+  const { named, command } = splitWords(words, commandLength)
+  const token = await chooseToken(context, named)
+  const { api } = await findToken(context, token)
+  const { beside, latest, timeout } = options
+  const hasTerminal = options.terminal !== false && io.isInteractive && io.columns !== undefined
+  const type = /^[\w.+-]{1,64}$/.exec(io.environment['TERM'] ?? '')?.[0] ?? 'xterm'
+  const task = await TaskClient.open(api, { token, latest })
+  const terminal = hasTerminal ? { ...readTerminalSize(), type } : undefined
+  const start = () => startTask(io, task, { token, latest, command, beside, terminal, 'timeout-secs': timeout })
+  await start()
+  const detach = attach(task, hasTerminal)
+  const { end } = await passOutput(io, task, start).finally(() => {
+    task.close()
+    detach()
+  })
+  if (end === null) io.err('waiter: Its host has not seen the end of the command, so it may or may not have finished.')
+  else if (end.cause !== 'exited') io.err(`waiter: ${end.message}`)
+  return end?.['exit-code'] ?? EXIT_UNKNOWN
+}
+
+/** One word is a line for the shell. Several words arrive as they are. */
+function splitWords(words: readonly string[], commandLength = 0): { named: string | undefined; command: string } {
+  const [named, ...surplus] = words.slice(0, words.length - commandLength)
+  if (commandLength === 0 || surplus.length > 0)
+    throw cliError('usage', 'write the command after two dashes: waiter run [TOKEN] -- COMMAND')
+  const command = words.slice(-commandLength)
+  return { named, command: command.length === 1 ? command[0]! : command.map(quoteWord).join(' ') }
+}
+
+async function startTask(io: Io, task: TaskClient, request: object): Promise<void> {
+  for (let said: string | undefined; ; await pause(START_RETRY_MS)) {
+    const waiting = await task.start(request)
+    if (waiting === null) return
+    if (waiting !== said) io.err(`waiter: Waiting. ${waiting}`)
+    said = waiting
+  }
+}
+
+async function passOutput(io: Io, task: TaskClient, start: () => Promise<void>): Promise<TaskPage> {
+  let hasBegun = false
+  for (let from = 0; ; ) {
+    const page = await task.read(from)
+    for (const { stream, base64 } of page.output) {
+      const bytes = Buffer.from(base64, 'base64')
+      if (stream === 'stdout') await io.outBytes(bytes)
+      else await new Promise(resolve => process.stderr.write(bytes, resolve))
+    }
+    from = page.next
+    hasBegun ||= page.state === 'running'
+    if (page.state === 'ended' || page.state === 'lost' || (page.state === 'unknown' && hasBegun)) return page
+    // Waiter has restarted on the host while it was fetching the code.
+    if (page.state === 'unknown') await pause(START_RETRY_MS).then(start)
+  }
+}

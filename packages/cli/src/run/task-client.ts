@@ -1,0 +1,85 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { WaiterError } from '@waiter/base'
+import type { TaskEnd, TaskInput, TaskOutput, TaskState, TerminalSize } from '@waiter/services'
+import { cliError, ERRORS } from '../errors.ts'
+import type { ApiRequest } from '../http/client.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+
+const WAIT_MS = 15_000
+const ANSWER_MS_MAX = 30_000
+/** How a call is repeated during an outage. The host stops the task after the same time. */
+const RETRY = { everyMs: 500, forMs: 60_000 }
+const PASSING_STATUSES = [429, 502, 503, 504]
+
+export interface TaskPage {
+  readonly state: TaskState['kind']
+  readonly output: readonly TaskOutput[]
+  readonly next: number
+  readonly end: (Pick<TaskEnd, 'cause' | 'message'> & { readonly 'exit-code': number }) | null
+}
+
+interface Input {
+  readonly stdin?: { readonly at: number; readonly base64: string; readonly last: boolean }
+  readonly signal?: TaskInput['signal']
+  readonly size?: TerminalSize
+}
+
+/** The calls about one task. They outlast a change of leader and the restart of a router. */
+export class TaskClient {
+  readonly #api: WaiterApi
+  readonly #path: string
+  readonly #ended = new AbortController()
+
+  private constructor(api: WaiterApi, id: string) {
+    this.#api = api
+    this.#path = `/tasks/${encodeURIComponent(id)}`
+  }
+
+  static async open(api: WaiterApi, body: object): Promise<TaskClient> {
+    const answer = await api.call({ method: 'POST', path: '/tasks', body: JSON.stringify(body) }).catch(error => {
+      if (!(error instanceof WaiterError) || error.status !== 404 || 'token' in (error.details ?? {})) throw error
+      throw cliError('refused', 'This Waiter cannot run commands. That needs release 0.4.0.', error)
+    })
+    return new TaskClient(api, (answer as { id: string }).id)
+  }
+
+  get ended(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  /** Repeats no more calls. */
+  close(): void {
+    this.#ended.abort()
+  }
+
+  /** @returns why the task waits, or null if it has started */
+  async start(body: object): Promise<string | null> {
+    const request = { method: 'PUT', path: this.#path, body: JSON.stringify(body) } as const
+    return (await this.#repeat<{ waiting: string | null }>(request)).waiting
+  }
+
+  read(from: number): Promise<TaskPage> {
+    return this.#repeat({ method: 'GET', path: `${this.#path}?from=${from}&wait-ms=${WAIT_MS}` })
+  }
+
+  /** @returns how many bytes of input the task has */
+  async send(input: Input): Promise<number> {
+    const request = { method: 'POST', path: `${this.#path}/input`, body: JSON.stringify(input) } as const
+    return (await this.#repeat<{ taken: number }>(request)).taken
+  }
+
+  async #repeat<Answer>(request: ApiRequest): Promise<Answer> {
+    for (let untilMs: number | undefined; ; await pause(RETRY.everyMs, undefined, { signal: this.ended })) {
+      try {
+        return (await this.#api.call({ ...request, readTimeoutMs: ANSWER_MS_MAX })) as Answer
+      } catch (error) {
+        untilMs ??= performance.now() + RETRY.forMs
+        if (!isPassing(error) || performance.now() > untilMs) throw error
+      }
+    }
+  }
+}
+
+function isPassing(error: unknown): boolean {
+  return error instanceof WaiterError && (error.code === ERRORS.unreachable || PASSING_STATUSES.includes(error.status))
+}

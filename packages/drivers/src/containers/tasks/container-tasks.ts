@@ -1,0 +1,71 @@
+import { fileURLToPath } from 'node:url'
+import type { TerminalSize } from '@waiter/services'
+import type { TaskDriver, TaskStart } from '../../process/tasks/task-driver.ts'
+import { unlessGone } from '../api/engine-error.ts'
+import type { HostEngine } from '../host-engine.ts'
+import { findDirectories } from '../run/container-host.ts'
+import { createTaskSpec } from '../run/container-spec.ts'
+import { removeContainer } from '../run/container-workload.ts'
+import { readEngineFacts } from '../run/engine-facts.ts'
+
+const CALL_MS_MAX = 5_000
+
+/** What the keeper of a container needs to know. */
+export interface ContainerLaunch {
+  readonly socket: string
+  readonly name: string
+  /** The body of `POST /containers/create`. */
+  readonly spec: object
+  readonly memMb: number
+  readonly terminal: TerminalSize | undefined
+}
+
+/** Runs tasks as containers. They are in the engine's default network, and publish no port. */
+export class ContainerTasks implements TaskDriver {
+  readonly program: string = fileURLToPath(new URL('container-task-main.ts', import.meta.url))
+  readonly #engine: HostEngine
+  readonly #pidsMax: number
+
+  constructor(engine: HostEngine, pidsMax: number) {
+    this.#engine = engine
+    this.#pidsMax = pidsMax
+  }
+
+  async check(): Promise<void> {
+    await readEngineFacts(this.#engine.client, AbortSignal.timeout(CALL_MS_MAX))
+  }
+
+  async describe({ id, order, environment, additions }: TaskStart): Promise<ContainerLaunch> {
+    const { client, ownerId } = this.#engine
+    const { definition, client: user } = order
+    if (additions.image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
+    const facts = await readEngineFacts(client, AbortSignal.timeout(CALL_MS_MAX))
+    const directories = findDirectories({ definition, additions })
+    const input = {
+      definition,
+      ownerId,
+      image: additions.image,
+      environment,
+      directories,
+      facts,
+      pidsMax: this.#pidsMax,
+    }
+    const spec = createTaskSpec(input, id, order)
+    return {
+      socket: client.socket,
+      name: this.#nameOf(id),
+      spec,
+      memMb: definition.effective.mem,
+      terminal: user?.terminal,
+    }
+  }
+
+  async clear(id: string): Promise<void> {
+    await unlessGone(removeContainer(this.#engine.client, this.#nameOf(id), AbortSignal.timeout(CALL_MS_MAX)))
+  }
+
+  /** The scheduler removes unknown containers whose names begin like those of instances, so this one does not. */
+  #nameOf(id: string): string {
+    return `waiter-task-${this.#engine.ownerId}-${id}`
+  }
+}

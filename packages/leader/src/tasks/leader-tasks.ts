@@ -1,0 +1,198 @@
+import { type Millis, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
+import type { Resources } from '@waiter/scaling'
+import { noTasks, type TaskRunner } from '@waiter/schedulers'
+import { isTaskOver, type ServiceDefinition, STORE_PREFIXES, type TaskRequest, type TaskState } from '@waiter/services'
+import { StoreMirror } from '@waiter/store/port'
+import type { InstanceLocks } from '../locks/instance-locks.ts'
+import type { Shares } from '../scaling/shares.ts'
+import type { LeaderState } from '../state/leader-state.ts'
+
+/** The limits on the tasks that wait or run, in the cluster and for one `run-as-user`. */
+export const TASKS_MAX = 1_000
+export const TASKS_PER_USER_MAX = 32
+/** A task that has not begun is given up when nobody has asked for it in this time. */
+const UNASKED_MS_MAX = 15_000
+const FOLLOW_MS = 10_000
+const RETRY = { firstMs: 500, maxMs: 5_000 }
+/** A task on a silent host counts for this long after its time limit, which covers its start steps and its stop. */
+const OVERDUE_MS = 3_600_000
+
+/** A task that may run. It is stored before the task starts, and deleted when the task is over. */
+interface TaskRecord {
+  readonly place: string
+  readonly token: string
+  readonly user: string
+  readonly size: Resources
+  /** The user who has asked for the task. A release step has none. */
+  readonly client?: string | undefined
+  readonly isExclusive: boolean
+  /** By the wall clock. */
+  readonly limitAtMs: Millis
+}
+
+interface KnownTask {
+  readonly record: TaskRecord
+  readonly stored: Promise<void>
+  /** When somebody last asked for the start, or had no reason or way to ask. */
+  askedAtMs: Millis
+  /** Whether this leader has logged the start. */
+  isStarted: boolean
+}
+
+/**
+ * Admits tasks, and follows them to their end. A task counts against its user's quota. An exclusive one holds its token's
+ * lock, so no instance runs beside it.
+ */
+export class LeaderTasks {
+  readonly #state: LeaderState
+  readonly #locks: InstanceLocks
+  readonly #shares: Shares
+  readonly #tasks = new Map<string, KnownTask>()
+  readonly #mirror: StoreMirror<TaskRecord>
+  readonly #writer: RecordWriter
+  readonly #following: WorkQueue
+  /** Resolves when the tasks of earlier leaders hold their locks. */
+  readonly loaded: Promise<void>
+
+  constructor(state: LeaderState, locks: InstanceLocks, shares: Shares) {
+    const { options, log } = state
+    const prefix = STORE_PREFIXES.tasks
+    this.#state = state
+    this.#locks = locks
+    this.#shares = shares
+    this.#mirror = new StoreMirror({ store: options.store, prefix, parse: text => JSON.parse(text) as TaskRecord, log })
+    this.#writer = state.openWriter(prefix, 'task')
+    const onError = (err: unknown, task: string): void => log.debug({ err, task }, 'cannot follow a task; retrying')
+    this.#following = state.openQueue({ work: id => this.#follow(id), atOnce: TASKS_MAX, retry: { ...RETRY, onError } })
+    // Only the leader writes the records, so the first listing is all that it needs.
+    this.loaded = this.#mirror.ready.then(() => {
+      this.#mirror.stop()
+      for (const [id, record] of this.#mirror.entries()) this.#add(id, record, Promise.resolve())
+    })
+  }
+
+  async run(): Promise<void> {
+    await this.#mirror.run()
+  }
+
+  stop(): void {
+    this.#mirror.stop()
+  }
+
+  async place(definition: ServiceDefinition): Promise<string> {
+    return await this.#runner.place(definition)
+  }
+
+  /**
+   * Starts a task, unless it has started before. While it has to wait, call this again every second.
+   *
+   * @returns a sentence that says why the task waits, or undefined
+   */
+  async start(request: TaskRequest): Promise<string | undefined> {
+    const { task, order, token } = request
+    const { clock, log } = this.#state
+    await this.loaded
+    const record = this.#describe(request)
+    const wait = this.#tasks.has(task.id) ? undefined : this.#admit(task.id, record)
+    if (wait !== undefined) return wait
+    const known = this.#tasks.get(task.id)!
+    if (known.record.token !== token || known.record.client !== record.client || known.record.place !== task.place)
+      throw new WaiterError(`You have no task ${task.id}.`, { code: 'WTR_NO_SUCH_TASK', status: 404 })
+    known.askedAtMs = clock.nowMs()
+    await known.stored
+    const lockWait = known.record.isExclusive ? this.#locks.explainHold(token) : undefined
+    if (lockWait !== undefined) return lockWait
+    await this.#runner.start(task, order)
+    this.#following.mark(task.id)
+    if (!known.isStarted) log.info({ ...fieldsOf(task.id, record), serviceId: order.definition.id }, 'started a task')
+    known.isStarted = true
+    return undefined
+  }
+
+  get #runner(): TaskRunner {
+    const { tasks, name } = this.#state.scheduler
+    if (tasks === undefined) throw noTasks(name)
+    return tasks
+  }
+
+  #describe({ task: { place }, order, token, isExclusive }: TaskRequest): TaskRecord {
+    const { cpus, mem: memMb, 'run-as-user': user } = order.definition.effective
+    const limitAtMs = this.#state.clock.wallMs() + order.timeMsMax
+    return { place, token, user, size: { cpus, memMb }, client: order.client?.user, isExclusive, limitAtMs }
+  }
+
+  /** Reserves room for a new task, and stores it. @returns why it must wait */
+  #admit(id: string, record: TaskRecord): string | undefined {
+    const others = Array.from(this.#tasks.values(), one => one.record)
+    const own = others.filter(({ user }) => user === record.user)
+    if (others.length >= TASKS_MAX || own.length >= TASKS_PER_USER_MAX) return 'Too many tasks are running.'
+    if (others.some(other => conflicts(other, record))) return `Another task of ${record.token} must end first.`
+    const shortage = this.#shares.reserve(record)
+    // A release step precedes its instances, and an exclusive task replaces one. The instances that they wait for could
+    // keep the room for ever, so each user may have one such task above the limit.
+    const mayExceed = !isBeside(record) && own.every(other => this.#shares.isReserved(other))
+    if (shortage !== undefined && !mayExceed) return shortage
+    const stored = this.#writer.put(id, JSON.stringify(record))
+    this.#add(id, record, stored)
+    return undefined
+  }
+
+  #add(id: string, record: TaskRecord, stored: Promise<void>): void {
+    this.#tasks.set(id, { record, stored, askedAtMs: this.#state.clock.nowMs(), isStarted: false })
+    this.#shares.reserve(record)
+    if (record.isExclusive)
+      this.#locks.hold(record.token, { place: record.place, release: () => this.#forget(id, { kind: 'unknown' }) })
+    this.#following.mark(id)
+  }
+
+  async #follow(id: string): Promise<number | undefined> {
+    const known = this.#tasks.get(id)
+    if (known === undefined) return undefined
+    const { clock } = this.#state
+    const { record } = known
+    const task = { id, place: record.place }
+    const state = await this.#runner.read(task, { from: Number.MAX_SAFE_INTEGER, waitMs: FOLLOW_MS }).then(
+      report => report.state,
+      (error): TaskState => {
+        const isOverdue = clock.wallMs() > record.limitAtMs + OVERDUE_MS && !record.isExclusive
+        if (isOverdue || (error as WaiterError).code === 'WTR_NO_SUCH_HOST') return { kind: 'lost' }
+        known.askedAtMs = clock.nowMs()
+        throw error
+      },
+    )
+    if (isTaskOver(state)) return void this.#forget(id, state)
+    this.#shares.reserve(record)
+    if (state.kind !== 'unknown') {
+      known.askedAtMs = clock.nowMs()
+      return 0
+    }
+    // The stop keeps a start that is still on its way from taking effect after the lock is free.
+    if (clock.nowMs() > known.askedAtMs + UNASKED_MS_MAX) await this.#runner.stop(task, 'nobody waited for it any more')
+    return RETRY.firstMs
+  }
+
+  #forget(id: string, state: TaskState): void {
+    const record = this.#tasks.get(id)?.record
+    if (record === undefined || this.#state.isStopped) return
+    this.#tasks.delete(id)
+    void this.#writer.put(id, undefined)
+    this.#shares.release(record)
+    if (record.isExclusive) this.#locks.hold(record.token, undefined)
+    const outcome = state.kind === 'ended' ? { cause: state.cause, exitCode: state.exitCode } : { cause: state.kind }
+    this.#state.log.info({ ...fieldsOf(id, record), ...outcome }, 'a task has ended')
+  }
+}
+
+/** Whether a user's task runs beside the instances of its service. */
+function isBeside({ client, isExclusive }: TaskRecord): boolean {
+  return client !== undefined && !isExclusive
+}
+
+/** An exclusive task runs beside neither a release step nor another exclusive task. */
+function conflicts(a: TaskRecord, b: TaskRecord): boolean {
+  return a.token === b.token && (a.isExclusive || b.isExclusive) && !isBeside(a) && !isBeside(b)
+}
+
+function fieldsOf(task: string, { token, place, client }: TaskRecord): object {
+  return { task, token, host: place, user: client }
+}

@@ -1,0 +1,24 @@
+import { TASK_COMMAND_CHARS_MAX, TASK_SECS_DEFAULT } from '../../packages/api/src/tasks/task-routes.ts'
+import { TASKS_RUNNING_MAX } from '../../packages/drivers/src/process/tasks/host-task-runner.ts'
+import { TASK_CLIENT_SILENT_MS_MAX } from '../../packages/drivers/src/process/tasks/task-keeper.ts'
+import { TASK_OUTPUT_BYTES_KEPT } from '../../packages/drivers/src/process/tasks/task-log.ts'
+import { TASKS_MAX, TASKS_PER_USER_MAX } from '../../packages/leader/src/tasks/leader-tasks.ts'
+import { TASK_MS_MAX } from '../../packages/services/src/tasks/task.ts'
+import { bytes, count, duration, FIXED, type LimitSection } from './limit-cells.ts'
+
+export const TASK_SECTION: LimitSection = {
+  title: 'Tasks',
+  rows: [
+    ['command of `waiter run`', `${count(TASK_COMMAND_CHARS_MAX)} characters`, '400', FIXED],
+    [
+      'time of `waiter run`',
+      duration(TASK_SECS_DEFAULT * 1000),
+      'it is stopped',
+      `\`--timeout\`, up to ${duration(TASK_MS_MAX)}`,
+    ],
+    ['time of `waiter run` without its client', duration(TASK_CLIENT_SILENT_MS_MAX), 'it is stopped', FIXED],
+    ['output of `waiter run` that nobody has read', bytes(TASK_OUTPUT_BYTES_KEPT), 'the command waits', FIXED],
+    ['tasks in the cluster', `${count(TASKS_MAX)}; ${TASKS_PER_USER_MAX} per user`, 'the others wait', FIXED],
+    ['tasks on a host', count(TASKS_RUNNING_MAX), 'another host takes them, or 503', FIXED],
+  ],
+}
