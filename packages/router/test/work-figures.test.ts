@@ -85,3 +85,15 @@ t.test("a client gives up by leaving or by its own deadline, but not by the queu
   w.request().end(completed(200))
   t.strictSame(workOf(w), { ...NOTHING, dropped: 1, left: 5 })
 })
+
+t.test('a request that is sent again counts against its first instance only', async t => {
+  const w = world(t)
+  w.assign({ a: 1 })
+  const fake = w.request()
+  fake.end(unanswered(true))
+  t.equal(fake.targets.length, 2)
+  w.nowMs += 60_000
+  t.match(w.runtime.loadRow().outcomes, [{ failed: 1, hanging: 0 }])
+  fake.end(unanswered(false))
+  t.strictSame(w.runtime.loadRow().outcomes, [])
+})

@@ -109,7 +109,7 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     runtime.metrics.onGranted(nowMs - exchange.arrivedAtMs)
     this.#isPending = true
     this.load.work?.begin(nowMs)
-    if (!session?.isEstablished) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
+    if (!this.#isApart) this.load.outcomes?.begin(slot.instanceId, exchange.head, nowMs)
     exchange.forward(this)
   }
 
@@ -118,13 +118,17 @@ export class ProxiedRequest extends TargetedRequest implements ForwardTarget {
     this.load.work?.end(status, this.grantedAtMs, nowMs)
     const { instanceId } = this.instance!
     if (status !== undefined) this.load.outcomes?.noteHead(instanceId, this.grantedAtMs, nowMs)
-    else if (!this.parts.session?.isEstablished) this.load.outcomes?.drop(instanceId, this.grantedAtMs)
+    else if (!this.#isApart) this.load.outcomes?.drop(instanceId, this.grantedAtMs)
   }
 
   /** Records a result for the comparison of the instance with its siblings. */
   #countOutcome(isFailed: boolean): void {
-    const { exchange, session } = this.parts
-    this.load.outcomes?.count(this.instance!.instanceId, exchange.head, isFailed, session?.isEstablished === true)
+    this.load.outcomes?.count(this.instance!.instanceId, this.parts.exchange.head, isFailed, this.#isApart)
+  }
+
+  /** True if a failure says nothing about the instance: its session may be the cause, or the request has failed before. */
+  get #isApart(): boolean {
+    return this.isRepeated || this.parts.session?.isEstablished === true
   }
 
   #countLeft(): void {
