@@ -450,3 +450,26 @@ t.test('a record that a snapshot restores before its token is kept', async t => 
     t.equal((await w.store.get('rollouts/app'))?.value, record)
   }
 })
+
+t.test("a token's first version to serve becomes good even if its metadata is written while it starts", async t => {
+  const w = new LeaderWorld()
+  await w.start()
+  t.teardown(() => w.stop())
+  let previous: TokenRecord | undefined
+  const write = async (changes: Partial<TokenRecord>): Promise<string> => {
+    const base = { cluster: 'w', root: 'w', owner: 'alice', 'last-update-user': 'alice', cmd: 'serve' }
+    previous = { ...base, ...changes, 'last-update-time': w.clock.wallMs(), ...(previous && { previous }) }
+    await w.store.compareAndSet('tokens/app', (await w.store.get('tokens/app'))?.version ?? 0, JSON.stringify(previous))
+    await w.pass(SECOND)
+    return tokenEtag(previous)
+  }
+  await write({ version: '1' })
+  const version = await write({ version: '2' })
+  const definition = service('new')
+  w.scheduler.isHealthyAtOnce = false
+  w.leader.need(definition, [{ token: 'app', version }])
+  await write({ version: '2', 'stale-timeout-mins': 3 })
+  makeHealthy(w, definition.id, 1)
+  await w.pass(SECOND)
+  t.equal(w.leader.tokens.findRollout('app')?.latest.isGood, true)
+})

@@ -134,7 +134,7 @@ export class RolloutReconciler {
     for (const { token, version: etag } of sources) {
       const record = knowledge.findRollout(token)
       // A service that still runs when a write returns to its description must first grow to the size of the load.
-      const mustGrow = record?.fallback !== undefined && record.latest.etags.indexOf(etag) > 0
+      const mustGrow = record?.fallback?.isGood === true && record.latest.etags.indexOf(etag) > 0
       if (!mustGrow) knowledge.observe(token, { kind: 'serving', etag, serviceId: service.id })
     }
   }
