@@ -85,3 +85,12 @@ t.test('a host refuses what it cannot run, and an id that is a path', async t =>
     code: 'WTR_NO_SUCH_TASK',
   })
 })
+
+t.test('a task runs as its user, also at a terminal', { skip: process.getuid?.() !== 0 && 'needs root' }, async t => {
+  const tasks = open({ host: { ...runner.host, findIdentity: async () => ({ uid: 65_534, gid: 65_534 }) } })
+  for (const client of [{ user: 'ann' }, { user: 'ann', terminal: { rows: 9, columns: 9, type: 'dumb' } }]) {
+    const task = { id: randomUUID(), place: 'host-a' }
+    await tasks.start(task, { definition, command: 'touch ~/own && id -u >/dev/stdout', timeMsMax: 60_000, client })
+    t.match(await followTask(tasks, task), { stdout: /^65534\r?\n$/, state: { exitCode: 0 } })
+  }
+})
