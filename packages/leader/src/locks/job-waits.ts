@@ -3,8 +3,8 @@ import { type BusyFacts, decideJobWait, type JobWait, saysBusy } from '@waiter/s
 import { type BusyCheck, busyCheckOf, isSingleInstance, type TokenRecord } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
+import { askBusy } from '../state/ask-busy.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { askBusy } from '../stay/ask-busy.ts'
 import { drainLimitsOf } from './lock-drain.ts'
 
 /** What is known of one instance since it has had to make way. */

@@ -1,12 +1,12 @@
 import { BoundedMap, type Millis, type ServiceId, wallTimeOf } from '@waiter/base'
 import { asSentence, COLD_STARTS_MAX, describeInstances, describeStatus, EVENTS_MAX, stateOf } from '@waiter/protocol'
+import type { Superseded } from '@waiter/scaling'
 import type { ServiceDetails, ServiceHistory, ServiceStatus, StatusCursor } from '@waiter/services/status'
 import { DECISIONS_MAX } from '../services/decision-log.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import { describeStandby, viewOf } from '../services/service-view.ts'
 import { summarizeService } from '../services/summarize-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import type { ServiceVersions } from '../versions/service-versions.ts'
 import { describeRemains } from './describe-remains.ts'
 import { gatherFacts } from './gather-facts.ts'
 import { StatusFeed } from './status-feed.ts'
@@ -21,7 +21,11 @@ const RECENT_MS = 60_000
 const SCALING_DOWN_MS = 15_000
 const NO_HISTORY: ServiceHistory = { decisions: [], events: [], coldStarts: [] }
 
-type Versions = Pick<ServiceVersions, 'supersededOf' | 'findSuperseded'>
+/** The leader's knowledge of which versions newer ones have replaced. */
+interface Versions {
+  supersededOf(token: string): readonly ManagedService[]
+  findSuperseded(service: ManagedService): Superseded | undefined
+}
 
 /** Reports the status of running and stopped services to routers. Statuses are computed only on demand. */
 export class StatusReporter {

@@ -4,8 +4,8 @@ import { type BusyCheck, busyCheckOf } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { Deletion, Removal } from '../services/service-ending.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
+import { askBusy } from '../state/ask-busy.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { askBusy } from './ask-busy.ts'
 
 /** The busy checks of one instance since it last could get a request. */
 interface Inquiry {

@@ -2,7 +2,7 @@ import { BUSY_CHECK_MS, type BusyAnswer } from '@waiter/scaling'
 import type { BusyCheck } from '@waiter/services'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { TrackedInstance } from '../services/tracked-instance.ts'
-import type { LeaderState } from '../state/leader-state.ts'
+import type { LeaderState } from './leader-state.ts'
 
 /** Sends one busy check. */
 export function askBusy(
