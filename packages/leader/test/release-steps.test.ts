@@ -85,6 +85,26 @@ t.test('with single-instance, the old instance stops first, and a rollback waits
   t.strictSame(w.versions(), ['1'])
 })
 
+t.test("a step waits for a command that has its token's lock, and counts as a task", async t => {
+  const { w, tasks, deploy, exit, runs } = await begin(t)
+  await deploy('1')
+  await exit(0)
+  const order = { definition: w.resolve().definition, command: 'shell', timeMsMax: 60_000, client: { user: 'alice' } }
+  const request = {
+    task: { id: 'shell-task', place: await tasks.place(order.definition) },
+    order,
+    token: 'shop',
+    isExclusive: true,
+  }
+  await Promise.all([w.leader.tasks.start(request), w.pass(6_000, 250)])
+  t.equal(await w.leader.tasks.start(request), undefined)
+  await deploy('2')
+  t.strictSame(runs(), ['1', '1'])
+  await exit(0)
+  t.strictSame(runs(), ['1', '1', '2'])
+  t.ok(await w.store.get(`tasks/${[...tasks.all.keys()].at(-1)}`))
+})
+
 t.test('a failed step runs again for a changed secret, but not for a request or a new leader', async t => {
   const { w, deploy, exit, runs } = await begin(t)
   const setSecrets = async (revision: number): Promise<void> => {

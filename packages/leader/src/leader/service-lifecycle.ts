@@ -74,7 +74,7 @@ export class ServiceLifecycle implements ServiceCommands {
     this.#locks = new InstanceLocks(state, this.#versions)
     this.status = new StatusReporter(state, this.#versions)
     this.#secrets = new SecretsKeeper(state)
-    this.#steps = new ReleaseSteps(state, this.#versions, this.#secrets)
+    this.#steps = new ReleaseSteps(state, this.#versions, this.#secrets, request => this.tasks.start(request))
     this.#versions.onTokenChange = token => {
       this.#locks.tokenChanged(token)
       this.#steps.tokenChanged(token)

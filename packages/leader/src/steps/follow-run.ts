@@ -10,7 +10,8 @@ export interface FollowedRun {
   readonly wallMs: number
   /** Returns the service of the run, unless its token has moved on. */
   findWanted(): ServiceDefinition | undefined
-  start(definition: ServiceDefinition): Promise<void>
+  /** @returns why the task must wait */
+  start(definition: ServiceDefinition): Promise<string | undefined>
   nameTask(place: string): TaskRef
 }
 
@@ -47,8 +48,8 @@ async function startRun({ run, tasks, wallMs, findWanted, start }: FollowedRun):
   // A place forgets old tasks, so its ignorance proves nothing then.
   if (wallMs > run.atMs + TASK_MS_MAX) return { state: 'unknown', reason: 'Its host has no record of it any more.' }
   const definition = findWanted()
-  if (definition === undefined) await tasks.stop(run.task, 'its token has moved on')
-  else await start(definition)
+  if (definition !== undefined) return { state: 'running', reason: await start(definition) }
+  await tasks.stop(run.task, 'its token has moved on')
   return { state: 'running' }
 }
 

@@ -22,7 +22,7 @@ import {
 import { lockNamesOf, ownTokenOf } from '../locks/lock-members.ts'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
-import { StepRuns } from './step-runs.ts'
+import { StepRuns, type StepRunsOptions } from './step-runs.ts'
 import { StepStore } from './step-store.ts'
 
 const TOKENS_AT_ONCE = 32
@@ -65,13 +65,14 @@ export class ReleaseSteps {
   readonly #unplaced = new WeakMap<ManagedService, WaiterError>()
   #isReady = false
 
-  constructor(state: LeaderState, tokens: StepTokens, secrets: StepSecrets) {
+  constructor(state: LeaderState, tokens: StepTokens, secrets: StepSecrets, startTask: StepRunsOptions['startTask']) {
     this.#state = state
     this.#tokens = tokens
     this.#secrets = secrets
     this.#store = new StepStore(state, token => this.#recordChanged(token))
     this.#runs = new StepRuns(state, {
       store: this.#store,
+      startTask,
       findServing: token => this.#findServing(token),
       onEnd: (token, run) => this.#ended(token, run),
     })

@@ -7,6 +7,7 @@ import {
   type ServiceDefinition,
   type StepRun,
   type TaskRef,
+  type TaskRequest,
 } from '@waiter/services'
 import type { LeaderState } from '../state/leader-state.ts'
 import { followRun } from './follow-run.ts'
@@ -21,6 +22,8 @@ export interface StepRunsOptions {
   readonly store: StepStore
   /** Returns the service that should get the requests of a token. */
   findServing(token: string): ServiceDefinition | undefined
+  /** Starts a task within its user's quota. @returns why it must wait */
+  startTask(request: TaskRequest): Promise<string | undefined>
   onEnd(token: string, run: StepRun): void
 }
 
@@ -62,8 +65,8 @@ export class StepRuns {
       this.#silentSinceMs.delete(token)
       return undefined
     }
-    const changes = await this.#ask(token, run)
-    if (changes.state === run.state && changes.task === undefined) return RETRY.firstMs
+    const changes = { reason: undefined, ...(await this.#ask(token, run)) }
+    if (changes.state === run.state && changes.reason === run.reason && changes.task === undefined) return RETRY.firstMs
     await store.update(token, record => changeStepRun(record, run.task.id, changes))
     if (changes.state !== 'running' && changes.state !== 'unreachable') onEnd(token, { ...run, ...changes })
     return 0
@@ -77,9 +80,11 @@ export class StepRuns {
       const serving = this.#options.findServing(token)
       return serving?.id === run.serviceId ? serving : undefined
     }
-    const start = (definition: ServiceDefinition): Promise<void> => {
+    const start = (definition: ServiceDefinition): Promise<string | undefined> => {
       const { command } = releaseStepOf(definition.core)!
-      return tasks.start(run.task, { definition, command, timeMsMax: RELEASE_STEP_SECS_MAX * 1_000 })
+      const order = { definition, command, timeMsMax: RELEASE_STEP_SECS_MAX * 1_000 }
+      // An exclusive run needs no lock of its own: its record keeps all instances from starting.
+      return this.#options.startTask({ task: run.task, order, token, isExclusive: false })
     }
     try {
       const changes = await followRun({

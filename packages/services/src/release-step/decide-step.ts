@@ -67,6 +67,8 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
   const isOwn = decision.run.serviceId === serviceId
   const subject = isOwn ? 'Its release step' : `The release step of version ${version}`
   const retry = `waiter retry ${quoteWord(token)}`
+  if (state === 'running' && reason !== undefined)
+    return { cause: 'release-step', message: `${subject} waits. ${reason}` }
   if (state === 'running') return { cause: 'release-step', message: `${subject} ${isOwn ? 'runs' : 'must end first'}.` }
   if (state === 'unreachable')
     return {

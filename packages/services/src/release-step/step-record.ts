@@ -32,7 +32,7 @@ export interface StepRun {
   /** Present if what the step writes beside the code is kept. */
   readonly code?: TaskCode | undefined
   readonly state: StepState
-  /** Why the run has not succeeded, as a sentence. */
+  /** Why the run waits to begin, or has not succeeded, as a sentence. */
   readonly reason?: string | undefined
   /** The release that contains the code together with what the step has written beside it. */
   readonly files?: string | undefined
