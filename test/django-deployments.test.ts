@@ -131,9 +131,7 @@ t.test('each migration begins once for each deployment, and no request fails', {
   t.match(await run('rollback', 'shop', '--wait'), { code: 0 }, 'a rollback')
   await untilAllServe(3)
 
-  const { 'release-step': before } = await (
-    await fetch(`${any().url}/token-deploy?token=shop`, { method: 'POST' })
-  ).json()
+  const before = await any().api('/token-release-step?token=shop')
   for (const [name, waiter] of [...byName]) {
     t.equal(await waiter.interrupt('SIGTERM'), 0, `${name} reboots`)
     // After a reboot, a host trusts none of the code that it has unpacked.
