@@ -186,7 +186,7 @@ t.test('the collector never deletes a release that a history, rollout record or 
   const store = createMemoryStore()
   const clock = new VirtualClock()
   const records = new ReleaseRecords(store, settings, clock)
-  const kept = ['current', 'former', 'latest', 'fallback', 'withdrawn', 'running', 'source', 'renewed']
+  const kept = ['current', 'former', 'latest', 'fallback', 'withdrawn', 'running', 'source', 'renewed', 'step', 'line']
   for (const id of [...kept, 'unused', 'deleted', 'mentioned']) {
     const build = id === 'former' ? { source: 'source', directoryName: 'x', architecture: 'x64' } : undefined
     await records.add({ id, bytes: 1, entries: 1, unpackedBytes: 1 }, { owner: 'ann', build })
@@ -204,6 +204,7 @@ t.test('the collector never deletes a release that a history, rollout record or 
       withdrawn: [{ write: { release: 'withdrawn' } }, {}],
     },
     'services/a': { core: { release: 'running' } },
+    'release-steps/a': { runs: [{ files: 'step' }, { places: [{ files: 'line' }, {}] }, {}] },
   }
   for (const [key, value] of Object.entries(stored)) await store.compareAndSet(key, 0, JSON.stringify(value))
   const collector = new ReleaseCollector({ ...settings, store, records, revision: () => 1, clock, log: silentLogger })
@@ -214,7 +215,7 @@ t.test('the collector never deletes a release that a history, rollout record or 
   }
   await lookAfter(0)
   clock.setWallClock(1e9)
-  t.equal((await lookAfter(settings.keepUnusedMs - 1)).length, 11, 'all stay during the grace period')
+  t.equal((await lookAfter(settings.keepUnusedMs - 1)).length, 13, 'all stay during the grace period')
   await records.renew('renewed')
   t.strictSame(await lookAfter(1), kept.toSorted())
   t.notOk((await lookAfter(settings.keepUnusedMs)).includes('renewed'))

@@ -18,7 +18,7 @@ const DESCRIPTIONS: Readonly<Record<string, (record: never) => readonly (Previou
     ...withdrawn.map(({ write }) => write),
   ],
   [STORE_PREFIXES.releaseSteps]: ({ runs }: StepRecord) =>
-    runs.flatMap(run => run.places ?? [run]).flatMap(({ files }) => (files ? { release: files } : [])),
+    runs.flatMap(run => [run, ...(run.places ?? [])]).flatMap(({ files }) => (files ? { release: files } : [])),
   // The leader keeps such a record for each service that runs, or that a silent host may still run.
   [STORE_PREFIXES.services]: ({ core }: { readonly core: PreviousToken }) => [core],
 }
