@@ -235,9 +235,14 @@ t.test('a withdrawal ends the sessions of the bad version', async t => {
   await w.pass(5 * SECOND, SECOND)
   const ids = idsOf(w, definition)
   for (const id of ids) w.front.useSession(serviceId, id)
-  const { traffic } = w.front.services.get(serviceId)!
-  w.front.services.get(serviceId)!.traffic = { ...traffic, finished: 500, failed: 500 }
   t.equal(ids.length, 2)
+  // A version with sessions is compared with no other, so its failures must last.
+  const reported = w.front.services.get(serviceId)!
+  for (let failed = 20; failed <= 400; failed += 20) {
+    reported.traffic = { ...reported.traffic, finished: failed, failed }
+    for (const id of ids) w.front.useSession(serviceId, id)
+    await w.pass(SECOND, SECOND)
+  }
   t.equal((await use(w, definition, ids, 30 * SECOND)).length, 1, 'only the instance for debugging is left')
   t.equal(w.view(serviceId)?.summary.successions[0]?.kind, 'withdrawn')
 })
