@@ -22,7 +22,7 @@ t.test('the work of all routers is added up, and a later report corrects the est
   t.hasStrict(loads.work.take(0, 1_000), { answers: 0, pendingSeconds: 6 })
   report(loads, 'a', 2_000, { pending: 1, pendingMs: 5_000, answers: 3, answerMs: 3_000, answerSquares: 3e6 })
   report(loads, 'b', 2_000, { pending: 2, pendingMs: 4_000, dropped: 1 })
-  const work = { arrivals: 7, answers: 3, answerSeconds: 3, answerSquares: 3, dropped: 1, pendingSeconds: 3 }
+  const work = { arrivals: 7, answers: 3, answerSeconds: 3, answerSquares: 3, left: 0, dropped: 1, pendingSeconds: 3 }
   t.strictSame([loads.work.take(7, 2_000), loads.work.pending], [work, 3])
 })
 

@@ -51,7 +51,7 @@ t.test('only adaptive with auto-tune changes the order, and not where a header n
   ]
   for (const [changes, expected] of rows)
     t.strictSame((await overload(t, changes)).afterBoth, [expected, expected], JSON.stringify(changes))
-  t.strictSame((await overload(t, {}, false)).afterBoth, [false, false], 'the first instance still starts')
+  t.strictSame((await overload(t, {}, false)).afterBoth, [true, true], 'the first instance still starts')
 })
 
 t.test('a new leader counts only the clients that give up under it', async t => {

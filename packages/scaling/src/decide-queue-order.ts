@@ -33,17 +33,15 @@ export interface QueueOrderInput {
   /** Those of `left` that an instance already had. */
   readonly dropped?: number
   readonly waiting: number
-  readonly hasHealthyInstance: boolean
   readonly nowMs: Millis
 }
 
 /**
- * Decides whether a service with `auto-tune` serves its newest requests first (rules Q1 to Q3). Begin with `IN_ORDER`.
+ * Decides whether a service with `auto-tune` serves its newest requests first (rules Q1 and Q2). Begin with `IN_ORDER`.
  * Call it with every load report, and about once a second while the result is newest-first.
  */
 export function decideQueueOrder(before: QueueOrder, input: QueueOrderInput): QueueOrder {
-  const { left, answers, waiting, hasHealthyInstance, nowMs } = input
-  if (!hasHealthyInstance) return IN_ORDER
+  const { left, answers, waiting, nowMs } = input
   const kept = before.evidence === 0 ? 0 : before.evidence * 0.5 ** ((nowMs - before.atMs) / EVIDENCE_HALF_LIFE_MS)
   // Without a queue, the order is not the reason why clients give up.
   const evidence = Math.max(0, kept + (waiting > 0 ? left : 0) - answers * ANSWER_WEIGHT)

@@ -3,7 +3,10 @@ import { type Observation, POLICIES, type ScaleSpec, ServiceCapacity, slotsOfIns
 import { type Application, runScenario, type Scenario } from '@waiter/scaling/simulator'
 import fc from 'fast-check'
 import t from 'tap'
+import { Belief } from '../src/capacity/belief.ts'
+import { Estimate } from '../src/capacity/estimate.ts'
 import { Sampler } from '../src/capacity/sampler.ts'
+import { FIRST_CHANCES } from '../src/capacity/shapes.ts'
 import { SPEC } from './simulate.ts'
 
 type Sketch = Partial<Omit<Scenario, 'application'>> & Pick<Scenario, 'load'> & { application?: Partial<Application> }
@@ -37,7 +40,7 @@ function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true) 
   }
 }
 
-const NO_WORK = { arrivals: 0, answers: 0, answerSeconds: 0, answerSquares: 0, dropped: 0, pendingSeconds: 0 }
+const NO_WORK = { arrivals: 0, answers: 0, answerSeconds: 0, answerSquares: 0, left: 0, dropped: 0, pendingSeconds: 0 }
 
 function seenOf(changes: Partial<Observation>): Observation {
   const counts = { pending: 0, streams: 0, waiting: 0, healthy: 1, requested: 1 }
@@ -54,14 +57,49 @@ function steady(pending: number, seconds: number): Observation {
 const DATABASE = { querySeconds: 0.05, parallel: 4, loss: 0.02 }
 const ONE_WORKER = { application: { workers: 1, waitSeconds: 0.1 }, load: [{ seconds: 25, rate: 60 }] }
 
-t.test("H1 a sample lasts as long as a request, and is steady if Little's law holds", async t => {
-  const sampler = new Sampler()
-  const samples = Array.from({ length: 21 }, () => sampler.add(steady(200, 2), false))
-  t.strictSame(samples.slice(0, 19).filter(Boolean), [])
-  t.match(samples.find(Boolean), { time: 2, isSteady: true, isQueued: true, isDropping: false })
-  t.equal(Math.round(samples.find(Boolean).rate), 100)
-  const growing = { ...steady(20, 0.01), work: { ...steady(20, 0.01).work, pendingSeconds: 9 } }
-  t.equal([1, 2, 3].map(() => new Sampler().add({ ...growing, seconds: 0.3 }, false))[0].isSteady, false)
+t.test('H1 a sample waits for a round of answers, but not for a long queue', async t => {
+  const secondsOfSample = (seen: Observation, baseSeconds: number) => {
+    const sampler = new Sampler()
+    for (let count = 0; count < 100; count++) {
+      sampler.add(seen, 1, false)
+      const sample = sampler.take(baseSeconds, false)
+      if (sample !== undefined) return Math.round(10 * sample.seconds) / 10
+    }
+    return undefined
+  }
+  t.equal(secondsOfSample(steady(200, 2), 2), 1.6, 'long requests')
+  t.equal(secondsOfSample(steady(200, 2), 0.1), 0.5, 'short requests in a long queue')
+  t.equal(secondsOfSample(steady(20, 0.01), 0.01), 0.3, 'many answers')
+  t.equal(secondsOfSample({ ...steady(20, 0.01), waiting: 0 }, 0.01), 2, 'no queue')
+})
+
+t.test('H2 the samples tell the workers of an instance from a shared limit', async t => {
+  const believe = (usefulOf: (pending: number, instances: number) => number) => {
+    const first = { time: (0.1 * 2) / usefulOf(2, 1), count: 40, pending: 2, isSteady: true }
+    const belief = new Belief(FIRST_CHANCES, first)
+    for (const [pending, instances] of [
+      [2, 1],
+      [8, 1],
+      [32, 1],
+      [32, 3],
+      [96, 3],
+      [12, 3],
+      [6, 1],
+      [96, 3],
+    ]) {
+      const answers = usefulOf(pending, instances) / 0.1
+      const sample = { seconds: 1, answers, time: pending / answers, variance: 0, pending, instances, starts: 0 }
+      belief.learn({ ...sample, isQueued: true, isDisturbed: false }, { isLoadTheCause: true, waste: 0 })
+    }
+    const { workers, room } = new Estimate(belief, seenOf({ healthy: 3 }))
+    return { workers: Math.round(workers.middle), room: Math.round(room.middle) }
+  }
+  t.strictSame(
+    believe((pending, instances) => Math.min(pending, 4 * instances)),
+    { workers: 4, room: 13 },
+  )
+  t.equal(believe(pending => Math.min(pending, 8)).room, 8)
+  t.equal(believe(pending => pending).room, Number.POSITIVE_INFINITY)
 })
 
 t.test('H2 a dependency that is merely slow gets all its requests', async t => {
@@ -134,9 +172,10 @@ t.test('H7 a burst on two cores gets few instances', async t => {
 
 t.test('H8 instances that add no answers stop, are reported, and are tried again', async t => {
   const { states } = run({ dependency: DATABASE, load: [{ seconds: 25, rate: 130 }] })
-  const verdict = states.find(({ cause }) => cause === 'no-gain')
+  const verdict = states.find(({ cause, finding }) => cause === 'no-gain' && finding.growth)
   t.equal(verdict.finding.growth.hasHelped, false)
-  t.ok(states.some(({ at, cause }) => at > verdict.at && cause === 'step'))
+  const smallest = states.find(({ at, requested }) => at > verdict.at && requested <= 2)
+  t.ok(states.some(({ at, requested }) => at > smallest.at && requested > smallest.requested))
   t.ok(states.findLast(({ cause }) => cause === 'no-gain').requested <= 2)
 })
 
@@ -148,6 +187,42 @@ t.test('H9 requests that are long by nature get their slots before the first ans
   }
   for (const { results } of [run(sketch), run(sketch, { concurrencyLevel: 10 }, false)])
     t.ok(Math.max(...results.map(({ seconds }) => seconds)) < 30)
+})
+
+t.test('H9 a stall with patient clients does not become a lasting overload', async t => {
+  const load = [
+    { seconds: 12, rate: 20 },
+    { seconds: 8, rate: 20, dependencySpeed: 0 },
+    { seconds: 30, rate: 20 },
+  ]
+  const { results, share } = run({
+    dependency: { querySeconds: 0.1, parallel: 4, loss: 0.03 },
+    load,
+    patienceSeconds: 30,
+  })
+  t.ok(results.every(({ seconds }) => Number.isFinite(seconds)))
+  t.equal(share(42, 50), 1)
+})
+
+t.test('H9 a burst of long requests is not taken for a stall', async t => {
+  const load = [
+    { seconds: 9, rate: 5 },
+    { seconds: 1, rate: 0.01 },
+    { seconds: 1, rate: 5, burst: 200, dependencySpeed: 0.005 },
+    { seconds: 30, rate: 0.01, dependencySpeed: 0.005 },
+  ]
+  const { at } = run({ dependency: { querySeconds: 0.1 }, load, patienceSeconds: 99 })
+  t.equal(at(15).waiting, 0)
+})
+
+t.test('H4 requests that are long among short ones keep their slots', async t => {
+  const application = { waitSeconds: 0.5, spread: 2 }
+  const { states, instancesMax } = run({ application, load: [{ seconds: 60, rate: 100 }], patienceSeconds: 600 })
+  t.strictSame(
+    states.filter(({ at, waiting }) => at > 15 && waiting > 0),
+    [],
+  )
+  t.ok(instancesMax <= 4, `${instancesMax}`)
 })
 
 t.test('H10 work for clients that have left gets no instances, and the service recovers from a stall', async t => {
@@ -183,7 +258,8 @@ t.test('H12 a new leader keeps the number that it finds, and a new version begin
   const next = new ServiceCapacity(seenOf({}))
   next.inherit(old)
   next.observe(seenOf({}))
-  t.strictSame([old.slots, next.slots], [80, 80])
+  t.ok(old.slots > 20, `${old.slots}`)
+  t.equal(next.slots, old.slots)
 })
 
 t.test('any observations leave a service at least one slot and one instance', async t => {
@@ -197,7 +273,14 @@ t.test('any observations leave a service at least one slot and one instance', as
     const capacity = new ServiceCapacity(seenOf({ control }))
     return steps.every(({ answers, dropped, time, starting, ...counts }) => {
       const times = { answerSeconds: answers * time, answerSquares: answers * time * time }
-      const work = { arrivals: answers, answers, dropped, ...times, pendingSeconds: counts.pending * counts.seconds }
+      const work = {
+        arrivals: answers,
+        answers,
+        left: dropped,
+        dropped,
+        ...times,
+        pendingSeconds: counts.pending * counts.seconds,
+      }
       capacity.observe(seenOf({ ...counts, work, control, requested: counts.healthy + starting }))
       return capacity.slots >= 1 && capacity.level >= 1 && (capacity.growthLimit?.atMost ?? 1) >= 1
     })

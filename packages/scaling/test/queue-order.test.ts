@@ -7,7 +7,7 @@ type Figures = Partial<Omit<QueueOrderInput, 'nowMs'>>
 function msUntilChange(from: QueueOrder, figures: Figures, everyMs = 50): number | undefined {
   let order = from
   for (let nowMs = everyMs; nowMs <= 120_000; nowMs += everyMs) {
-    order = decideQueueOrder(order, { left: 0, answers: 0, waiting: 40, hasHealthyInstance: true, ...figures, nowMs })
+    order = decideQueueOrder(order, { left: 0, answers: 0, waiting: 40, ...figures, nowMs })
     if (order.isNewestFirst !== from.isNewestFirst) return nowMs
   }
   return undefined
@@ -17,7 +17,6 @@ const NEWEST_FIRST = decideQueueOrder(IN_ORDER, {
   left: 5,
   answers: 0,
   waiting: 40,
-  hasHealthyInstance: true,
   nowMs: 0,
 })
 
@@ -42,10 +41,4 @@ t.test('Q2 the order returns when the queue has emptied, or when nobody gives up
   t.equal(msUntilChange(NEWEST_FIRST, { waiting: 0, left: 1 }), 5_000)
   t.equal(msUntilChange(NEWEST_FIRST, { answers: 5 }), 60_000)
   t.equal(msUntilChange(NEWEST_FIRST, { left: 1, answers: 50 }), undefined, 'a slight overload that lasts')
-})
-
-t.test('Q3 the wait for a first instance does not count', async t => {
-  const input = { left: 100, answers: 0, waiting: 500, hasHealthyInstance: false, nowMs: 1 }
-  t.equal(decideQueueOrder(IN_ORDER, input), IN_ORDER)
-  t.equal(decideQueueOrder(NEWEST_FIRST, input), IN_ORDER)
 })

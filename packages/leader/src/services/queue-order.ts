@@ -22,9 +22,9 @@ export function readQueueNews(before: LoadFigures | undefined, { work, isFirst }
 
 /** Decides the order of the service's queue. Returns true if it has changed, so that routers must be told. */
 export function updateQueueOrder(service: ManagedService, news: QueueNews, nowMs: Millis): boolean {
-  const { queueOrder: before, loads, healthyCount } = service
+  const { queueOrder: before, loads } = service
   service.queueOrder = mayServeNewestFirst(service)
-    ? decideQueueOrder(before, { ...news, waiting: loads.waiting, hasHealthyInstance: healthyCount > 0, nowMs })
+    ? decideQueueOrder(before, { ...news, waiting: loads.waiting, nowMs })
     : IN_ORDER
   return service.queueOrder.isNewestFirst !== before.isNewestFirst
 }

@@ -13,6 +13,7 @@ export class WorkTotals {
   #answers = 0
   #answerMs = 0
   #answerSquares = 0
+  #left = 0
   #dropped = 0
 
   /**
@@ -29,6 +30,7 @@ export class WorkTotals {
     this.#answers += row.answers - known.answers
     this.#answerMs += row.answerMs - known.answerMs
     this.#answerSquares += row.answerSquares - known.answerSquares
+    this.#left += Math.max(0, row.left - known.left)
     this.#dropped += Math.max(0, row.dropped - known.dropped)
   }
 
@@ -46,6 +48,7 @@ export class WorkTotals {
       answers: this.#answers,
       answerSeconds: this.#answerMs / 1_000,
       answerSquares: this.#answerSquares / 1_000_000,
+      left: this.#left,
       dropped: this.#dropped,
       pendingSeconds: Math.max(0, this.#pendingMs) / 1_000,
     }
@@ -53,6 +56,7 @@ export class WorkTotals {
     this.#answers = 0
     this.#answerMs = 0
     this.#answerSquares = 0
+    this.#left = 0
     this.#dropped = 0
     return work
   }

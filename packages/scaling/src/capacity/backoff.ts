@@ -7,9 +7,10 @@ export class Backoff {
   /** The pauses since the last reset. */
   count = 0
 
-  postpone(now: number): void {
+  postpone(now: number): this {
     this.dueAt = now + Math.min(PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN * 2 ** this.count)
     this.count += 1
+    return this
   }
 
   reset(): void {

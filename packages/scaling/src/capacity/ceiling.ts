@@ -1,229 +1,162 @@
-/**
- * The most requests that the instances of a service have at once (rules H3 to H6). As the windows of TCP's Vegas and
- * BBR do, it keeps the time of a request a little above its base time. The bottleneck is then busy, and hardly anything
- * queues there.
- */
+/** The most requests that the instances of a service have at once (rules H3 to H6). */
 import { clamp } from '../policies/decision.ts'
-import { Backoff } from './backoff.ts'
+import type { Estimate } from './estimate.ts'
 import type { Observation } from './observation.ts'
+import { INFLATED_FACTOR, type Loss, type Silence } from './pulse.ts'
 import type { Sample } from './sampler.ts'
-import { ALONE, isEven, type ServiceModel } from './service-model.ts'
 
-/** With `auto-tune`, an instance gets this many requests at once until it has shown that it can take more, or fewer. */
-const FIRST_LIMIT = 20
-/** Without evidence, the limit stays within this multiple of the pending requests, so that a stall cannot fill it. */
-const UNUSED_FACTOR = 3
-/** The ceiling aims at this multiple of the base time, plus some time for the routers' own delays. */
-export const HEADROOM = 1.3
-const SLACK_SECONDS = 0.002
-/** Below this multiple of the base time, nothing queues. */
-const RELAXED_FACTOR = 1.12
-/** A round of requests is this share of the limit. If it is relaxed, the limit grows by these factors. */
-const ROUND_SHARE = 0.8
-const ROUND_ANSWERS_MIN = 8
-const RUSH_FACTOR = 4
-const CAREFUL_FACTOR = 1.5
-/** A dip goes on while it keeps this share of the answers. It needs this many requests for each instance. */
-const KEPT_SHARE = 0.85
-const DIP_PENDING_MIN = 1.4
-/** A rise waits for a steady sample at most this often. Long polls keep every sample unsteady. */
-const UNSTEADY_MAX = 2
+/**
+ * With `auto-tune`, the first requests of a service run nearly alone, which shows their base time. Then it gets more.
+ */
+const PROBE_SLOTS = 4
+const FIRST_SLOTS = 20
+/** The reach is this multiple of the pending requests of the last sample, or the other if they were slow. */
+const REACH_FACTOR = 4
+const SLOW_REACH_FACTOR = 2
+/** A silence raises the reach by a factor that depends on its likely cause. */
+const SILENCE_FACTORS: Readonly<Record<Silence, number>> = { 'first-requests': 4, burst: 2, stall: 1.5 }
+/** Rounds of longer requests are too slow to follow the instances, so the reach grows with them. */
+const SHORT_SECONDS = 0.25
+/** A slot is free for a moment between two requests, so the ceiling has this many for each useful one. */
+export const HEADROOM = 1.08
+/** Unless the service is likely to be full, a queue raises the ceiling by at least this factor with each sample. */
+const RISE_FACTOR = 1.3
+/** In a queue all requests take long. Times with a larger variance include requests that are long by nature. */
+const QUEUE_VARIANCE_MAX = 2
+/** A dip keeps at least this share of the pending requests, and follows after this many samples without one. */
+const DIP_SHARE = 0.6
+const DIP_SHARE_MAX = 0.75
+const DIP_SAMPLES = 4
+/** Requests that take this long get dips even if the ceiling does not hold them back. */
+const LONG_SECONDS = 1
+/** The ceiling retreats at most this often, because clients take a while to give up. It keeps these shares. */
+const RETREAT_SECONDS = 2
+const RETREAT_SHARES: Readonly<Record<Loss, number>> = { slow: 1 / 3, silent: 1 / 8 }
 const NONE = Number.POSITIVE_INFINITY
 
-/** A short change of the limit that shows what the base time is. */
-type Probe =
-  | { readonly kind: 'dip'; readonly rate: number }
-  | { readonly kind: 'rise'; readonly time: number; unsteady: number }
-
 export class Ceiling {
-  limit: number
-  /** Set once more pending requests were seen to give no more answers. */
-  evidence: { readonly slotsBefore: number; readonly answers: number } | undefined
-  /** True if the last round of requests has raised the limit. */
-  isRising = false
-  readonly #model: ServiceModel
-  readonly #dips = new Backoff()
-  readonly #rises = new Backoff()
-  #probe: Probe | undefined
-  /** The answers per second at the last dip. */
-  #dipRate = 0
-  /** True if a higher limit was tried since requests became slow. Two steps of a silence count as that. */
-  #hasRisen = false
-  #hasWidened = false
-  #roundAnswers = 0
-  #roundSeconds = 0
+  limit: number = NONE
+  readonly #isTuned: boolean
+  /** Whatever the model says, the limit goes no further beyond what was tried. */
+  #reach: number
+  /** Unless the service is likely to be full, the limit is at least this high. */
+  #floor = 0
+  #isCutAllowed = true
+  /** A lower limit for one sample, which shows whether fewer requests give as many answers. */
+  #dip: number | undefined
+  #samplesSinceDip = 0
+  #isRetreating = false
+  #retreatedAt: number = Number.NEGATIVE_INFINITY
 
-  constructor(model: ServiceModel, { control, pending }: Observation) {
-    this.#model = model
-    this.limit = control === 'level' ? Math.max(FIRST_LIMIT, pending) : NONE
+  constructor({ control, pending }: Observation) {
+    this.#isTuned = control === 'level'
+    this.#reach = this.#isTuned ? (pending > 0 ? Math.max(FIRST_SLOTS, pending) : PROBE_SLOTS) : NONE
   }
 
-  get isProbing(): boolean {
-    return this.#probe !== undefined
+  /** True if only the reach keeps the limit from rising. */
+  get isRising(): boolean {
+    return this.#isTuned && this.limit >= this.#reach
   }
 
-  /** Returns true if the limit, and not `concurrency-level`, keeps requests waiting. */
-  isBinding({ waiting, healthy, concurrencyLevel }: Observation): boolean {
-    return waiting > 0 && this.limit < concurrencyLevel * healthy
+  get isDipping(): boolean {
+    return this.#dip !== undefined
   }
 
-  inherit({ limit, evidence }: Ceiling): void {
-    this.#set(limit)
-    this.evidence = evidence
+  inherit(earlier: Ceiling): void {
+    this.#reach = Math.min(earlier.#reach, earlier.limit)
   }
 
-  lift(): void {
-    this.#set(NONE)
-    this.evidence = undefined
+  /** The first requests have been answered. */
+  open(): void {
+    if (!this.#isRetreating) this.#reach = Math.max(this.#reach, FIRST_SLOTS)
   }
 
-  /** Follows the number of instances. Once there is evidence, further ones share the limit, so a bottleneck gets no more. */
-  resize(healthyBefore: number, healthy: number): void {
-    const { parallel, isUnexplained } = this.#model
-    const instances = Math.max(1, healthy)
-    if (this.evidence === undefined) this.limit = Math.max(this.limit, FIRST_LIMIT * instances)
-    else if (healthy > healthyBefore && isUnexplained) this.limit = Math.max(this.limit, parallel * instances)
-    else if (healthy < healthyBefore)
-      this.limit = clamp(1, this.limit, instances * Math.max(this.limit / healthyBefore, HEADROOM * parallel))
+  /** Takes a sample that the estimate already includes. */
+  review(sample: Sample, estimate: Estimate | undefined, mayRise: boolean): void {
+    const { pending, time, variance, isQueued } = sample
+    const baseSeconds = estimate?.baseSeconds ?? time
+    if (mayRise)
+      this.#extend(
+        (time > Math.min(LONG_SECONDS, INFLATED_FACTOR * baseSeconds) || this.#isRetreating
+          ? SLOW_REACH_FACTOR
+          : REACH_FACTOR) * pending,
+        isQueued,
+      )
+    const isProbablyFree = (estimate?.room.middle ?? NONE) > REACH_FACTOR * pending
+    this.#floor = mayRise ? (isProbablyFree ? SLOW_REACH_FACTOR : RISE_FACTOR) * pending : 0
+    this.#isCutAllowed = variance < QUEUE_VARIANCE_MAX || isQueued
   }
 
-  /** Raises the limit without waiting for a sample, as long as whole rounds of requests take the base time. */
-  rush(seen: Observation): void {
-    const slots = Math.max(this.limit, seen.healthy)
-    this.#roundAnswers += seen.work.answers
-    this.#roundSeconds += seen.work.answerSeconds
-    if (!this.isProbing && this.isBinding(seen)) {
-      if (this.#roundAnswers < Math.max(ROUND_ANSWERS_MIN, ROUND_SHARE * slots)) return
-      const isFree = this.evidence === undefined
-      const relaxedSeconds = (isFree ? HEADROOM : RELAXED_FACTOR) * this.#model.baseSeconds
-      this.isRising = this.#roundSeconds < relaxedSeconds * this.#roundAnswers
-      if (this.isRising) this.limit = slots * (isFree ? RUSH_FACTOR : CAREFUL_FACTOR)
-    }
-    this.#roundAnswers = 0
-    this.#roundSeconds = 0
+  /** Begins or ends a dip. It is due while it is unclear how few requests would do, and when the model is doubted. */
+  reviewDip(sample: Sample, { bestSlots, room }: Estimate, isDoubted: boolean): void {
+    const { pending, time, variance, instances, isQueued, isDisturbed } = sample
+    const used = Math.min(bestSlots, pending)
+    const halfway = Math.max(instances, Math.sqrt(room.low * used))
+    const isUnclear = halfway < DIP_SHARE_MAX * used && (isFull(sample, bestSlots) || (isQueued && time > LONG_SECONDS))
+    const isDue = ++this.#samplesSinceDip >= DIP_SAMPLES && isUnclear && !isDisturbed && variance < QUEUE_VARIANCE_MAX
+    this.#dip = isDoubted || isDue ? Math.max(DIP_SHARE * used, isDue ? Math.min(halfway, room.middle) : 0) : undefined
+    if (this.#dip !== undefined) this.#samplesSinceDip = 0
   }
 
-  /** Raises the limit although the instances are silent. Returns false if it is not what keeps requests waiting. */
-  widen(seen: Observation): boolean {
-    this.#hasRisen ||= this.#hasWidened
-    this.#hasWidened = true
-    if (!this.isBinding(seen)) return false
-    this.#set((this.#model.hasBase ? CAREFUL_FACTOR : 2) * Math.max(this.limit, seen.healthy))
+  /** Further instances have become healthy. */
+  follow(factor: number, { baseSeconds, room }: Estimate): void {
+    if (baseSeconds <= SHORT_SECONDS || room.high < this.#reach) return
+    this.#reach *= Math.min(2, factor)
+    if (room.middle > SLOW_REACH_FACTOR * this.limit)
+      this.#floor = Math.max(this.#floor, this.limit / HEADROOM) * Math.min(2, factor)
+  }
+
+  /** Raises the limit although the instances are silent, because requests may be long or wait for each other. */
+  widen({ healthy, pending }: Observation, silence: Silence, mayOverrule: boolean): void {
+    this.#reach = SILENCE_FACTORS[silence] * Math.max(this.limit, healthy, mayOverrule ? pending : 0)
+    if (!mayOverrule) return
+    this.#floor = this.#reach
+    this.#isCutAllowed = false
+    this.#dip = undefined
+  }
+
+  /**
+   * Takes back what a silence has added, because it was a stall. The service now has the least need of many requests.
+   */
+  recover(usualPending: number): void {
+    this.#isRetreating = true
+    this.#reach = Math.min(this.#reach, Math.max(FIRST_SLOTS / 2, SLOW_REACH_FACTOR * usualPending))
+    this.#floor = 0
+    this.#isCutAllowed = true
+  }
+
+  /** Clients that leave an instance are what a time-out is for TCP: a reason to retreat without a measurement. */
+  retreat({ pending }: Observation, loss: Loss, now: number): boolean {
+    if (now < this.#retreatedAt + RETREAT_SECONDS) return false
+    this.#retreatedAt = now
+    this.#isRetreating = true
+    this.#reach = clamp(1, this.#reach, RETREAT_SHARES[loss] * pending)
     return true
   }
 
-  /** Falls back to what was useful before, because clients leave before they are answered. */
-  retreat({ pending, healthy }: Observation, now: number): void {
-    const { parallel, last } = this.#model
-    const known = parallel > 0 ? HEADROOM * parallel * healthy : pending / 4
-    this.#set(Math.min(this.limit, known, Math.max(parallel, pending / 2)))
-    this.evidence = { slotsBefore: pending, answers: last?.rate ?? 0 }
-    this.#hasRisen = true
-    this.#dipRate = NONE
-    this.#dips.postpone(now)
+  /** @param estimate undefined if the model should not limit the requests now */
+  update({ healthy, pending }: Observation, estimate: Estimate | undefined, hasAnswers: boolean): void {
+    const forInstances = this.#isRetreating || !hasAnswers ? 0 : Math.min(FIRST_SLOTS * healthy, 2 * this.#reach)
+    this.limit = Math.min(Math.max(this.#reach, forInstances), this.#limitBy(estimate, pending))
   }
 
-  /** Moves the limit by a sample that the model has already learned from. */
-  review(sample: Sample, seen: Observation, arrivalRate: number, now: number): void {
-    const probe = this.#probe
-    const { time, error, rate, isSteady } = sample
-    const isInflated = this.#model.isInflated(sample)
-    if (probe?.kind === 'dip') {
-      this.#continueDip(probe.rate, sample, now)
-      return
-    }
-    this.#hasWidened = false
-    this.#hasRisen &&= isInflated
-    if (rate > CAREFUL_FACTOR * this.#dipRate) this.#dips.reset()
-    const isUndecided = probe !== undefined && isInflated && !isSteady && time < CAREFUL_FACTOR * probe.time
-    if (isUndecided && probe.unsteady++ < UNSTEADY_MAX) return
-    this.#probe = undefined
-    const isFull = sample.isQueued && this.isBinding(seen)
-    if (isInflated) {
-      this.#relieve(sample, seen, arrivalRate, now)
-      return
-    }
-    if (this.evidence === undefined) {
-      if (isFull) this.limit *= 2
-      else if (!sample.isQueued && seen.control === 'level')
-        this.#set(Math.min(this.limit, UNUSED_FACTOR * sample.pending))
-      return
-    }
-    const isRelaxed = time - error <= RELAXED_FACTOR * this.#model.baseSeconds
-    const isDipDue = now >= this.#dips.dueAt && (arrivalRate > rate || !this.#model.isBaseMeasured)
-    if (isFull && isSteady && !isRelaxed && isDipDue && this.#dip(sample, rate)) return
-    if (time > this.#targetSeconds + error) {
-      this.#relieve(sample, seen, arrivalRate, now)
-      return
-    }
-    const used = Math.min(sample.pending, Math.max(this.limit, seen.healthy))
-    if (isFull) this.limit = Math.max(this.limit, used * (isRelaxed ? 2 : this.#targetSeconds / time))
+  #limitBy(estimate: Estimate | undefined, pending: number): number {
+    if (estimate === undefined) return NONE
+    const floor = Math.min(
+      Math.max(this.#floor, Math.min(pending, this.limit) / HEADROOM),
+      this.#isCutAllowed ? estimate.room.high : NONE,
+    )
+    return this.#dip ?? HEADROOM * Math.max(estimate.bestSlots, floor)
   }
 
-  get #targetSeconds(): number {
-    return HEADROOM * this.#model.baseSeconds + SLACK_SECONDS
+  #extend(reach: number, isQueued: boolean): void {
+    if (this.#isRetreating && isQueued) this.#reach = Math.max(this.#reach, reach)
+    this.#isRetreating &&= isQueued && this.#reach < FIRST_SLOTS
+    if (!this.#isRetreating) this.#reach = this.#isTuned ? Math.max(FIRST_SLOTS, reach) : NONE
   }
+}
 
-  /** Reacts to requests that take longer than the target. */
-  #relieve(sample: Sample, seen: Observation, arrivalRate: number, now: number): void {
-    const model = this.#model
-    const { pending, time, rate, isQueued, isDropping } = sample
-    const isInflated = model.isInflated(sample)
-    const isTuned = seen.control === 'level'
-    // A single instance keeps its queue as long as no request waits in a router, so that no second one starts for it.
-    if (!isQueued && !isDropping && !(isTuned && isInflated && seen.healthy > 1 && isEven(sample))) return
-    const isProven = model.isLoadBound || isDropping
-    if (!isTuned && !isProven && this.evidence === undefined) return
-    const isQueueLike =
-      isProven || (isEven(sample) && !model.hasSlowed(rate, now) && !(sample.isSteady && this.#hasRisen))
-    const isFull = isQueued && this.isBinding(seen)
-    // With one request for each instance, only a rise can show whether the base time is out of date.
-    const isAtFloor = pending <= ALONE * sample.instances
-    const isRiseDue = (!isQueueLike && !this.#hasRisen) || (isAtFloor && isFull && now >= this.#rises.dueAt)
-    if (isInflated && isRiseDue) {
-      this.#probe = { kind: 'rise', time, unsteady: 0 }
-      this.#hasRisen = true
-      this.#rises.postpone(now)
-      if (isFull) this.limit = Math.max(this.limit, pending) * clamp(2, RUSH_FACTOR, (arrivalRate * time) / pending)
-      return
-    }
-    this.#set(Math.min(this.limit, this.#cut(sample, isQueueLike)))
-    this.evidence ??= { slotsBefore: Math.round(pending), answers: rate }
-    if (!isAtFloor) this.#rises.dueAt = Math.max(this.#rises.dueAt, now + 3 * time)
-  }
-
-  /** Returns the limit that gives the target time. It is below half of the pending requests only if they clearly queue. */
-  #cut(sample: Sample, isQueueLike: boolean): number {
-    const { pending, time, deviation, rate, isSteady } = sample
-    const { parallel } = this.#model
-    const isInflated = this.#model.isInflated(sample)
-    // While a queue grows, the answers show an earlier length of it.
-    const wish = this.#targetSeconds * (isSteady || !isInflated ? pending / time : Math.min(pending / time, rate))
-    const sure = isQueueLike && deviation < time ? (wish * time) / (time - deviation) : NONE
-    // What one instance has worked on at once shows the base time again, so the limit goes no lower in one step.
-    const known = isInflated && pending > ALONE * parallel ? ROUND_SHARE * parallel : 1
-    return Math.max(known, wish, Math.min(sure, pending / 2))
-  }
-
-  /** A base time that is too high would keep a queue for ever. So the limit is halved now and then, until the answers fall. */
-  #dip({ pending, instances }: Sample, rate: number): boolean {
-    if (pending < DIP_PENDING_MIN * instances) return false
-    this.#set(Math.max(instances, Math.floor(pending / 2)))
-    this.#probe = { kind: 'dip', rate }
-    return true
-  }
-
-  #continueDip(rateBefore: number, sample: Sample, now: number): void {
-    const rate = Math.max(rateBefore, sample.rate)
-    if (sample.isQueued && sample.rate > KEPT_SHARE * rate && this.#dip(sample, rate)) return
-    if (sample.isQueued && sample.isSteady) this.#model.measureBase(sample)
-    this.#set(Math.max(this.limit, rate * this.#targetSeconds))
-    this.#dipRate = rate
-    this.#dips.postpone(now)
-  }
-
-  #set(limit: number): void {
-    this.#probe = undefined
-    this.limit = Math.max(1, limit)
-  }
+/** Returns true if a sample had about as many pending requests as are worth it. */
+export function isFull({ pending }: Sample, bestSlots: number): boolean {
+  return bestSlots <= RISE_FACTOR * pending
 }

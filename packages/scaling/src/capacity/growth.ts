@@ -1,165 +1,152 @@
-/** Judges whether further instances have added answers (rules H7 and H8). */
+/** Follows the steps in which a service gets instances, and takes back those that add no answers (rules H7 and H8). */
 import type { CapacityFinding } from '@waiter/services'
-import { Backoff } from './backoff.ts'
-import type { Sample } from './sampler.ts'
-import { ALONE, type ServiceModel } from './service-model.ts'
+import type { Estimate } from './estimate.ts'
+import type { Observation } from './observation.ts'
+import { rateOf, type Sample } from './sampler.ts'
 
-/** A step has helped if it has added this share of the answers that it would add without any bottleneck. */
-const HELPED_SHARE = 0.4
-/** An instance is not worth keeping for the last tenth of the answers. */
-const KEPT_SHARE = 0.9
-/** Instances are spare if this share of them would do. One verdict stops at most three quarters of them. */
-const SPARE_SHARE = 0.8
-const SHRINK_FACTOR_MAX = 4
-const RETRY_FACTOR = 1.5
-/** Below this multiple of the base time nothing queues, and at a bottleneck a step multiplies the time by the other. */
-const RELAXED_FACTOR = 1.15
-const SLOWER_FACTOR = 1.3
-/** A verdict against instances needs this many samples in a row, and a ceiling gets this many to rise. */
-const DOUBTS_MIN = 2
-const WAITS_MAX = 3
+/** New instances may be slow for this many answers each, but for at most this time. */
+const WARM_UP_ANSWERS = 25
+const WARM_UP_SECONDS = 4
+/**
+ * A step has helped if it has added the first share of the answers that it could. Below the second, it has clearly
+ * not.
+ */
+const HELPED_SHARE = 0.5
+const USELESS_SHARE = 0.2
+/** A step counts once this share of its instances is healthy. A smaller factor makes no step. */
+const COMPLETE_SHARE = 0.7
+const STEP_FACTOR_MIN = 1.4
+/** A step multiplies the instances by the first factor at most, or by the second where it is unlikely to help. */
+const STEP_FACTOR = 3
+const TRIAL_FACTOR = 1.5
+/** The first step may have this many instances. */
+const FIRST_STEP_INSTANCES = 4
+/** Instances stop only after they have been of no use for this long, and a trial has at least the other time. */
+const VERDICT_SECONDS = 1.5
+const TRIAL_SECONDS = 0.5
+/** Fewer answers prove nothing, because quick requests end first. */
+const VERDICT_ANSWERS = 100
+/** An instance is not worth keeping for this share of its answers. */
+const NEGLIGIBLE = 0.15
 const NONE = Number.POSITIVE_INFINITY
 
-export interface GrowthContext {
-  readonly requested: number
-  /** True if a ceiling keeps the time of a request down. */
-  readonly isLimited: boolean
-  readonly now: number
-}
-
 export class Growth {
-  /** The number from which the next step may double. */
+  /** The instances whose answers have been measured. */
   proven: number
   /** The most instances that add answers. It is infinite unless a bottleneck was found that they share. */
   cap: number = NONE
-  finding: CapacityFinding['growth']
-  readonly #model: ServiceModel
-  readonly #retries = new Backoff()
-  /** The last sample with a queue before the present step. */
-  #before: Sample | undefined
-  /** The size from which a retry grows. Busy instances may not have stopped, so it can be above the cap. */
-  #retryFrom = 0
-  #doubts = 0
-  #waits = 0
+  /** The instances of the step that is under way. No further ones start until they have been measured. */
+  target: number = NONE
+  #step: CapacityFinding['growth']
+  /** The size and the answers per second before the present step. */
+  #before: { readonly size: number; readonly rate: number } | undefined
+  #isFlat = false
+  /** The answers that were given while requests waited. */
+  #answers = 0
+  #coldAnswers = 0
+  #warmAt = 0
+  #uselessSince: number = NONE
+  #triedAt: number = Number.NEGATIVE_INFINITY
 
-  constructor(model: ServiceModel, proven: number) {
-    this.#model = model
+  constructor(proven: number) {
     this.proven = proven
   }
 
-  /** Returns the size to try, if a cap is due to be tested again. */
-  retrySize(now: number): number | undefined {
-    return this.cap < NONE && now >= this.#retries.dueAt ? Math.ceil(RETRY_FACTOR * this.#retryFrom) : undefined
+  /** The last step. It is a finding against more instances only while they are capped. */
+  get finding(): CapacityFinding['growth'] {
+    return this.#step?.hasHelped || this.cap < NONE ? this.#step : undefined
+  }
+
+  /** Counts new instances and answers. Returns true while some instances may still be warming up. */
+  isWarming({ healthy, work }: Observation, healthyBefore: number, now: number): boolean {
+    if (healthy > healthyBefore) {
+      this.#coldAnswers = Math.max(0, this.#coldAnswers) + WARM_UP_ANSWERS * (healthy - healthyBefore)
+      this.#warmAt = now + WARM_UP_SECONDS
+    }
+    const isWarming = this.#coldAnswers > 0 && now < this.#warmAt && healthy > 1
+    this.#coldAnswers -= work.answers
+    return isWarming
+  }
+
+  /** Returns the most instances of the next step. */
+  sizeOfStep({ usefulInstances }: Estimate): number {
+    const isUnlikely = this.#isFlat || (this.proven > 1 && usefulInstances.middle <= this.proven)
+    return isUnlikely
+      ? Math.ceil(TRIAL_FACTOR * this.proven)
+      : Math.max(FIRST_STEP_INSTANCES, STEP_FACTOR * this.proven)
+  }
+
+  /** Notices that a step has begun. Small ones would hide in the noise, so it is not extended before it is measured. */
+  noticeStep({ healthy, requested }: Observation): void {
+    if (this.target === NONE && requested > healthy && requested >= STEP_FACTOR_MIN * this.proven)
+      this.target = Math.max(requested, FIRST_STEP_INSTANCES)
+  }
+
+  /** Takes a sample that the estimate already includes. */
+  review(sample: Sample, estimate: Estimate | undefined, seen: Observation, now: number): void {
+    if (sample.isQueued) this.#measure(sample, seen, now)
+    else {
+      this.proven = Math.max(this.proven, Math.floor(sample.instances))
+      this.target = NONE
+      this.#isFlat = false
+    }
+    this.#answers = sample.isQueued || this.cap < NONE ? this.#answers + sample.answers : this.#answers / 2
+    if (estimate !== undefined) this.#reviewCap(sample, estimate, seen, now)
+  }
+
+  /** Allows more instances than the cap, to see whether the bottleneck is still there. */
+  retry(now: number): void {
+    this.cap = Math.ceil(TRIAL_FACTOR * this.cap)
+    this.#uselessSince = NONE
+    this.#triedAt = now
+  }
+
+  /** All instances have stalled together, so they depend on something that they share. */
+  suspect(): void {
+    this.#isFlat = true
   }
 
   /** Forgets a bottleneck. */
   relax(): void {
-    this.#before = undefined
     this.cap = NONE
-    this.#retries.reset()
-    if (this.finding?.hasHelped === false) this.finding = undefined
-  }
-
-  /** Takes a sample that the model has already learned from. */
-  review(sample: Sample, context: GrowthContext): void {
-    const { useful, parallel, isLoadBound } = this.#model
-    const { instances, pending, isQueued, isSteady } = sample
-    if (!isQueued) {
-      this.#doubts = 0
-      if (parallel > 0) this.proven = Math.max(this.proven, Math.floor(Math.min(instances, useful / parallel)))
-      return
-    }
-    const before = this.#before
-    if (this.retrySize(context.now) === undefined) this.#retryFrom = Math.max(this.cap, Math.round(instances))
-    // Even single requests are slowed down by those at other instances.
-    const isCrowded = isLoadBound && isSteady && pending <= ALONE * instances && this.#model.isInflated(sample)
-    if (isCrowded && this.#needed < instances / 2 && isComplete(sample, context)) this.#shrink(sample, context)
-    else if (before !== undefined && sizeOf(sample) > sizeOf(before)) this.#judgeStep(before, sample, context)
-    else this.#judgeSize(sample, context)
-  }
-
-  /** The instances that could do the work of the last sample. */
-  get #needed(): number {
-    return Math.ceil((KEPT_SHARE * this.#model.useful) / Math.max(1, this.#model.parallel))
-  }
-
-  #isRelaxed({ time, error }: Sample): boolean {
-    return time - error <= RELAXED_FACTOR * this.#model.baseSeconds
-  }
-
-  #judgeStep(before: Sample, sample: Sample, context: GrowthContext): void {
-    const { instances, rate, time, error } = sample
-    const worth = (before.instances * rate) / before.rate
-    if (worth >= before.instances + HELPED_SHARE * (instances - before.instances)) {
-      if (!isComplete(sample, context)) return
-      this.finding = describe(before, sample, true)
-      if (this.cap < NONE) this.#setCap(sizeOf(sample))
-      this.#retries.reset()
-      this.#accept(sample, context)
-      return
-    }
-    const isRelaxed = this.#isRelaxed(sample)
-    // The ceiling may still be rising, the first answers of new instances are late, and starts take CPU time.
-    if (isRelaxed && ++this.#waits < WAITS_MAX) return
-    if (!context.isLimited && !sample.isSteady && !this.#model.isInflated(sample)) return
-    if (!isComplete(sample, context) && instances < 2 * before.instances) return
-    // Without a ceiling, a bottleneck makes every request slower.
-    const isSlower = context.isLimited || time - 2 * error > SLOWER_FACTOR * (before.time + 2 * before.error)
-    if ((isRelaxed || !isSlower) && this.cap === NONE) this.#accept(sample, context)
-    else if (++this.#doubts >= DOUBTS_MIN)
-      this.#stopAt(Math.max(sizeOf(before), Math.ceil(KEPT_SHARE * worth)), sample, context)
-  }
-
-  /** Lifts a cap that the answers have outgrown, and lowers one behind a bottleneck that fewer instances can fill. */
-  #judgeSize(sample: Sample, context: GrowthContext): void {
-    const model = this.#model
-    const hasSpare = this.#needed < SPARE_SHARE * sample.instances
-    const isRetried = sizeOf(sample) >= (this.retrySize(context.now) ?? NONE) && this.#before !== undefined
-    if (this.#needed > this.cap || (isRetried && !hasSpare)) this.relax()
-    const isShared = this.finding?.hasHelped === false && model.isBaseMeasured && !model.isUnexplained
-    if (!isShared || !hasSpare || this.#isRelaxed(sample) || !isComplete(sample, context)) this.#accept(sample, context)
-    else if (++this.#doubts >= DOUBTS_MIN) this.#shrink(sample, context)
-  }
-
-  #accept(sample: Sample, context: GrowthContext): void {
-    this.#waits = 0
-    this.#doubts = 0
-    this.#before ??= sample
-    if (!isComplete(sample, context)) return
-    this.#before = sample
-    this.proven = Math.max(this.proven, sizeOf(sample))
-  }
-
-  #shrink(sample: Sample, context: GrowthContext): void {
-    this.#stopAt(Math.max(this.#needed, Math.ceil(sample.instances / SHRINK_FACTOR_MAX)), sample, context)
-  }
-
-  #stopAt(cap: number, sample: Sample, { now }: GrowthContext): void {
-    const before = this.#before
-    if (before !== undefined && sizeOf(sample) > sizeOf(before)) this.finding = describe(before, sample, false)
-    this.#setCap(this.retrySize(now) === undefined ? Math.min(cap, this.cap) : cap)
-    if (now >= this.#retries.dueAt) this.#retries.postpone(now)
-    this.proven = this.cap
+    this.target = NONE
     this.#before = undefined
-    this.#doubts = 0
-    this.#waits = 0
+    this.#answers = 0
   }
 
-  #setCap(cap: number): void {
-    this.cap = cap
-    this.#retryFrom = cap
+  #measure(sample: Sample, { requested }: Observation, now: number): void {
+    const [size, rate, error] = [Math.round(sample.instances), rateOf(sample), 1 / Math.sqrt(sample.answers)]
+    const before = this.#before ?? { size, rate }
+    const rateAt = (share: number): number => before.rate * (1 + share * (size / before.size - 1))
+    const isLarger = size > before.size && size >= COMPLETE_SHARE * requested
+    const hasHelped = isLarger && rate * (1 - error) > rateAt(HELPED_SHARE)
+    const isMeasured = hasHelped || (sample.starts === 0 && (!sample.isDisturbed || now > this.#warmAt))
+    if (size === before.size) this.#before = { size, rate: Math.max(rate, (2 * before.rate + rate) / 3) }
+    if (!isMeasured) return
+    if (isLarger)
+      this.#step = { from: before.size, to: size, answersBefore: before.rate, answersAfter: rate, hasHelped }
+    if (hasHelped) this.#isFlat = false
+    else this.#isFlat ||= size >= STEP_FACTOR_MIN * before.size && rate * (1 + error) < rateAt(USELESS_SHARE)
+    if (size !== before.size) this.#before = { size, rate }
+    this.proven = size
+    this.target = NONE
+  }
+
+  #reviewCap({ isDisturbed }: Sample, estimate: Estimate, { healthy, requested }: Observation, now: number): void {
+    const { middle, high } = estimate.usefulInstances
+    if (roundUp(middle) > this.cap) this.cap = middle > 2 * this.cap ? NONE : roundUp(middle)
+    // If most instances are probably of no use, half of them stop, and the next samples show whether that was right.
+    const halved = healthy > 2 * middle ? Math.max(healthy / 2, TRIAL_FACTOR * middle) : NONE
+    const useful = roundUp(Math.min(high, halved, high <= TRIAL_FACTOR * middle ? Math.sqrt(middle * high) : NONE))
+    if (useful > requested || useful >= this.cap) this.#uselessSince = NONE
+    else if (now > this.#triedAt + TRIAL_SECONDS && healthy > 1 && this.#answers >= VERDICT_ANSWERS) {
+      if (healthy < COMPLETE_SHARE * requested && healthy <= useful) return
+      if (!isDisturbed) this.#uselessSince = Math.min(this.#uselessSince, now)
+      this.cap = Math.min(this.cap, now >= this.#uselessSince + VERDICT_SECONDS ? useful : Math.max(useful, healthy))
+    }
   }
 }
 
-function sizeOf({ instances }: Sample): number {
-  return Math.round(instances)
-}
-
-/** Returns false if many instances were still starting. */
-function isComplete({ instances }: Sample, { requested }: GrowthContext): boolean {
-  return instances >= 0.9 * requested
-}
-
-function describe(before: Sample, after: Sample, hasHelped: boolean): CapacityFinding['growth'] {
-  return { from: sizeOf(before), to: sizeOf(after), answersBefore: before.rate, answersAfter: after.rate, hasHelped }
+function roundUp(instances: number): number {
+  return Math.max(1, Math.ceil(instances - NEGLIGIBLE))
 }

@@ -6,7 +6,8 @@ export interface Work {
   /** The sum of the times that instances took for those answers, and the sum of their squares. */
   readonly answerSeconds: number
   readonly answerSquares: number
-  /** The requests whose client left while they were pending. */
+  /** The requests whose client left, and those of them that were pending then. */
+  readonly left: number
   readonly dropped: number
   /** The integral of `pending` over time. */
   readonly pendingSeconds: number

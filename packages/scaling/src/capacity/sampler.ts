@@ -2,97 +2,100 @@ import type { Observation } from './observation.ts'
 
 /** What a service has achieved during one period. */
 export interface Sample {
-  /** Answers per second. */
-  readonly rate: number
-  /** The mean time of an answer in seconds, its standard deviation, and the standard error of that mean. */
+  readonly seconds: number
+  readonly answers: number
+  /** The mean time of an answer in seconds, and the variance of the times as a share of its square. */
   readonly time: number
-  readonly deviation: number
-  readonly error: number
-  /** The mean numbers of pending requests and of healthy instances. */
+  readonly variance: number
+  /** The mean numbers of pending requests, and of the instances that they fill. */
   readonly pending: number
   readonly instances: number
-  /** True if requests waited nearly all the time. `rate` is then what the service can do, and not what it was asked for. */
+  /** The most instances that were starting at once. */
+  readonly starts: number
+  /** True if requests waited nearly all the time. Waiter, and not the load, has then decided how many were pending. */
   readonly isQueued: boolean
-  /** True if requests hardly waited, and no client left. */
-  readonly isCalm: boolean
-  /** True if many clients left while an instance had their request. */
-  readonly isDropping: boolean
-  /** True if the rate times the time gives the pending requests (Little's law). Otherwise the answers lag behind a change. */
-  readonly isSteady: boolean
+  /** True if instances were new, or had uneven parts of the requests. Both make the answers slower for a while. */
+  readonly isDisturbed: boolean
 }
 
 /** Shorter times count as this long, so that nothing is divided by zero. */
 export const SECONDS_MIN = 0.0001
-/** A sample needs many answers in a short time, or fewer in a longer one. */
-const ENOUGH = [
-  { answers: 100, seconds: 0.25 },
-  { answers: 30, seconds: 0.5 },
-  { answers: 8, seconds: 0.8 },
-  { answers: 4, seconds: 2 },
-]
-/** Without a queue, routers report only about once a second. */
+const ANSWERS_MIN = 3
+/** While requests wait, a sample takes the first time. Many answers make the second enough. */
+const USUAL_SECONDS = 0.5
+const BUSY_SECONDS = 0.25
+const BUSY_ANSWERS = 30
+/** A round has an answer for this share of the pending requests. A sample waits for one during twice the base time. */
+const ROUND_SHARE = 0.8
+const ROUND_BASE_TIMES = 2
+/**
+ * Without a queue, routers report only about once a second. Samples in a row then get longer, to save the leader's
+ * time.
+ */
 const CALM_SECONDS_MIN = 2
-/** A sample goes on until its mean time is this precise, or until it has this many answers. */
-const ERROR_SHARE_MAX = 0.17
-const ANSWERS_MAX = 200
-const ASSUMED_VARIANCE = 0.4
+const CALM_SECONDS_MAX = 10
+const CALM_GROWTH = 1.1
 const QUEUED_SHARE_MIN = 0.75
-const DROPPED_SHARE_MIN = 0.1
-const STEADY_TOLERANCE = 0.25
+
+export function rateOf({ answers, seconds }: Sample): number {
+  return answers / seconds
+}
 
 /** Adds up observations until they make a sample (rule H1). */
 export class Sampler {
+  #calmSeconds = CALM_SECONDS_MIN
   #seconds = 0
   #queuedSeconds = 0
   #instanceSeconds = 0
   #pendingSeconds = 0
   #answers = 0
-  #dropped = 0
   #answerSeconds = 0
   #answerSquares = 0
+  #starts = 0
+  #isDisturbed = false
 
-  /**
-   * Returns a sample when one is complete, and then begins the next.
-   *
-   * @param isRateEnough false if the sample must last as long as a request, and have a precise time
-   */
-  add({ seconds, work, waiting, healthy }: Observation, isRateEnough: boolean): Sample | undefined {
+  /** @param filled the instances that have requests */
+  add({ seconds, work, waiting, healthy, requested }: Observation, filled: number, isDisturbed: boolean): void {
     this.#seconds += seconds
     if (waiting > 0) this.#queuedSeconds += seconds
-    this.#instanceSeconds += healthy * seconds
+    this.#instanceSeconds += Math.max(1, filled) * seconds
     this.#pendingSeconds += work.pendingSeconds
     this.#answers += work.answers
-    this.#dropped += work.dropped
     this.#answerSeconds += work.answerSeconds
     this.#answerSquares += work.answerSquares
-    const time = Math.max(SECONDS_MIN, this.#answerSeconds / this.#answers)
-    if (!this.#hasEnough() || (this.#seconds < time && !isRateEnough)) return undefined
-    const deviation = Math.sqrt(Math.max(0, this.#answerSquares / this.#answers - time * time))
-    // A few answers may be alike by chance.
-    const error = Math.sqrt((deviation ** 2 + (ASSUMED_VARIANCE * time ** 2) / this.#answers) / this.#answers)
-    if (error > ERROR_SHARE_MAX * time && this.#answers < ANSWERS_MAX && !isRateEnough) return undefined
-    const lag = this.#pendingSeconds / this.#answerSeconds
-    const isSteady = Math.abs(Math.log(lag)) < STEADY_TOLERANCE
+    this.#starts = Math.max(this.#starts, requested - healthy)
+    this.#isDisturbed ||= isDisturbed
+  }
+
+  /**
+   * Returns a sample if one is complete, and then begins the next.
+   *
+   * @param isHurried true if one round of requests is enough, however short it was
+   */
+  take(baseSeconds: number, isHurried: boolean): Sample | undefined {
+    const [seconds, answers] = [this.#seconds, this.#answers]
+    if (answers < ANSWERS_MIN || seconds === 0) return undefined
+    const time = Math.max(SECONDS_MIN, this.#answerSeconds / answers)
+    const pending = Math.max(SECONDS_MIN, this.#pendingSeconds / seconds)
+    const isCalm = this.#queuedSeconds === 0
+    const afterRound = isHurried ? 0 : answers >= BUSY_ANSWERS ? BUSY_SECONDS : USUAL_SECONDS
+    const withoutRound = Math.max(USUAL_SECONDS, Math.min(time, ROUND_BASE_TIMES * baseSeconds))
+    if (seconds < (isCalm ? this.#calmSeconds : answers >= ROUND_SHARE * pending ? afterRound : withoutRound))
+      return undefined
+    this.#calmSeconds = isCalm ? Math.min(CALM_SECONDS_MAX, CALM_GROWTH * this.#calmSeconds) : CALM_SECONDS_MIN
     const sample = {
-      // Answers often come in waves, so their count depends on where the period ends. Their time does not.
-      rate: (this.#answers / this.#seconds) * (isSteady ? lag : 1),
+      seconds,
+      answers,
       time,
-      deviation,
-      error,
-      pending: Math.max(SECONDS_MIN, this.#pendingSeconds / this.#seconds),
-      instances: this.#instanceSeconds / this.#seconds,
-      isQueued: this.#queuedSeconds >= QUEUED_SHARE_MIN * this.#seconds,
-      isCalm: this.#queuedSeconds <= (1 - QUEUED_SHARE_MIN) * this.#seconds && this.#dropped === 0,
-      isDropping: this.#dropped >= DROPPED_SHARE_MIN * this.#answers,
-      isSteady,
+      variance: Math.max(0, this.#answerSquares / answers / time ** 2 - 1),
+      pending,
+      instances: this.#instanceSeconds / seconds,
+      starts: this.#starts,
+      isQueued: this.#queuedSeconds >= QUEUED_SHARE_MIN * seconds,
+      isDisturbed: this.#isDisturbed,
     }
     this.restart()
     return sample
-  }
-
-  /** The mean number of healthy instances in the sample so far. */
-  get instances(): number {
-    return this.#seconds > 0 ? this.#instanceSeconds / this.#seconds : 0
   }
 
   restart(): void {
@@ -101,14 +104,9 @@ export class Sampler {
     this.#instanceSeconds = 0
     this.#pendingSeconds = 0
     this.#answers = 0
-    this.#dropped = 0
     this.#answerSeconds = 0
     this.#answerSquares = 0
-  }
-
-  #hasEnough(): boolean {
-    if (this.#queuedSeconds === 0 && this.#seconds < CALM_SECONDS_MIN) return false
-    for (const { answers, seconds } of ENOUGH) if (this.#answers >= answers && this.#seconds >= seconds) return true
-    return false
+    this.#starts = 0
+    this.#isDisturbed = false
   }
 }

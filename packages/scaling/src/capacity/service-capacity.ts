@@ -5,28 +5,37 @@
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
 import { ArrivalRate } from './arrival-rate.ts'
-import { Ceiling, HEADROOM } from './ceiling.ts'
+import { Backoff } from './backoff.ts'
+import { Ceiling, HEADROOM, isFull } from './ceiling.ts'
+import type { Estimate } from './estimate.ts'
 import { Growth } from './growth.ts'
 import { type GrowthLimit, limitGrowth } from './growth-limit.ts'
 import type { Observation } from './observation.ts'
 import { Pulse } from './pulse.ts'
-import { Sampler } from './sampler.ts'
-import { PROBE_SLOTS, ServiceModel } from './service-model.ts'
+import { rateOf, type Sample, Sampler } from './sampler.ts'
+import { ServiceModel } from './service-model.ts'
 
 /** While requests wait, a decision is due at this interval even without news, because silence is news too. */
 const WATCH_SECONDS = 0.25
-/** The first requests run alone for at most this long. */
-const PROBE_SECONDS = 0.25
-/** What was learned about a bottleneck is forgotten after this long without a queue. */
+/** A service is calm after this long without a waiting request or a client that leaves. */
 const CALM_SECONDS = 10
-/** A queue that comes after this long without one begins a new sample. One that lasts this long is overdue. */
+/** A queue that comes after this long without one begins a new sample, and so does a change by this factor. */
 const EPISODE_SECONDS = 2
-/** The ceiling retreats at most this often, because clients take a while to give up. */
-const RETREAT_SECONDS = 3
+const CHANGE_FACTOR = 1.3
+/** A queue is overdue after this time, unless requests are so short that the ceiling will soon have caught up. */
+const OVERDUE_SECONDS = 0.7
+const SHORT_SECONDS = 0.3
+const FIRST_STEPS = 3
+/** A calm service with one instance is left alone, unless its requests wait this long inside that instance. */
+const INSIDE_WAIT_SECONDS = 0.5
 /** Pending requests beyond this multiple of the slots are left over from a higher ceiling. */
 const DRAINING_FACTOR = 1.15
-/** A step by this factor begins a new sample. */
-const STEP_FACTOR = 1.2
+/** The shares of the belief that a routine test, clients that leave, and a long silence take back. */
+const ROUTINE_DOUBT = 0.4
+const LOSS_DOUBT = 0.3
+const SILENCE_DOUBT = 0.5
+/** A slot is given if this share of it is wanted. */
+const SLOT_SHARE_MIN = 0.3
 const NONE = Number.POSITIVE_INFINITY
 
 export class ServiceCapacity {
@@ -42,41 +51,39 @@ export class ServiceCapacity {
   readonly #arrivals = new ArrivalRate()
   readonly #model = new ServiceModel()
   readonly #pulse = new Pulse(this.#model)
+  readonly #doubts = new Backoff()
   readonly #ceiling: Ceiling
   readonly #growth: Growth
+  #estimate: Estimate | undefined
   #now = 0
-  /** When requests last waited, when none waited for a running instance, and when the instances last changed. */
-  #queuedAt = 0
-  #calmAt = 0
-  #resizedAt = 0
-  #retreatedAt: number = Number.NEGATIVE_INFINITY
+  /** When requests last waited, when they waited or a client left, and when none waited for a running instance. */
+  #queuedAt: number = Number.NEGATIVE_INFINITY
+  #pressedAt: number = Number.NEGATIVE_INFINITY
+  #emptyAt = 0
   #coldSeconds = 0
-  #isOverdue = false
-  #isProbed: boolean
-  #wasDraining = false
+  /** The time that requests have spent at instances before the first answer. */
+  #unansweredSeconds = 0
   #healthy: number
   /** The slots that are kept for streams. They fall reluctantly, because each change makes new assignments. */
   #streams = 0
-  #pendingSeconds = 0
-  #answers = 0
+  /** The sample with the most pending requests since the service was calm. */
+  #fullest: Sample | undefined
 
   /** Takes over the instances and the requests that it finds. It grows only by what it measures itself. */
   constructor(seen: Observation) {
     this.control = seen.control
-    this.#ceiling = new Ceiling(this.#model, seen)
-    this.#growth = new Growth(this.#model, Math.max(1, Math.floor(seen.requested / 2)))
+    this.#ceiling = new Ceiling(seen)
+    this.#growth = new Growth(Math.max(1, Math.floor(seen.requested / 2)))
     this.#healthy = seen.healthy
-    this.#isProbed = seen.control !== 'level' || seen.pending > 0
   }
 
   /** A ceiling counts only where instances do not help either. Otherwise it is just the level of a small instance. */
   get finding(): CapacityFinding {
-    const { evidence } = this.#ceiling
-    const { finding: growth } = this.#growth
-    const hasCeiling = evidence !== undefined && this.slots < evidence.slotsBefore && growth?.hasHelped === false
+    const [growth, fullest, { slots }] = [this.#growth.finding, this.#fullest, this]
+    const hasCeiling = fullest !== undefined && slots < Math.round(fullest.pending) && growth?.hasHelped === false
     return {
       ...(growth && this.#now <= this.#queuedAt + CALM_SECONDS && { growth }),
-      ...(hasCeiling && { ceiling: { ...evidence, slots: this.slots } }),
+      ...(hasCeiling && { ceiling: { slots, slotsBefore: Math.round(fullest.pending), answers: rateOf(fullest) } }),
       ...(this.#pulse.stall && { isStalled: true }),
     }
   }
@@ -90,121 +97,185 @@ export class ServiceCapacity {
 
   /** Begins with what an earlier version of the service has shown. */
   inherit(earlier: ServiceCapacity): void {
-    if (earlier.control !== this.control || this.#model.last !== undefined) return
+    if (earlier.control !== this.control || this.#model.hasAnswers || !earlier.#model.hasAnswers) return
     this.#model.inherit(earlier.#model)
     this.#ceiling.inherit(earlier.#ceiling)
-    this.#isProbed ||= earlier.#isProbed
+    this.#growth.proven = earlier.#growth.proven
   }
 
   observe(seen: Observation): void {
+    const model = this.#model
+    const requestSeconds = model.hasAnswers ? model.baseSeconds : this.#unansweredSeconds / Math.max(1, seen.pending)
     this.#now += seen.seconds
     this.#followQueue(seen)
-    this.#arrivals.add(seen.work.arrivals, seen.seconds, this.#requestSeconds(seen))
-    this.#measure(seen)
+    this.#arrivals.add(seen.work.arrivals, seen.seconds, requestSeconds)
+    this.#pulse.observe(seen, this.#healthy > 0, this.#now)
+    const sample = this.#measure(seen)
+    this.#estimate = this.control === 'level' || model.last?.isQueued ? model.estimate(seen) : undefined
+    if (sample !== undefined) this.#review(sample, seen)
     this.#watchPulse(seen)
     this.#limitSlots(seen)
+    if (model.last !== undefined && (this.#estimate?.room.high ?? NONE) < NONE) this.#growth.noticeStep(seen)
     this.growthLimit = limitGrowth({
       seen,
-      model: this.#model,
-      ceiling: this.#ceiling,
+      estimate: this.#estimate,
       growth: this.#growth,
       pulse: this.#pulse,
       level: Math.min(seen.concurrencyLevel, this.level),
+      isHeldBack: this.#isHeldBack(seen),
       arrivalRate: this.#arrivals.lasting,
-      requestSeconds: this.#requestSeconds(seen),
+      requestSeconds,
       coldSeconds: this.#coldSeconds,
-      queuedSeconds: this.#now - Math.max(this.#calmAt, this.#resizedAt),
-      isOverdue: this.#isOverdue,
       now: this.#now,
     })
     this.#healthy = seen.healthy
     this.nextSeconds = seen.waiting > 0 ? WATCH_SECONDS : NONE
   }
 
-  #followQueue({ seconds, waiting, healthy }: Observation): void {
-    const ceiling = this.#ceiling
-    const now = this.#now
-    if (waiting > 0 && now > this.#queuedAt + EPISODE_SECONDS) this.#sampler.restart()
-    if (waiting > 0) this.#queuedAt = now
-    if (waiting === 0 || healthy === 0) this.#calmAt = now
-    if (healthy !== this.#healthy) this.#resizedAt = now
-    this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
-    this.#isOverdue ||= now > this.#calmAt + EPISODE_SECONDS && !ceiling.isRising && !ceiling.isProbing
-    if (now <= this.#queuedAt + CALM_SECONDS) return
-    this.#isOverdue = false
-    this.#growth.relax()
-    if (this.control !== 'level') ceiling.lift()
+  get #isCalm(): boolean {
+    return this.#now > this.#pressedAt + CALM_SECONDS
   }
 
-  /** Until answers show it, the time that requests have already spent at instances is the least that one takes. */
-  #requestSeconds({ pending }: Observation): number {
-    return this.#model.parallel > 0
-      ? this.#model.baseSeconds
-      : this.#pendingSeconds / Math.max(1, this.#answers + pending)
-  }
-
-  #measure(seen: Observation): void {
-    const { healthy, requested, work } = seen
-    const [model, ceiling, sampler, now] = [this.#model, this.#ceiling, this.#sampler, this.#now]
-    const [wasProbed, wasDraining, { limit }] = [this.#isProbed, this.#wasDraining, ceiling]
-    this.#pendingSeconds += work.pendingSeconds
-    this.#answers += work.answers
-    this.#isProbed ||= work.answers > 0 || this.#pendingSeconds > PROBE_SLOTS * PROBE_SECONDS
-    model.guess(seen)
-    if (wasProbed) ceiling.rush(seen)
-    const isDraining = this.#isDraining(seen)
-    this.#wasDraining = isDraining
-    const hasGrown = healthy > this.#healthy && healthy === requested && healthy >= STEP_FACTOR * sampler.instances
-    const hasChanged = hasGrown || ceiling.limit !== limit || (wasDraining && !isDraining)
-    if (!wasProbed || this.#healthy === 0 || healthy === 0 || hasChanged) {
-      sampler.restart()
-      return
-    }
-    const sample = sampler.add(seen, isDraining)
-    if (sample === undefined) return
-    if (isDraining) model.learnRate(sample)
-    else model.learn(sample, now)
-    if (!ceiling.isProbing && (sample.isSteady || !sample.isDropping))
-      this.#growth.review(sample, { requested, isLimited: ceiling.evidence !== undefined, now })
-    if (this.control !== 'instances' && !isDraining) ceiling.review(sample, seen, this.#arrivals.lasting, now)
+  #isHeldBack({ waiting }: Observation): boolean {
+    return waiting > 0 && this.slots < NONE && this.#healthy > 0
   }
 
   #isDraining({ pending, healthy }: Observation): boolean {
-    return this.#ceiling.evidence !== undefined && pending > DRAINING_FACTOR * Math.max(this.slots, healthy) + 1
+    return pending > DRAINING_FACTOR * Math.max(this.slots, healthy) + 1
+  }
+
+  #followQueue({ seconds, waiting, healthy, work }: Observation): void {
+    const [model, now] = [this.#model, this.#now]
+    if (waiting > 0 && now > this.#queuedAt + EPISODE_SECONDS && model.last !== undefined) this.#sampler.restart()
+    if (waiting > 0) this.#queuedAt = now
+    if ((waiting > 0 && this.#healthy > 0) || work.dropped > 0) this.#pressedAt = now
+    if (waiting === 0 || healthy === 0) this.#emptyAt = now
+    this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
+    if (healthy === 0 && model.hasAnswers) model.sleep()
+    this.#unansweredSeconds = model.hasAnswers || healthy === 0 ? 0 : this.#unansweredSeconds + work.pendingSeconds
+    if (!this.#isCalm && healthy > 0) return
+    this.#doubts.reset()
+    this.#growth.relax()
+    this.#fullest = undefined
+  }
+
+  /** Lets the model learn. Returns the sample, if this observation has completed one. */
+  #measure(seen: Observation): Sample | undefined {
+    const { healthy, waiting, pending, work, concurrencyLevel } = seen
+    const [model, ceiling, sampler, pulse] = [this.#model, this.#ceiling, this.#sampler, this.#pulse]
+    const before = this.#healthy
+    const isWarming = this.#growth.isWarming(seen, before, this.#now)
+    if (pulse.resumption === 'stale' && model.last !== undefined) {
+      ceiling.recover(model.last.pending)
+      this.#growth.suspect()
+    }
+    if (work.answers > 0 && (!model.hasAnswers || (pulse.resumption === 'slower' && model.last?.isQueued === false))) {
+      model.begin(seen)
+      ceiling.open()
+    }
+    if (before === 0 || healthy === 0 || pulse.isStale(seen, this.#isDraining(seen), this.#now)) {
+      sampler.restart()
+      return undefined
+    }
+    // By default, a request takes a slot of the oldest instance that has one.
+    const slotsEach = Math.min(concurrencyLevel, Math.max(1, this.slots / healthy))
+    const filled = waiting > 0 ? before : Math.min(before, Math.ceil(pending / slotsEach))
+    sampler.add(seen, filled, isWarming || (healthy > 1 && this.#isDraining(seen)))
+    const hasRoom = this.control === 'level' && (this.#estimate?.room.middle ?? 0) > 2 * ceiling.limit
+    const sample = sampler.take(model.baseSeconds, ceiling.isRising || hasRoom)
+    if (sample === undefined) return undefined
+    // Without `auto-tune`, the model matters only while requests keep waiting.
+    if (this.control !== 'level' && !sample.isQueued && this.#growth.cap === NONE) model.startOver(sample)
+    else model.learn(sample, this.#arrivals.lasting, this.#pulse.waste)
+    return sample
+  }
+
+  #review(sample: Sample, seen: Observation): void {
+    const [ceiling, growth, now] = [this.#ceiling, this.#growth, this.#now]
+    const isDraining = this.#isDraining(seen)
+    const isDoubted = this.#doubtIfDue(sample, seen)
+    const estimate = this.#estimate
+    ceiling.review(sample, estimate, !isDraining && !this.#pulse.isDropping)
+    if (estimate !== undefined && (!ceiling.isDipping || !isDraining)) ceiling.reviewDip(sample, estimate, isDoubted)
+    growth.review(sample, estimate, seen, now)
+    if (sample.isQueued && !isDraining && sample.pending > (this.#fullest?.pending ?? 0)) this.#fullest = sample
+  }
+
+  /**
+   * A full service never shows that it could take more, or would do with fewer. So its limits are tested now and then.
+   */
+  #doubtIfDue(sample: Sample, seen: Observation): boolean {
+    const [doubts, now] = [this.#doubts, this.#now]
+    const isTestable = sample.isQueued && !sample.isDisturbed && !this.#ceiling.isDipping
+    if (!isTestable || !isFull(sample, this.#estimate?.bestSlots ?? NONE)) return false
+    if (doubts.count === 0) doubts.postpone(now)
+    if (now < doubts.dueAt || this.#arrivals.lasting <= rateOf(sample)) return false
+    doubts.postpone(now)
+    this.#model.doubt(ROUTINE_DOUBT, 'shared')
+    this.#estimate = this.#model.estimate(seen)
+    // Starts cost more than slots, so they are left out of the first test.
+    if (doubts.count > 2) this.#growth.retry(now)
+    return true
   }
 
   #watchPulse(seen: Observation): void {
-    const [pulse, ceiling, growth, now] = [this.#pulse, this.#ceiling, this.#growth, this.#now]
-    pulse.observe(seen, this.#healthy > 0, now)
-    // Clients that leave a slow instance are what a time-out is for TCP: a reason to retreat without a measurement.
-    const isSuspect = this.control === 'level' || this.#model.isLoadBound || growth.cap < NONE
-    if (pulse.isLosing(seen) && (isSuspect || pulse.hadTime(seen))) {
-      pulse.suspectStall(now)
-      if (this.control !== 'instances' && !this.#isDraining(seen) && now >= this.#retreatedAt + RETREAT_SECONDS) {
-        this.#retreatedAt = now
-        ceiling.retreat(seen, now)
-        this.#sampler.restart()
-      }
-    }
-    // Long requests, and calls of a service to itself, need more slots although nothing is answered.
-    if (!pulse.takeStep(ceiling.evidence !== undefined, now) || ceiling.widen(seen)) return
-    growth.relax()
-    growth.proven = Math.max(growth.proven, seen.healthy)
+    const [model, pulse, ceiling, growth, now] = [this.#model, this.#pulse, this.#ceiling, this.#growth, this.#now]
+    const loss = pulse.findLoss(seen, now)
+    // In a queue that keeps its order, clients also leave because they have waited in the router. Fewer slots would
+    // not help them.
+    const isAtFault = this.control === 'level' || loss === 'silent' || growth.cap < NONE
+    const hasRetreated = loss !== undefined && isAtFault && !this.#isDraining(seen) && ceiling.retreat(seen, loss, now)
+    if (hasRetreated && loss === 'slow') model.doubt(LOSS_DOUBT, 'all')
+    if (!pulse.takeStep(seen, now)) return
+    const isLong = pulse.steps > 1 && model.hasAnswers
+    if (isLong) model.doubt(SILENCE_DOUBT, 'all')
+    if (isLong) growth.relax()
+    const silence = pulse.explainSilence(seen, now)
+    if (this.#isHeldBack(seen)) ceiling.widen(seen, silence, isLong || silence === 'burst')
+    else growth.proven = Math.max(growth.proven, seen.healthy)
   }
 
-  #limitSlots({ streams, waiting, healthy, concurrencyLevel }: Observation): void {
-    const ceiling = this.#ceiling
-    const instances = Math.max(1, healthy)
-    ceiling.resize(this.#healthy, healthy)
+  #limitSlots(seen: Observation): void {
+    const { streams, waiting, healthy, requested, concurrencyLevel } = seen
+    const [model, ceiling, before] = [this.#model, this.#ceiling, this.#healthy]
+    const estimate = this.#isLeftAlone(seen) ? undefined : this.#estimate
+    const { limit } = ceiling
+    if (estimate !== undefined && healthy > before && before > 0) ceiling.follow(healthy / before, estimate)
+    ceiling.update(seen, estimate, model.hasAnswers)
+    const hasMoved = model.last !== undefined && Math.max(ceiling.limit / limit, limit / ceiling.limit) > CHANGE_FACTOR
+    if (hasMoved || (healthy === requested && healthy >= CHANGE_FACTOR * before)) this.#sampler.restart()
+    if (this.control === 'instances') return
     // Streams keep their slots, and as many again may be about to begin.
     const rise = waiting > 0 ? Math.max(0, streams - this.#streams) : 0
     if (streams > this.#streams || streams < this.#streams / 2 - 2) this.#streams = streams
-    const slots = Math.ceil(this.#isProbed ? ceiling.limit - 0.1 : PROBE_SLOTS * instances) + this.#streams + rise
+    const instances = Math.max(1, healthy)
+    const slots = Math.max(instances, Math.ceil(ceiling.limit - SLOT_SHARE_MIN)) + this.#streams + rise
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
-    if (this.control !== 'level') return
-    const each =
-      ceiling.evidence === undefined ? slots / instances : HEADROOM * this.#model.parallel + streams / instances
-    this.level = ceiling.evidence !== undefined || this.#isOverdue ? Math.max(1, Math.round(each)) : NONE
+    if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, slots / instances)
+  }
+
+  /** No second instance may start for requests that do not wait, because it would split the application's state. */
+  #isLeftAlone({ healthy }: Observation): boolean {
+    if (this.control !== 'level') return this.#growth.cap === NONE
+    const { last, baseSeconds } = this.#model
+    return this.#isCalm && healthy <= 1 && (last?.time ?? 0) - baseSeconds < INSIDE_WAIT_SECONDS
+  }
+
+  /**
+   * The policy plans with what an instance probably can do. If more slots are slow to come, it plans with those it
+   * has.
+   */
+  #chooseLevel({ waiting, healthy, streams }: Observation, estimate: Estimate | undefined, slotsEach: number): number {
+    const { last, baseSeconds } = this.#model
+    const isCatchingUp =
+      last === undefined
+        ? this.#pulse.steps < FIRST_STEPS
+        : baseSeconds < SHORT_SECONDS && this.#ceiling.isRising && this.#pulse.steps === 0
+    const isOverdue = waiting > 0 && this.#now > this.#emptyAt + OVERDUE_SECONDS
+    const { low = 1, middle = NONE } = estimate?.workers ?? {}
+    const likely = HEADROOM * middle + streams / Math.max(1, healthy)
+    const isBySlots = !isCatchingUp && (isOverdue || healthy > 1)
+    return Math.max(1, Math.round(isBySlots ? Math.min(likely, Math.max(slotsEach, low)) : likely))
   }
 }
 

@@ -3,6 +3,7 @@ import type { Work } from '../capacity/observation.ts'
 /** Counts the work of a simulated service between two decisions. */
 export class WorkCounter {
   pendingSeconds = 0
+  left = 0
   dropped = 0
   #answers = 0
   #answerSeconds = 0
@@ -15,13 +16,14 @@ export class WorkCounter {
   }
 
   take(arrivals: number): Work {
-    const { pendingSeconds, dropped } = this
+    const { pendingSeconds, left, dropped } = this
     const [answers, answerSeconds, answerSquares] = [this.#answers, this.#answerSeconds, this.#answerSquares]
     this.pendingSeconds = 0
+    this.left = 0
     this.dropped = 0
     this.#answers = 0
     this.#answerSeconds = 0
     this.#answerSquares = 0
-    return { arrivals, answers, answerSeconds, answerSquares, dropped, pendingSeconds }
+    return { arrivals, answers, answerSeconds, answerSquares, left, dropped, pendingSeconds }
   }
 }

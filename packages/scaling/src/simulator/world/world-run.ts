@@ -60,7 +60,6 @@ class WorldRun {
   #waiting = 0
   #now = 0
   #traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-  #left = 0
   #startSeconds: number | undefined
   #memory: unknown
   #capacity: ServiceCapacity | undefined
@@ -110,7 +109,7 @@ class WorldRun {
   }
 
   readonly #leave = (visit: Visit): void => {
-    this.#left += 1
+    this.#work.left += 1
     if (visit.state === 'waiting') {
       this.#dequeue()
       return
@@ -176,14 +175,7 @@ class WorldRun {
     const [pending, waiting] = [this.#slots.size, this.#waiting]
     const seconds = STEPS_PER_DECISION * STEP_SECONDS
     const work = this.#work.take(this.#traffic.arrivals)
-    const figures = {
-      left: this.#left,
-      answers: work.answers,
-      dropped: work.dropped,
-      waiting,
-      hasHealthyInstance: healthy > 0,
-    }
-    if (isAutoTuned) this.#order = decideQueueOrder(this.#order, { ...figures, nowMs: this.#now * 1_000 })
+    if (isAutoTuned) this.#order = decideQueueOrder(this.#order, { ...work, waiting, nowMs: this.#now * 1_000 })
     const { concurrencyLevel } = spec
     const control = isAutoTuned ? 'level' : 'ceiling'
     const seen = { seconds, work, pending, streams: 0, waiting, healthy, requested, concurrencyLevel, control } as const
@@ -201,7 +193,6 @@ class WorldRun {
     })
     this.#memory = memory
     this.#traffic = { requestSeconds: 0, arrivals: 0, answers: 0 }
-    this.#left = 0
     this.#startSeconds = undefined
     this.#planned = { slots: capacity?.slots ?? Number.POSITIVE_INFINITY, instances: decision.scaleTo }
     onDecision?.(this.#now, {
