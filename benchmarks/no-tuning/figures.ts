@@ -4,8 +4,8 @@ import type { Life } from './census.ts'
 import type { Outcome } from './clients.ts'
 import { reliefOf, secondsOf } from './timeline.ts'
 
-const EARLY_SECONDS = 20
-const RECOVERY_SECONDS = 5
+export const EARLY_SECONDS = 20
+export const RECOVERY_SECONDS = 5
 
 /** The results of one run. README.md defines them. */
 export interface Figures {

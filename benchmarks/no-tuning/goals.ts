@@ -1,5 +1,8 @@
 import type { Figures } from './figures.ts'
 
+export const TIMELY_SHARE_MIN = 0.9
+export const INSTANCE_TIME_FACTOR_MAX = 2
+export const RECOVERED_SHARE_MIN = 0.99
 const LAG_SECONDS_MAX = 0.1
 /** This case goes from zero to 2,000 requests a second, and has goals of its own. */
 const BURST_CASE = 'async-burst'
@@ -18,11 +21,12 @@ export function judge(caseName: string, untuned: Figures, fixed: Figures | undef
   const goals: Goal[] = []
   if (fixed !== undefined)
     goals.push(
-      atLeast('timely answers ÷ fixed', untuned.timely / fixed.timely, 0.9),
+      atLeast('timely answers ÷ fixed', untuned.timely / fixed.timely, TIMELY_SHARE_MIN),
       { ...atLeast('the same in the first 20 s', untuned.timelyEarly / fixed.timelyEarly, 0.7), isAim: true },
-      atMost('instance time ÷ fixed', untuned.instanceSeconds / fixed.instanceSeconds, 2),
+      atMost('instance time ÷ fixed', untuned.instanceSeconds / fixed.instanceSeconds, INSTANCE_TIME_FACTOR_MAX),
     )
-  if (untuned.recovered !== undefined) goals.push(atLeast('timely share after the relief', untuned.recovered, 0.99))
+  if (untuned.recovered !== undefined)
+    goals.push(atLeast('timely share after the relief', untuned.recovered, RECOVERED_SHARE_MIN))
   if (caseName === BURST_CASE)
     goals.push(
       atMost('requests without a timely answer', untuned.requests - untuned.timely, 0),

@@ -1,0 +1,51 @@
+/** Simulates a drawn case without settings and with the best fixed ones. */
+import { runScenario, type Scenario, type WorldSetup } from '@waiter/scaling/simulator'
+import { setupOf } from '../../../packages/cli/src/simulate/variants.ts'
+import { EARLY_SECONDS, RECOVERY_SECONDS } from '../figures.ts'
+import { chooseBest } from '../fixed-settings.ts'
+import { reliefOf } from '../timeline.ts'
+import { CORES, type DrawnCase } from './draw-case.ts'
+
+/** The `concurrency-level` that `waiter deploy` writes beside `auto-tune`. */
+const DEPLOYED_LEVEL = 250
+
+export interface SimulatedFigures {
+  readonly timely: number
+  readonly timelyEarly: number
+  readonly recovered: number | undefined
+  readonly instanceSeconds: number
+}
+
+export function simulateDefault({ scenario }: DrawnCase): SimulatedFigures {
+  const setup = setupOf('adaptive', { 'concurrency-level': DEPLOYED_LEVEL })
+  return simulate(scenario, { ...setup, isAutoTuned: true })
+}
+
+/** The time-outs of the candidates leave a request enough of its client's patience. */
+export function simulateFixed({ scenario, levels, instances, requestSeconds }: DrawnCase): SimulatedFigures {
+  const timeouts = [2, 4].map(times => Math.max(0.5, scenario.patienceSeconds - Math.max(0.2, requestSeconds) * times))
+  const candidates = levels.flatMap(level =>
+    instances.flatMap(count =>
+      timeouts.map(queueTimeoutSeconds => {
+        const settings = { 'concurrency-level': level, 'min-instances': count, 'max-instances': count }
+        const figures = simulate(scenario, { ...setupOf('kpa', settings), isAutoTuned: false, queueTimeoutSeconds })
+        return { settings, ...figures }
+      }),
+    ),
+  )
+  return chooseBest(candidates)
+}
+
+function simulate(scenario: Scenario, setup: Omit<WorldSetup, 'cores' | 'freesSlots' | 'seed'>): SimulatedFigures {
+  const freesSlots = scenario.application.workers === undefined
+  const { results, instanceSeconds } = runScenario(scenario, { ...setup, cores: CORES, freesSlots, seed: 1 })
+  const timely = results.filter(({ seconds }) => Number.isFinite(seconds))
+  const recoveredAt = (reliefOf(scenario) ?? Number.POSITIVE_INFINITY) + RECOVERY_SECONDS
+  const countAfter = (some: typeof results): number => some.filter(({ at }) => at >= recoveredAt).length
+  return {
+    timely: timely.length,
+    timelyEarly: timely.filter(({ at }) => at < EARLY_SECONDS).length,
+    recovered: countAfter(results) > 0 ? countAfter(timely) / countAfter(results) : undefined,
+    instanceSeconds,
+  }
+}
