@@ -383,3 +383,12 @@ t.test('RB3 a version that still gets requests does not count as rolled back', a
   story.fails()
   t.notOk(isRolledBack(left, () => story.record))
 })
+
+t.test('RO20 a version that has served is not marked when it fails to start with other secrets', async t => {
+  const story = good()
+  const previous = story.token!
+  story.token = { ...previous, 'secrets-id': 'new', 'last-update-time': ++story.nowMs, previous }
+  const { record } = story.step()
+  t.match(record, { latest: { isGood: false }, fallback: { isGood: true } })
+  t.equal(story.step({ kind: 'not-starting', etag: tokenEtag(story.token) }).record?.failedStarts, undefined)
+})

@@ -197,9 +197,12 @@ function noteStart(record: RolloutRecord, { kind, etag }: Exclude<RolloutObserva
   const { latest, fallback, takeover, failedStarts = [] } = record
   const version = [latest, fallback].find(one => one?.etags.includes(etag))
   if (version === undefined) return record
-  const hasServed = version.isGood || (version === latest && takeover !== undefined)
-  if (hasServed ? failedStarts.length === 0 : kind === 'serving') return record
   const key = keyWithoutSecrets(version.token)
+  // Versions that differ only in their secrets share one entry, so they must agree on it.
+  const hasServed = [latest, fallback].some(
+    one => (one?.isGood || (one === latest && takeover !== undefined)) && keyWithoutSecrets(one!.token) === key,
+  )
+  if (!hasServed && kind === 'serving') return record
   if (failedStarts.includes(key) !== hasServed) return record
   const keys = hasServed ? failedStarts.filter(one => one !== key) : [key, ...failedStarts].slice(0, IDS_MAX)
   return { ...record, failedStarts: keys.length === 0 ? undefined : keys }
