@@ -84,13 +84,6 @@ async function requireLimited(t: Test, w: BottleneckWorld): Promise<void> {
   t.ok(w.slots() > 0 && w.slots() < LEVEL * w.count(), `${w.count()} instances with ${w.slots()} slots`)
 }
 
-/** Lets the queue empty, so that the time of an undisturbed request shows, and overloads the service again. */
-async function surgeAgain(w: BottleneckWorld): Promise<void> {
-  w.clients.count = 4
-  await w.load(15_000)
-  w.clients.count = CLIENTS
-}
-
 t.test('a new leader stops none of the instances that it finds', async t => {
   const w = await overload(t, TUNED)
   const found = w.count()
@@ -99,10 +92,9 @@ t.test('a new leader stops none of the instances that it finds', async t => {
   t.equal(await w.load(4_000), found)
 })
 
-t.test('a new leader measures by itself, and limits the next overload', async t => {
+t.test('a new leader measures by itself, and limits an overload that goes on', async t => {
   const w = await overload(t, PAIR)
   await w.changeLeader()
-  await surgeAgain(w)
   await requireLimited(t, w)
 })
 
@@ -123,7 +115,6 @@ t.test('a service gets all its slots while a router of 0.3.0 reports on it', asy
   t.equal(w.slots(), 2 * LEVEL)
   old.crash()
   await w.load(10_000)
-  await surgeAgain(w)
   await requireLimited(t, w)
 })
 

@@ -3,7 +3,7 @@ import { clamp } from '../policies/decision.ts'
 import type { Estimate } from './estimate.ts'
 import type { Observation } from './observation.ts'
 import { INFLATED_FACTOR, type Loss, type Silence } from './pulse.ts'
-import type { Sample } from './sampler.ts'
+import { rateOf, type Sample } from './sampler.ts'
 
 /**
  * With `auto-tune`, the first requests of a service run nearly alone, which shows their base time. Then it gets more.
@@ -14,7 +14,7 @@ const FIRST_SLOTS = 20
 const REACH_FACTOR = 4
 const SLOW_REACH_FACTOR = 2
 /** A silence raises the reach by a factor that depends on its likely cause. */
-const SILENCE_FACTORS: Readonly<Record<Silence, number>> = { 'first-requests': 4, burst: 2, stall: 1.5 }
+const SILENCE_FACTORS: Readonly<Record<Silence, number>> = { 'first-requests': 3, burst: 2, stall: 1.5 }
 /** Rounds of longer requests are too slow to follow the instances, so the reach grows with them. */
 const SHORT_SECONDS = 0.25
 /** A slot is free for a moment between two requests, so the ceiling has this many for each useful one. */
@@ -41,7 +41,8 @@ export class Ceiling {
   #reach: number
   /** Unless the service is likely to be full, the limit is at least this high. */
   #floor = 0
-  #isCutAllowed = true
+  /** The floor gives way to this end of the estimated room. A long queue is worse than an idle slot, a short one is not. */
+  #cutsAt: 'middle' | 'high' | undefined = 'high'
   /** A lower limit for one sample, which shows whether fewer requests give as many answers. */
   #dip: number | undefined
   #samplesSinceDip = 0
@@ -73,18 +74,17 @@ export class Ceiling {
 
   /** Takes a sample that the estimate already includes. */
   review(sample: Sample, estimate: Estimate | undefined, mayRise: boolean): void {
-    const { pending, time, variance, isQueued } = sample
-    const baseSeconds = estimate?.baseSeconds ?? time
-    if (mayRise)
-      this.#extend(
-        (time > Math.min(LONG_SECONDS, INFLATED_FACTOR * baseSeconds) || this.#isRetreating
-          ? SLOW_REACH_FACTOR
-          : REACH_FACTOR) * pending,
-        isQueued,
-      )
+    const { pending, answers, time, variance, isQueued } = sample
+    const longest = isQueued ? Math.max(time, pending / rateOf(sample)) : time
+    const isSlow = longest > Math.min(LONG_SECONDS, INFLATED_FACTOR * (estimate?.baseSeconds ?? time))
+    // As in TCP's slow start, each answer makes room for further requests.
+    const earned = isQueued ? Math.min(pending, answers) : pending
+    const factor = isSlow || this.#isRetreating ? SLOW_REACH_FACTOR : REACH_FACTOR
+    if (mayRise) this.#extend(pending + (factor - 1) * earned, isQueued)
     const isProbablyFree = (estimate?.room.middle ?? NONE) > REACH_FACTOR * pending
     this.#floor = mayRise ? (isProbablyFree ? SLOW_REACH_FACTOR : RISE_FACTOR) * pending : 0
-    this.#isCutAllowed = variance < QUEUE_VARIANCE_MAX || isQueued
+    if (variance >= QUEUE_VARIANCE_MAX && !isQueued) this.#cutsAt = undefined
+    else this.#cutsAt = time > LONG_SECONDS ? 'middle' : 'high'
   }
 
   /** Begins or ends a dip. It is due while it is unclear how few requests would do, and when the model is doubted. */
@@ -111,7 +111,7 @@ export class Ceiling {
     this.#reach = SILENCE_FACTORS[silence] * Math.max(this.limit, healthy, mayOverrule ? pending : 0)
     if (!mayOverrule) return
     this.#floor = this.#reach
-    this.#isCutAllowed = false
+    this.#cutsAt = undefined
     this.#dip = undefined
   }
 
@@ -122,7 +122,7 @@ export class Ceiling {
     this.#isRetreating = true
     this.#reach = Math.min(this.#reach, Math.max(FIRST_SLOTS / 2, SLOW_REACH_FACTOR * usualPending))
     this.#floor = 0
-    this.#isCutAllowed = true
+    this.#cutsAt = 'high'
   }
 
   /** Clients that leave an instance are what a time-out is for TCP: a reason to retreat without a measurement. */
@@ -144,7 +144,7 @@ export class Ceiling {
     if (estimate === undefined) return NONE
     const floor = Math.min(
       Math.max(this.#floor, Math.min(pending, this.limit) / HEADROOM),
-      this.#isCutAllowed ? estimate.room.high : NONE,
+      this.#cutsAt === undefined ? NONE : estimate.room[this.#cutsAt],
     )
     return this.#dip ?? HEADROOM * Math.max(estimate.bestSlots, floor)
   }

@@ -60,7 +60,7 @@ export class Growth {
   /** Counts new instances and answers. Returns true while some instances may still be warming up. */
   isWarming({ healthy, work }: Observation, healthyBefore: number, now: number): boolean {
     if (healthy > healthyBefore) {
-      this.#coldAnswers = Math.max(0, this.#coldAnswers) + WARM_UP_ANSWERS * (healthy - healthyBefore)
+      this.#coldAnswers = WARM_UP_ANSWERS * healthy
       this.#warmAt = now + WARM_UP_SECONDS
     }
     const isWarming = this.#coldAnswers > 0 && now < this.#warmAt && healthy > 1

@@ -14,6 +14,7 @@ const SLOW_STEP_SECONDS = 8
 /** That does not hold in a burst, which has this multiple of the usual arrivals, and this many requests more. */
 const BURST_FACTOR = 3
 const BURST_REQUESTS = 20
+const USUAL_SECONDS = 10
 /** Answers after a pause of this length, and of this many base times, belong to requests that have become slower. */
 const PAUSE_SECONDS = 0.35
 const PAUSE_BASE_TIMES = 3
@@ -76,6 +77,10 @@ export class Pulse {
   /** Since when requests have waited without any answer. */
   #silentSince = 0
   #staleAt: number = Number.NEGATIVE_INFINITY
+  /** The arrivals per second before the last answer, and those that this rate does not include yet. */
+  #usualRate = 0
+  #arrivals = 0
+  #notedAt = 0
   #instancesBefore = 1
 
   constructor(model: ServiceModel) {
@@ -98,8 +103,8 @@ export class Pulse {
   }
 
   get #ceasedSeconds(): number {
-    const { last } = this.#model
-    return last === undefined ? 0 : CEASED_GAPS / rateOf(last)
+    const { last, hasAnswers, baseSeconds } = this.#model
+    return last === undefined ? (hasAnswers ? 2 * baseSeconds : 0) : CEASED_GAPS / rateOf(last)
   }
 
   /** @param wasServing true if an instance was healthy at the last observation */
@@ -108,6 +113,7 @@ export class Pulse {
     this.#answers = kept * this.#answers + work.answers
     this.#answerSeconds = kept * this.#answerSeconds + work.answerSeconds
     this.#dropped = kept * this.#dropped + work.dropped
+    this.#arrivals += work.arrivals
     const ended = work.arrivals + this.#outstanding - (pending + waiting + streams)
     this.#outstanding = pending + waiting + streams
     this.#unanswered = Math.max(0, kept * this.#unanswered + ended - work.answers - (work.left - work.dropped))
@@ -118,6 +124,7 @@ export class Pulse {
     const isFlowing = work.answers > 0 || pending + waiting === 0
     if (isFlowing) {
       this.steps = 0
+      this.#noteArrivals(now)
       this.stall = undefined
       this.#instancesBefore = Math.max(1, healthy)
     }
@@ -151,11 +158,21 @@ export class Pulse {
    * ones.
    */
   isStale({ work }: Observation, isDraining: boolean, now: number): boolean {
+    if (this.#model.last === undefined) return false
     if (this.resumption === 'stale') return true
     const since = now - this.#staleAt
     const slowest =
       since < RECOVERY_SECONDS || isDraining ? PAUSE_BASE_TIMES * this.#model.baseSeconds : since + SILENCE_SECONDS
     return since < STALE_SECONDS && work.answerSeconds > work.answers * slowest
+  }
+
+  #noteArrivals(now: number): void {
+    const seconds = now - this.#notedAt
+    if (seconds < 1) return
+    this.#usualRate +=
+      (this.#arrivals / seconds - this.#usualRate) * Math.min(1, seconds / Math.min(now, USUAL_SECONDS))
+    this.#arrivals = 0
+    this.#notedAt = now
   }
 
   /** A second long pause soon after the first means that requests have become long. */
@@ -169,7 +186,7 @@ export class Pulse {
   explainSilence({ pending, waiting }: Observation, now: number): Silence {
     const { hasAnswers, last } = this.#model
     if (!hasAnswers) return 'first-requests'
-    const usual = last === undefined ? 0 : last.pending + rateOf(last) * (now - this.#answeredAt)
+    const usual = last === undefined ? 0 : last.pending + this.#usualRate * (now - this.#answeredAt)
     return pending + waiting < BURST_FACTOR * usual + BURST_REQUESTS ? 'stall' : 'burst'
   }
 

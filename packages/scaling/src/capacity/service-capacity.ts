@@ -25,7 +25,7 @@ const CHANGE_FACTOR = 1.3
 /** A queue is overdue after this time, unless requests are so short that the ceiling will soon have caught up. */
 const OVERDUE_SECONDS = 0.7
 const SHORT_SECONDS = 0.3
-const FIRST_STEPS = 3
+const CATCH_UP_SECONDS = 2
 /** A calm service with one instance is left alone, unless its requests wait this long inside that instance. */
 const INSIDE_WAIT_SECONDS = 0.5
 /** Pending requests beyond this multiple of the slots are left over from a higher ceiling. */
@@ -64,6 +64,8 @@ export class ServiceCapacity {
   /** The time that requests have spent at instances before the first answer. */
   #unansweredSeconds = 0
   #healthy: number
+  /** True until the first sample, if the instances already had requests. */
+  #isTakeover: boolean
   /** The slots that are kept for streams. They fall reluctantly, because each change makes new assignments. */
   #streams = 0
   /** The sample with the most pending requests since the service was calm. */
@@ -75,6 +77,8 @@ export class ServiceCapacity {
     this.#ceiling = new Ceiling(seen)
     this.#growth = new Growth(Math.max(1, Math.floor(seen.requested / 2)))
     this.#healthy = seen.healthy
+    this.#isTakeover = seen.pending > 0
+    if (this.#isTakeover && seen.waiting > 0) this.#growth.target = seen.requested
   }
 
   /** A ceiling counts only where instances do not help either. Otherwise it is just the level of a small instance. */
@@ -152,6 +156,7 @@ export class ServiceCapacity {
     if (waiting === 0 || healthy === 0) this.#emptyAt = now
     this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
     if (healthy === 0 && model.hasAnswers) model.sleep()
+    this.#isTakeover &&= healthy > 0
     this.#unansweredSeconds = model.hasAnswers || healthy === 0 ? 0 : this.#unansweredSeconds + work.pendingSeconds
     if (!this.#isCalm && healthy > 0) return
     this.#doubts.reset()
@@ -169,11 +174,13 @@ export class ServiceCapacity {
       ceiling.recover(model.last.pending)
       this.#growth.suspect()
     }
-    if (work.answers > 0 && (!model.hasAnswers || (pulse.resumption === 'slower' && model.last?.isQueued === false))) {
-      model.begin(seen)
+    const isStale = pulse.isStale(seen, this.#isDraining(seen), this.#now)
+    const isSlower = pulse.resumption === 'slower' && model.last?.isQueued === false && !isStale
+    if (work.answers > 0 && (!model.hasAnswers || isSlower)) {
+      model.begin(seen, this.#isTakeover)
       ceiling.open()
     }
-    if (before === 0 || healthy === 0 || pulse.isStale(seen, this.#isDraining(seen), this.#now)) {
+    if (before === 0 || healthy === 0 || isStale) {
       sampler.restart()
       return undefined
     }
@@ -193,7 +200,9 @@ export class ServiceCapacity {
   #review(sample: Sample, seen: Observation): void {
     const [ceiling, growth, now] = [this.#ceiling, this.#growth, this.#now]
     const isDraining = this.#isDraining(seen)
-    const isDoubted = this.#doubtIfDue(sample, seen)
+    // Only a dip shows whether the requests that a new leader finds queue behind the routers.
+    const isDoubted = this.#doubtIfDue(sample, seen) || (this.#isTakeover && sample.isQueued)
+    this.#isTakeover = false
     const estimate = this.#estimate
     ceiling.review(sample, estimate, !isDraining && !this.#pulse.isDropping)
     if (estimate !== undefined && (!ceiling.isDipping || !isDraining)) ceiling.reviewDip(sample, estimate, isDoubted)
@@ -211,10 +220,11 @@ export class ServiceCapacity {
     if (doubts.count === 0) doubts.postpone(now)
     if (now < doubts.dueAt || this.#arrivals.lasting <= rateOf(sample)) return false
     doubts.postpone(now)
+    const isUnsure = (this.#estimate?.usefulInstances.high ?? 0) > this.#growth.cap
     this.#model.doubt(ROUTINE_DOUBT, 'shared')
     this.#estimate = this.#model.estimate(seen)
-    // Starts cost more than slots, so they are left out of the first test.
-    if (doubts.count > 2) this.#growth.retry(now)
+    // Starts cost more than slots, so the first test has none unless the verdict on them is unsure.
+    if (doubts.count > 2 || isUnsure) this.#growth.retry(now)
     return true
   }
 
@@ -267,10 +277,8 @@ export class ServiceCapacity {
    */
   #chooseLevel({ waiting, healthy, streams }: Observation, estimate: Estimate | undefined, slotsEach: number): number {
     const { last, baseSeconds } = this.#model
-    const isCatchingUp =
-      last === undefined
-        ? this.#pulse.steps < FIRST_STEPS
-        : baseSeconds < SHORT_SECONDS && this.#ceiling.isRising && this.#pulse.steps === 0
+    const isQuick = baseSeconds < SHORT_SECONDS && this.#ceiling.isRising && this.#pulse.steps === 0
+    const isCatchingUp = (last === undefined || isQuick) && this.#now < this.#emptyAt + CATCH_UP_SECONDS
     const isOverdue = waiting > 0 && this.#now > this.#emptyAt + OVERDUE_SECONDS
     const { low = 1, middle = NONE } = estimate?.workers ?? {}
     const likely = HEADROOM * middle + streams / Math.max(1, healthy)

@@ -47,11 +47,15 @@ export class ServiceModel {
     return this.#estimate
   }
 
-  /** Measures the base time anew, by answers that have not queued for a worker. */
-  begin({ work, seconds, pending }: Observation): void {
+  /**
+   * Measures the base time anew.
+   *
+   * @param wasRunning true if these answers are not the first of their requests to end, so that they may have queued
+   */
+  begin({ work, seconds, pending }: Observation, wasRunning: boolean): void {
     const time = Math.max(SECONDS_MIN, work.answerSeconds / work.answers)
     const most = Math.max(1, pending, seconds > 0 ? work.pendingSeconds / seconds : 0)
-    this.#reset({ time, pending: most, count: work.answers, isSteady: work.answers > ROUNDS_MAX * most })
+    this.#reset({ time, pending: most, count: work.answers, isSteady: wasRunning || work.answers > ROUNDS_MAX * most })
   }
 
   /** @param waste the work that may have been done for clients that have left, as a multiple of the answers */
