@@ -34,6 +34,8 @@ const DRAINING_FACTOR = 1.15
 const ROUTINE_DOUBT = 0.4
 const LOSS_DOUBT = 0.3
 const SILENCE_DOUBT = 0.5
+/** A queue is not about to end by itself while this share of its answers is replaced by arrivals. */
+const LASTING_SHARE = 0.9
 /** A slot is given if this share of it is wanted. */
 const SLOT_SHARE_MIN = 0.3
 const NONE = Number.POSITIVE_INFINITY
@@ -216,9 +218,10 @@ export class ServiceCapacity {
   #doubtIfDue(sample: Sample, seen: Observation): boolean {
     const [doubts, now] = [this.#doubts, this.#now]
     const isTestable = sample.isQueued && !sample.isDisturbed && !this.#ceiling.isDipping
-    if (!isTestable || !isFull(sample, this.#estimate?.bestSlots ?? NONE)) return false
+    const hasAllSlots = this.control === 'level' && this.slots === NONE
+    if (!isTestable || !(hasAllSlots || isFull(sample, this.#estimate?.bestSlots ?? NONE))) return false
     if (doubts.count === 0) doubts.postpone(now)
-    if (now < doubts.dueAt || this.#arrivals.lasting <= rateOf(sample)) return false
+    if (now < doubts.dueAt || this.#arrivals.lasting < LASTING_SHARE * rateOf(sample)) return false
     doubts.postpone(now)
     const isUnsure = (this.#estimate?.usefulInstances.high ?? 0) > this.#growth.cap
     this.#model.doubt(ROUTINE_DOUBT, 'shared')
