@@ -27,6 +27,7 @@ const QUEUE_VARIANCE_MAX = 2
 const DIP_SHARE = 0.6
 const DIP_SHARE_MAX = 0.75
 const DIP_SAMPLES = 4
+const SETTLED_FACTOR = 1.25
 /** Requests that take this long get dips even if the ceiling does not hold them back. */
 const LONG_SECONDS = 1
 /** The ceiling retreats at most this often, because clients take a while to give up. It keeps these shares. */
@@ -43,7 +44,7 @@ export class Ceiling {
   #floor = 0
   /** The floor gives way to this end of the estimated room. A long queue is worse than an idle slot, a short one is not. */
   #cutsAt: 'middle' | 'high' | undefined = 'high'
-  /** A lower limit for one sample, which shows whether fewer requests give as many answers. */
+  /** A lower limit for a moment, which shows whether fewer requests give as many answers. */
   #dip: number | undefined
   #samplesSinceDip = 0
   #isRetreating = false
@@ -90,6 +91,8 @@ export class Ceiling {
   /** Begins or ends a dip. It is due while it is unclear how few requests would do, and when the model is doubted. */
   reviewDip(sample: Sample, { bestSlots, room }: Estimate, isDoubted: boolean): void {
     const { pending, time, variance, instances, isQueued, isDisturbed } = sample
+    if (this.#dip !== undefined && !showsDip(sample, this.#dip) && ++this.#samplesSinceDip < DIP_SAMPLES) return
+    if (this.#dip !== undefined) this.#samplesSinceDip = 0
     const used = Math.min(bestSlots, pending)
     const halfway = Math.max(instances, Math.sqrt(room.low * used))
     const isUnclear = halfway < DIP_SHARE_MAX * used && (isFull(sample, bestSlots) || (isQueued && time > LONG_SECONDS))
@@ -154,6 +157,12 @@ export class Ceiling {
     this.#isRetreating &&= isQueued && this.#reach < FIRST_SLOTS
     if (!this.#isRetreating) this.#reach = this.#isTuned ? Math.max(FIRST_SLOTS, reach) : NONE
   }
+}
+
+/** The first samples of a dip still have the requests, or the times, of the load before it. */
+function showsDip(sample: Sample, dip: number): boolean {
+  const most = SETTLED_FACTOR * Math.max(dip, sample.instances) + 1
+  return sample.pending <= most && sample.time * rateOf(sample) <= most
 }
 
 /** Returns true if a sample had about as many pending requests as are worth it. */
