@@ -51,13 +51,13 @@ t.test('a snapshot contains the user data, and restores into an empty cluster', 
   t.strictSame(await contentOf(empty), { ...told, 'members/7': 'z' }, 'who the members are is its own')
 })
 
-t.test('of all kinds of records, a snapshot contains the same ones as in 0.3.0', async t => {
+t.test('of all kinds of records, a snapshot contains those of 0.3.0 and the release steps', async t => {
   const store = await storeWith(Object.fromEntries(STORED_KINDS.map(({ prefix }) => [`${prefix}x`, '{}'])))
   const keys = new SnapshotReader().push(await takeSnapshot(store, header)).map(({ key }) => key.slice(0, -'/x'.length))
   t.equal(
     keys.join(' '),
-    'acme-accounts certificates data-directories overrides registry-logins releases rollouts secrets status-pages ' +
-      'suspensions tokens withdrawals',
+    'acme-accounts certificates data-directories overrides registry-logins release-steps releases rollouts secrets ' +
+      'status-pages suspensions tokens withdrawals',
   )
 })
 
