@@ -179,3 +179,20 @@ t.test('after a step, the old code is never compared, and serves again only if n
     t.match(states.at(-1), failedOfTen === 10 ? withdrawn : { kind: 'ready' })
   }
 })
+
+t.test('a line in cmd runs in the instance of a service that depends on its request', async t => {
+  const line = (digit: string) => ({ release: `sha256:${digit.repeat(64)}`, cmd: embedReleaseLine('migrate', 'serve') })
+  for (const [keys, headers] of [
+    [{ 'run-as-user': '*' }, {}],
+    [{ 'allowed-params': ['COLOR'] }, { 'param-color': 'red' }],
+  ] as const) {
+    const { w, deploy, exit, runs } = await begin(t)
+    await deploy('1', line('1'))
+    await exit(0)
+    await w.write('2', { ...line('2'), ...keys })
+    const { definition, reference } = w.resolve('alice', headers)
+    w.leader.need(definition, reference)
+    await w.pass(6_000, 250)
+    t.strictSame([w.versions().includes('2'), runs()], [true, ['1']], Object.keys(keys)[0])
+  }
+})

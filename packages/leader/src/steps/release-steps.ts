@@ -160,9 +160,11 @@ export class ReleaseSteps {
     const step = this.#stepOf(service)
     // Most decisions need neither of these two facts, and both hash the token.
     const isServing = (): boolean => this.#findServing(token)?.id === service.id
+    const hasLatestCode = (): boolean => releaseStepOf(this.#tokens.findLive(token) ?? {})?.key === step!.key
+    // The leader runs no step for a service that depends on its requester or parameters, so that one must not wait.
     const mayHaveRun = (): boolean =>
       service.instances.size > 0 ||
-      (record === undefined && !isServing()) ||
+      ((record === undefined || hasLatestCode()) && !isServing()) ||
       mayHaveRunUnrecorded(step!.key, this.#tokens.findLive(token), this.#tokens.findRollout(token))
     const secretsRevision = this.#secrets.revisionOf(service)
     const isSingle = isSingleInstance(service.definition.core)
