@@ -1,3 +1,4 @@
+import { WaiterError } from '@waiter/base'
 import { schedulerError } from '@waiter/schedulers'
 import { embedReleaseLine, retryStep, type StepRecord } from '@waiter/services'
 import t, { type Test } from 'tap'
@@ -196,3 +197,28 @@ t.test('a line in cmd runs in the instance of a service that depends on its requ
     t.strictSame([w.versions().includes('2'), runs()], [true, ['1']], Object.keys(keys)[0])
   }
 })
+
+t.test(
+  'a step whose files are not kept waits for a retry, which repeats the command only if they are lost',
+  async t => {
+    for (const [code, advice, expected] of [
+      ['WTR_RELEASE_QUOTA', /Make room/, ['1']],
+      ['WTR_RELEASE_UNAVAILABLE', /run the command again/, ['1', '1']],
+    ] as const) {
+      const { w, tasks, deploy, exit, runs } = await begin(t)
+      const { keepFiles } = tasks
+      tasks.keepFiles = () => Promise.reject(new WaiterError('No.', { code, status: 507 }))
+      const keys = { ...STEP, release: `sha256:${'1'.repeat(64)}` }
+      await deploy('1', keys)
+      await exit(0)
+      await deploy('1', { ...keys, mem: 128 })
+      t.match(JSON.stringify(summaryOf(w)), /Its command succeeded, but the files/)
+      t.match(JSON.stringify(summaryOf(w)), advice)
+      t.strictSame([w.versions(), runs()], [[], ['1']])
+      tasks.keepFiles = keepFiles
+      await retry(w)
+      await exit(0)
+      t.strictSame([w.scheduler.running(w.resolve().serviceId).length, runs()], [1, expected])
+    }
+  },
+)

@@ -3,6 +3,8 @@ import type { TaskRunner } from '@waiter/schedulers'
 import { type KeptFiles, type ServiceDefinition, type StepRun, TASK_MS_MAX, type TaskRef } from '@waiter/services'
 
 const READ_WAIT_MS = 10_000
+/** The errors after which the same files can be stored later. */
+const NO_ROOM: readonly string[] = ['WTR_RELEASE_QUOTA', 'WTR_NO_SPACE']
 
 export interface FollowedRun {
   readonly run: StepRun
@@ -60,7 +62,9 @@ async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: Followe
   const files = kept.kind === 'kept' ? kept.release : undefined
   if (run.places === undefined) {
     if (kept.kind !== 'refused') return { state: 'succeeded', files }
-    return { state: 'failed', reason: `Its command succeeded, but the files that it wrote are not kept. ${kept.why}` }
+    // Not `failed`, because a deployment or a changed secret would then run the command again.
+    const reason = `Its command succeeded, but the files that it wrote are not kept. ${kept.error.message}`
+    return { state: 'unknown', reason, unkeptFiles: NO_ROOM.includes(kept.error.code) ? 'on-host' : 'lost' }
   }
   // A host whose files are not kept runs the line again when it lacks them.
   const places = [...run.places, { place: run.task.place, files }]
@@ -73,11 +77,11 @@ async function completeRun({ run, tasks, wallMs, findWanted, nameTask }: Followe
 async function keepFiles(
   tasks: TaskRunner,
   { task, code }: StepRun,
-): Promise<KeptFiles | { readonly kind: 'refused'; readonly why: string }> {
+): Promise<KeptFiles | { readonly kind: 'refused'; readonly error: WaiterError }> {
   try {
     return code === undefined ? { kind: 'unchanged' } : await tasks.keepFiles(task, code)
   } catch (error) {
     if (!(error instanceof WaiterError) || error.retryable || error.code === 'WTR_NO_SUCH_HOST') throw error
-    return { kind: 'refused', why: error.message }
+    return { kind: 'refused', error }
   }
 }

@@ -63,7 +63,7 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
   if (decision.kind === 'run') return { cause: 'release-step', message: 'Its release step comes first.' }
   if (decision.kind === 'skip')
     return { cause: 'release-step', message: 'Its release step does not run, because the token has moved on.' }
-  const { state, reason, task, version } = decision.run
+  const { state, reason, task, version, unkeptFiles } = decision.run
   const isOwn = decision.run.serviceId === serviceId
   const subject = isOwn ? 'Its release step' : `The release step of version ${version}`
   const retry = `waiter retry ${quoteWord(token)}`
@@ -81,6 +81,12 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
       cause: 'release-step-failed',
       message: `${subject} failed. ${reason}`,
       advice: `To read its output: waiter logs ${quoteWord(token)} --release`,
+    }
+  if (unkeptFiles !== undefined)
+    return {
+      cause: 'release-step-failed',
+      message: `${subject} is incomplete. ${reason}`,
+      advice: `${unkeptFiles === 'lost' ? 'To run the command again' : 'Make room, and store them'}: ${retry}`,
     }
   return {
     cause: 'release-step-failed',

@@ -7,7 +7,7 @@ export const STEP_RUNS_MAX = 32
 /**
  * - `running`: the task is stored, and may have begun.
  * - `unreachable`: the same, but its host does not answer.
- * - `unknown`: it may have begun, no longer runs, and nobody has seen its end.
+ * - `unknown`: it may have begun, no longer runs, and nobody has seen its end. Or it has `unkeptFiles`.
  * - `dismissed`: it has not succeeded, and may run again. A user has asked for that, or it has never begun.
  */
 export const STEP_STATES = ['running', 'unreachable', 'succeeded', 'failed', 'unknown', 'dismissed'] as const
@@ -36,6 +36,8 @@ export interface StepRun {
   readonly reason?: string | undefined
   /** The release that contains the code together with what the step has written beside it. */
   readonly files?: string | undefined
+  /** Present if the command has succeeded, but its files are not stored. Says whether its host still has them. */
+  readonly unkeptFiles?: 'on-host' | 'lost' | undefined
 }
 
 /** What became of the release steps of one token. */
@@ -94,8 +96,15 @@ export function retryStep(
 ): StepRecord | undefined {
   const runs = record?.runs ?? []
   const isOver = (run: StepRun): boolean => run.key === key && (run.state === 'failed' || run.state === 'unknown')
-  if (runs.some(isOver)) return { runs: runs.map(run => (isOver(run) ? { ...run, state: 'dismissed' } : run)) }
   const [newest] = runs
+  if (runs.some(isOver)) {
+    // The leader finds that the task of such a run has ended, and so only stores its files.
+    const again = (run: StepRun): StepRun =>
+      run === newest && run.unkeptFiles === 'on-host'
+        ? { ...run, state: 'running', reason: undefined, unkeptFiles: undefined }
+        : { ...run, state: 'dismissed' }
+    return { runs: runs.map(run => (isOver(run) ? again(run) : run)) }
+  }
   if (newest?.state !== 'unreachable' || isWithdrawn) return undefined
   const state = newest.key === key ? 'dismissed' : 'unknown'
   return { runs: runs.with(0, { ...newest, state, reason: 'Its host did not answer.' }) }
