@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { schedulerError } from '@waiter/schedulers'
 import { createExampleDefinition, followTask, taskContract } from '@waiter/testkit/scheduler-contract'
 import { readStat } from '../../src/process/process-table.ts'
 import { type HostTaskOptions, HostTaskRunner } from '../../src/process/tasks/host-task-runner.ts'
@@ -51,6 +52,28 @@ t.test('a task whose start step fails says that it has not begun', async t => {
   const tasks = open()
   const { state } = await followTask(tasks, await start(tasks, 'true', defineService(`sha256:${'0'.repeat(64)}`)))
   t.match(state, { cause: 'not-started', message: /release/ })
+})
+
+t.test('a release step does not look for its own files, and outwaits a silent store for a while', async t => {
+  const silent = schedulerError('WTR_START_FAILED', 'The cluster has no leader.')
+  const service = defineService(await releases.upload({ 'note.txt': 'the code' }))
+  let lookups = 0
+  const flaky = openHost(t, releases, {
+    findStepFiles: () => Promise.reject(silent),
+    findRecord: async id => (++lookups === 1 ? Promise.reject(silent) : releases.records.get(id)),
+  })
+  const tasks = open({ startSteps: [flaky.runner.startStep] })
+  t.equal((await followTask(tasks, await start(tasks, 'cat note.txt', service))).stdout, 'the code')
+
+  let nowMs = 0
+  const prepare = () => {
+    nowMs += 20_000
+    return Promise.reject(silent)
+  }
+  const clock = { nowMs: () => nowMs, wallMs: Date.now, schedule: flaky.clock.schedule.bind(flaky.clock) }
+  const hopeless = open({ host: { ...runner.host, clock }, startSteps: [{ appliesTo: () => true, prepare }] })
+  t.match((await followTask(hopeless, await start(hopeless, 'true'))).state, { cause: 'not-started' })
+  t.equal(nowMs, 40_000)
 })
 
 t.test('a task is held to the memory of its service', async t => {

@@ -41,10 +41,10 @@ export class ReleaseStep implements StartStep {
     return await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
   }
 
-  async #provide({ definition, identity }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
+  async #provide({ definition, identity, isReleaseStep }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
     const { directories, releases, starterEnvironment, log } = this.#host
     const tenant = tenantOf(definition)
-    const files = await this.#host.findStepFiles?.(definition)
+    const files = isReleaseStep ? undefined : await this.#host.findStepFiles?.(definition)
     const own = definition.effective.release!
     const id = files ?? own
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { CancelTimer } from '@waiter/base'
+import { type CancelTimer, WaiterError } from '@waiter/base'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
 import {
@@ -24,7 +24,7 @@ import { assertRunnable } from '../assert-runnable.ts'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import type { StepFiles } from '../releases/step-files.ts'
-import { runStartSteps, type StartStep } from '../start-steps.ts'
+import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../start-steps.ts'
 import { callKeeper, type KeeperCall, type KeeperPlan } from './keeper-link.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
 import { TaskLog } from './task-log.ts'
@@ -37,6 +37,8 @@ const KEPT_MS = { withClient: 5 * 60_000, alone: 7 * 24 * 3_600_000 }
 const RECORDS_MAX = 2_000
 /** How often, and for how long, a keeper that lives but does not answer is called. */
 const KEEPER_CALLS = { everyMs: 20, forMs: 8_000 }
+/** How often, and for how long, the start steps of a release step are repeated after an error that may pass. */
+const PREPARATIONS = { everyMs: 1_000, forMs: 30_000 }
 /** How long a host that stops waits for its tasks to end. Their keepers end them without it, too. */
 const CLOSE_MS_MAX = 5_000
 
@@ -156,7 +158,7 @@ export class HostTaskRunner implements HostTasks {
     const { definition, client } = order
     assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
     const identity = await host.findIdentity(definition.effective['run-as-user'])
-    const additions = await runStartSteps(this.#stepsOf(definition), { definition, identity })
+    const additions = await this.#runSteps(id, { definition, identity, isReleaseStep: client === undefined })
     const environment = {
       ...environmentFor(definition),
       ...additions.environment,
@@ -164,6 +166,22 @@ export class HostTaskRunner implements HostTasks {
       WAITER_TASK: id,
     }
     return { id, order, identity, environment, additions }
+  }
+
+  /** A release step that does not start withdraws its version, so it outwaits an election. A client is told at once. */
+  async #runSteps(id: string, start: PendingStart): Promise<StartAdditions> {
+    const { clock } = this.#options.host
+    const untilMs = clock.nowMs() + PREPARATIONS.forMs
+    for (;;) {
+      try {
+        return await runStartSteps(this.#stepsOf(start.definition), start)
+      } catch (error) {
+        const mayPass = start.isReleaseStep && error instanceof WaiterError && error.retryable
+        if (!mayPass || clock.nowMs() >= untilMs) throw error
+        await pause(PREPARATIONS.everyMs)
+        if (this.#isClosed || this.#findClaim(id) !== undefined) throw error
+      }
+    }
   }
 
   /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
