@@ -199,6 +199,30 @@ t.test('a deployment says how much traffic stays on other versions, and what end
   }
 })
 
+t.test('a version in doubt is starting for a client that does not read the doubt', async t => {
+  const { write, post, link, store } = await world(t)
+  const details = detailsOfView(exampleView('waiter-service-alone'))
+  let record: RolloutRecord | undefined
+  let status = RUNNING
+  for (const version of '12') {
+    status = await write(version)
+    const token: TokenRecord = JSON.parse((await store.get('tokens/shop'))!.value)
+    const observation = { kind: 'serving', etag: status.sources[0]!.version, serviceId: status.id } as const
+    const input = { record, token, withdrawals: undefined, observation }
+    record = nextRollout({ ...input, config: createServicesConfig(), nowMs: Date.now() }).record
+  }
+  await store.compareAndSet('rollouts/shop', 0, JSON.stringify(record))
+  const reason = 'Its requests fail.'
+  const deploy = async (isInDoubt: boolean, query = '') => {
+    const successions = [{ version: status.sources[0]!.version, kind: 'ready', reason, isInDoubt } as const]
+    link.explainServices = async () => [{ ...details, status: { ...status, successions } }]
+    return JSON.parse((await post(`/token-deploy?token=shop${query}`)).text)
+  }
+  await eventually(async () => (await deploy(false)).state === 'probation' || undefined, 'the probation')
+  t.match(await deploy(true), { state: 'starting', reason })
+  t.match(await deploy(true, '&knows-doubt=true'), { state: 'probation', doubt: reason })
+})
+
 t.test('an update that keeps the version is told from the settings that serve', async t => {
   const { write, rows } = await world(t)
   const one = await write('1')

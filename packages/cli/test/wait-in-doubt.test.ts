@@ -8,7 +8,10 @@ const IN_DOUBT = { state: 'probation', doubt: 'Its requests fail.' }
 /** Follows a deployment whose reports are given, without the usual time of watching. */
 async function follow(reports: readonly object[], options: object = {}) {
   const [left, lines] = [[...reports], [] as string[]]
-  const call = async () => ({ etag: 'E-1', version: '2', reason: 'Why.', instances: 1, ...left.shift() })
+  const call = async ({ path }: { path: string }) => {
+    if (!path.includes('knows-doubt=true')) throw new Error('Waiter would report a doubt as a start.')
+    return { etag: 'E-1', version: '2', reason: 'Why.', instances: 1, ...left.shift() }
+  }
   const io = { out: () => undefined, err: (line: string) => lines.push(line) } as unknown as Io
   const written = { api: { call } as unknown as WaiterApi, token: 'shop', etag: 'E-1' }
   const outcomes = await followAll(io, [written], { wait: true, observeMs: 0, pollMsMax: 50, ...options })

@@ -1,7 +1,7 @@
-import type { StatusRow } from '@waiter/services/status'
+import type { DeploymentReport, StatusRow } from '@waiter/services/status'
 import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, integer, text } from '../contract/query.ts'
+import { badRequest, flag, integer, text } from '../contract/query.ts'
 import { addPullsToRows, addPullToDeployment } from '../images/show-pulls.ts'
 import {
   deploymentSchema,
@@ -77,6 +77,12 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
   addDeploymentRoutes(endpoints, parts)
 }
 
+/** Clients before 0.4.0 take 5 s of `probation` for a success, and a verdict takes longer. They wait for `starting`. */
+function showDoubtAsStart(report: DeploymentReport): DeploymentReport {
+  const { state, doubt } = report
+  return state === 'probation' && doubt !== undefined ? { ...report, state: 'starting', reason: doubt } : report
+}
+
 function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall, token: string | undefined) => {
     const { Deployments } = await import('../status/deployments.ts')
@@ -113,11 +119,16 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/token-deploy',
       summary: 'Start the latest version of a token without a request',
       description: 'It answers at once. Repeat it to follow the deployment.',
+      query: {
+        ...common.query,
+        'knows-doubt': flag('The client reads `doubt`. Otherwise, a version in doubt has the state `starting`.'),
+      },
       answers: { 200: { description: 'How far the version has come.', json: deploymentSchema } },
     },
     async ({ call, query }) => {
       const report = await (await open(call, query.token)).deploy()
-      return call.json(await addPullToDeployment(parts, requireName('token', query.token), report))
+      const shown = await addPullToDeployment(parts, requireName('token', query.token), report)
+      return call.json(query['knows-doubt'] ? shown : showDoubtAsStart(shown))
     },
   )
   endpoints.add(

@@ -138,7 +138,7 @@ async function* pollDeployment(
   const output = new StepOutput(api, token, line => io.err(`  | ${line}`.trimEnd()))
   let hasSeenRunning = false
   let shown: string | undefined
-  const read = () => ask(api, 'POST /token-deploy', { token })
+  const read = () => ask(api, 'POST /token-deploy', { token, 'knows-doubt': 'true' })
   const hasOwnLimit = (report: DeploymentReport): boolean =>
     report['is-step-running'] === true || isJobAwaited(report, options)
   for await (const report of poll(read, tell, options, hasOwnLimit)) {
