@@ -96,9 +96,27 @@ t.test('K1 no instance rests while all are known to fail, or if it has no siblin
 t.test('K2 an instance that fails again between two good rests is replaced, with the evidence', async t => {
   const service = failing('a').pass(5_000)
   t.match(service.replaced, [
-    { evidence: 'Instance a failed 5 requests in a test, while other instances answered 20 of 20 in its place.' },
+    { evidence: 'Instance a failed 11 requests in a test, while other instances answered 20 of 20 in its place.' },
   ])
-  t.equal(service.pass(MINUTE).failures, 8)
+  t.equal(service.pass(MINUTE).failures, 14)
+})
+
+t.test('K2 a burst on a failing route does not end a test, so the next good answers clear the suspect', async t => {
+  for (const burst of [5, 10, 49]) {
+    const service = failing('', failing('a').pass(300)).pass(1_000)
+    t.equal(service.sick.treatmentOf('a'), 'test')
+    for (let count = 0; count < burst; count++)
+      service.sick.add('a', { answered: 0, failed: 1, otherAnswers: 0 }, service.nowMs + count)
+    t.equal(service.pass(5_000, false).sick.treatmentOf('a'), 'test', 'silence is no evidence')
+    t.strictSame([service.pass(MINUTE).replacedIds, service.sick.key], ['', ''], `${burst} requests`)
+  }
+})
+
+t.test('K2 under heavy traffic, a test ends at fifty failures, however short it was', async t => {
+  const service = failing('a').pass(1_300)
+  service.sick.add('a', { answered: 0, failed: 50, otherAnswers: 0 }, service.nowMs)
+  t.equal(service.pass(STEP_MS, false).sick.treatmentOf('a'), 'rest')
+  t.equal(service.pass(2_000).replacedIds, 'a')
 })
 
 t.test('K2 an outage of any length replaces nothing, and ends the rests', async t => {
@@ -121,7 +139,7 @@ t.test('K2 a route that fails on every instance replaces nothing in an hour, wha
 t.test('K2 a sick instance is also found while its siblings fail a fifth of the requests', async t => {
   const service = new Service()
   service.fails = id => id === 'a' || service.nowMs % 500 === 0
-  t.match(service.pass(MINUTE).replaced, [{ evidence: /^Instance a failed 20 requests/ }])
+  t.match(service.pass(MINUTE).replaced, [{ evidence: /^Instance a failed 22 requests/ }])
 })
 
 t.test('K3 a sibling that fails alike rests too, so two sick instances of three are replaced', async t => {

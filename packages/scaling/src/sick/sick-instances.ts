@@ -105,7 +105,7 @@ export class SickInstances {
   add(instanceId: InstanceId, outcomes: Outcomes, nowMs: Millis): void {
     const results = this.#resultsOf(instanceId)
     const isOnTrial = this.#trial?.suspect === instanceId
-    this.#trial?.add(instanceId, outcomes)
+    this.#trial?.add(instanceId, outcomes, nowMs)
     if (!isOnTrial) results.shorten()
     const isWell = results.add(outcomes, nowMs)
     this.#hasFailures ||= outcomes.failed > 0 && results.failed >= SUSPECT_FAILURES

@@ -3,6 +3,10 @@ import type { Hang, Outcomes } from './results.ts'
 
 /** A rest lasts at least this long, so that the suspect's running requests can still speak for it. */
 const REST_MS_MIN = 1_000
+/** Failures within a shorter time may be one burst on a route that fails everywhere, so the test goes on. */
+const BURST_MS_MAX = 1_000
+/** It ends anyway at this many times the failures that it needs, because each of them costs a client its answer. */
+const BURST_FACTOR = 10
 /** A step that gets too few requests ends the trial after this time. */
 const STEP_MS_MAX = 600_000
 /** The same limit for a test whose requests go to the siblings, as when the suspect has no free slot. */
@@ -49,15 +53,20 @@ export class Trial {
   #rests = { ended: 0, failed: 0 }
   #failures = 0
   #beforeTest = { failures: 0, hanging: 0 }
+  /** When the first and the last failure of the present test were reported. */
+  #failedMs: { readonly first: Millis; readonly last: Millis } | undefined
 
   constructor(suspect: InstanceId, nowMs: Millis) {
     this.suspect = suspect
     this.#sinceMs = nowMs
   }
 
-  add(instanceId: InstanceId, { answered, failed }: Outcomes): void {
-    if (instanceId === this.suspect) this.#failures += this.step === 'test' ? failed : 0
-    else if (!this.excluded.has(instanceId)) {
+  add(instanceId: InstanceId, { answered, failed }: Outcomes, nowMs: Millis): void {
+    if (instanceId === this.suspect) {
+      if (this.step !== 'test' || failed === 0) return
+      this.#failures += failed
+      this.#failedMs = { first: this.#failedMs?.first ?? nowMs, last: nowMs }
+    } else if (!this.excluded.has(instanceId)) {
       this.#siblings.ended += answered + failed
       this.#siblings.failed += failed
     }
@@ -93,7 +102,9 @@ export class Trial {
     // The requests that waited before the test are no evidence, whether they still hang or have failed since.
     const { failures, hanging } = this.#beforeTest
     const added = this.#failures - failures + (hang?.requests ?? 0) - hanging
-    if (added >= failuresMin || hang?.isOvertaken) {
+    const { first = 0, last = 0 } = this.#failedMs ?? {}
+    const mayBeBurst = hang === undefined && last - first < BURST_MS_MAX
+    if (added >= failuresMin * (mayBeBurst ? BURST_FACTOR : 1) || hang?.isOvertaken) {
       this.#failures = failures + Math.max(0, added)
       return this.#begin('rest', nowMs)
     }
@@ -105,6 +116,7 @@ export class Trial {
     this.step = step
     this.#sinceMs = nowMs
     this.#siblings = { ended: 0, failed: 0 }
+    this.#failedMs = undefined
     return { kind: 'open', untilMs: nowMs + STEP_MS_MAX }
   }
 
