@@ -73,7 +73,10 @@ export class SimExchange {
     const instance = this.#world.instances.get(target.port)
     if (this.#world.isCut(host, target.host)) {
       const outcome = { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' } as const
-      clock.schedule(target.connectTimeoutMs, () => target.onOutcome(outcome))
+      clock.schedule(target.connectTimeoutMs, () => {
+        if (instance !== undefined) instance.connectTimeouts += 1
+        target.onOutcome(outcome)
+      })
       return
     }
     if (instance?.isListening !== true) {

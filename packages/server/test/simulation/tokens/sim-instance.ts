@@ -32,6 +32,8 @@ export class SimInstance {
   restartedInTerm: Term | undefined
   killedInTerm: Term | undefined
   wasOfferedStandby = false
+  /** The connections to it that have timed out, because their router was cut off from its host. */
+  connectTimeouts = 0
   /** How long its scheduled calls take, if that is not left to chance. */
   callMs: number | undefined
   /** Set if all requests go wrong, although the health check passes. */

@@ -12,6 +12,8 @@ const REPORT_MS = 2_000
 const STOPPED_MS = 45_000
 /** An instance that became healthy within this time does not go on standby. */
 const QUICK_START_MS = 250
+/** The default of `expiry-threshold`. A service's only instance expires after so many time-outs at one router. */
+const EXPIRY_THRESHOLD = 5
 
 /** The rules T7 to T10 of README.md: the reasons for which an instance stays. */
 export class StayChecks {
@@ -64,7 +66,7 @@ export class StayChecks {
     const others = [...this.#world.instances.values()].filter(
       other => other !== instance && other.definition.id === id && other.isActive,
     )
-    if (others.length > 0) return
+    if (others.length > 0 || instance.connectTimeouts >= EXPIRY_THRESHOLD) return
     const usedAtMs = this.#usedAtMs.get(id) ?? Number.NEGATIVE_INFINITY
     if (time.nowMs < usedAtMs + this.#keepWarmMsOf(instance.program))
       checks.fail('keep-warm', `${instance} is the last instance, and is stopped after a request at ${usedAtMs}`)
