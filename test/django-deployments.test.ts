@@ -59,7 +59,7 @@ t.test('each migration begins once for each deployment, and no request fails', {
   const run = (...args: string[]) => cli.runHere(args, { url: any().url })
 
   const folder = join(cli.directory, 'shop')
-  cpSync(join(import.meta.dirname, 'applications/django'), folder, { recursive: true })
+  cpSync(join(import.meta.dirname, 'applications/django-shop'), folder, { recursive: true })
   const settings = {
     cpus: 0.1,
     'min-instances': 3,
