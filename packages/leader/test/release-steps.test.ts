@@ -54,6 +54,7 @@ t.test('a step outlasts its leader, and is not repeated by a rollback or a reboo
   await ask(w)
   await exit(0)
   t.strictSame(w.versions(), ['1'])
+  t.match(JSON.parse((await w.store.get('release-steps/shop'))!.value), { runs: [{ owner: 'alice', user: 'alice' }] })
   await deploy('2')
   await exit(0)
   await deploy('1')

@@ -26,6 +26,7 @@ function run(state: StepRun['state'], changes: Partial<StepRun> = {}): StepRun {
     serviceId: 'new',
     etag: 'e',
     version: '2',
+    owner: 'alice',
     isExclusive: false,
     task,
     atMs: 0,

@@ -95,6 +95,8 @@ export class Deployments {
       throw this.#refusal(403, `Only those who may read the logs of ${token} may read its release step`)
     const run = await readStepRun(this.#parts, token, record)
     if (run === undefined) throw this.#refusal(404, `No release step has run for the latest version of ${token}`)
+    if (run.owner !== record.owner || run.user !== record['run-as-user'])
+      throw this.#refusal(403, `The release step of ${token} has run for another owner or run-as-user`)
     return await readStepOutput(this.#parts, run, position)
   }
 

@@ -233,6 +233,8 @@ export class ReleaseSteps {
       etag: tokenEtag(latest),
       secretsRevision: this.#secrets.revisionOf(service),
       version: effective.version,
+      owner: latest.owner,
+      user: latest['run-as-user'],
       isExclusive: isSingleInstance(core),
       task: this.#runs.nameTask(place),
       atMs: this.#state.clock.wallMs(),

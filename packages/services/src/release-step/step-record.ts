@@ -22,6 +22,9 @@ export interface StepRun {
   readonly etag: string
   readonly secretsRevision?: number | undefined
   readonly version: string
+  /** The `owner` and `run-as-user` of that write. The output is theirs, and may contain their secrets. */
+  readonly owner: string
+  readonly user?: string | undefined
   /** True if no instance of the token may run beside it. */
   readonly isExclusive: boolean
   readonly task: TaskRef
