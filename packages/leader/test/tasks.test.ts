@@ -3,6 +3,7 @@ import { MemoryTasks } from '@waiter/testkit/memory-scheduler'
 import t, { type Test } from 'tap'
 import { causeOf } from './support/causes.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
+import { beginWithToken } from './support/token-world.ts'
 
 const QUOTA = {
   capacity: { capacity: { cpus: 100, memMb: 1e6 }, quotas: new Map([['*', { cpus: 2, memMb: 1e6, weight: 1 }]]) },
@@ -65,4 +66,26 @@ t.test('a task starts only when it is stored', async t => {
   stored.resolve()
   t.equal(await started, undefined)
   t.equal(tasks.all.size, 1)
+})
+
+t.test('a task is stopped when its user loses the right to run it, or its token is deleted', async t => {
+  const w = await beginWithToken(t)
+  const { tasks } = w.scheduler
+  await w.write('1', { editor: 'eve' })
+  const { definition } = w.resolve()
+  const place = await tasks.place(definition)
+  for (const user of ['alice', 'eve', undefined]) {
+    const order = { definition, command: 'work', timeMsMax: 3_600_000, ...(user && { client: { user } }) }
+    const request = { task: { id: user ?? 'step', place }, order, token: 'shop', isExclusive: false }
+    await Promise.all([w.leader.tasks.start(request), w.pass(100)])
+  }
+  const runningAfter = async (changes: object) => {
+    await w.write('2', changes)
+    await w.pass(11_000)
+    return [...tasks.all].flatMap(([id, { state }]) => (state.kind === 'running' ? [id] : []))
+  }
+  await w.changeLeader()
+  t.strictSame(await runningAfter({ editor: 'eve' }), ['alice', 'eve', 'step'])
+  t.strictSame(await runningAfter({}), ['alice', 'step'])
+  t.strictSame(await runningAfter({ deleted: true }), ['step'])
 })

@@ -1,7 +1,7 @@
 import type { Clock, LeaderStore, Logger, Term } from '@waiter/base'
 import type { HistoryHosts } from '@waiter/protocol'
 import type { CallInstance, Scheduler } from '@waiter/schedulers'
-import type { SecretSealer, ServicesConfig } from '@waiter/services'
+import type { Entitlements, SecretSealer, ServicesConfig } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import type { LeaderSettings } from './leader-settings.ts'
 
@@ -30,6 +30,8 @@ export interface LeaderOptions {
   readonly secretSealer?: SecretSealer
   /** The places for the history of services. Without them the leader records nothing. */
   readonly history?: HistoryHosts | undefined
+  /** Decides who may keep a task after its token has changed. By default there are no administrators. */
+  readonly entitlements?: Entitlements
   readonly services: ServicesConfig
   readonly settings: LeaderSettings
   readonly clock: Clock

@@ -1,7 +1,16 @@
 import { type Millis, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
-import { isTaskOver, type ServiceDefinition, STORE_PREFIXES, type TaskRequest, type TaskState } from '@waiter/services'
+import {
+  createSimpleEntitlements,
+  isTaskOver,
+  type ServiceDefinition,
+  STORE_PREFIXES,
+  type TaskRequest,
+  type TaskState,
+  type TokenRecord,
+} from '@waiter/services'
+import { refuseRun } from '@waiter/services/status'
 import { StoreMirror } from '@waiter/store/port'
 import type { InstanceLocks } from '../locks/instance-locks.ts'
 import type { Shares } from '../scaling/shares.ts'
@@ -25,9 +34,16 @@ interface TaskRecord {
   readonly size: Resources
   /** The user who has asked for the task. A release step has none. */
   readonly client?: string | undefined
+  /** What the token said at the start about who may run commands. See `accessOf`. */
+  readonly access?: string | undefined
   readonly isExclusive: boolean
   /** By the wall clock. */
   readonly limitAtMs: Millis
+}
+
+interface TaskTokens {
+  readonly tokensLoaded: Promise<void>
+  findLive(token: string): TokenRecord | undefined
 }
 
 interface KnownTask {
@@ -47,6 +63,7 @@ export class LeaderTasks {
   readonly #state: LeaderState
   readonly #locks: InstanceLocks
   readonly #shares: Shares
+  readonly #tokens: TaskTokens
   readonly #tasks = new Map<string, KnownTask>()
   readonly #mirror: StoreMirror<TaskRecord>
   readonly #writer: RecordWriter
@@ -54,12 +71,13 @@ export class LeaderTasks {
   /** Resolves when the tasks of earlier leaders hold their locks. */
   readonly loaded: Promise<void>
 
-  constructor(state: LeaderState, locks: InstanceLocks, shares: Shares) {
+  constructor(state: LeaderState, locks: InstanceLocks, shares: Shares, tokens: TaskTokens) {
     const { options, log } = state
     const prefix = STORE_PREFIXES.tasks
     this.#state = state
     this.#locks = locks
     this.#shares = shares
+    this.#tokens = tokens
     this.#mirror = new StoreMirror({ store: options.store, prefix, parse: text => JSON.parse(text) as TaskRecord, log })
     this.#writer = state.openWriter(prefix, 'task')
     const onError = (err: unknown, task: string): void => log.debug({ err, task }, 'cannot follow a task; retrying')
@@ -118,7 +136,8 @@ export class LeaderTasks {
   #describe({ task: { place }, order, token, isExclusive }: TaskRequest): TaskRecord {
     const { cpus, mem: memMb, 'run-as-user': user } = order.definition.effective
     const limitAtMs = this.#state.clock.wallMs() + order.timeMsMax
-    return { place, token, user, size: { cpus, memMb }, client: order.client?.user, isExclusive, limitAtMs }
+    const access = accessOf(this.#tokens.findLive(token))
+    return { place, token, user, size: { cpus, memMb }, client: order.client?.user, access, isExclusive, limitAtMs }
   }
 
   /** Reserves room for a new task, and stores it. @returns why it must wait */
@@ -164,11 +183,28 @@ export class LeaderTasks {
     this.#shares.reserve(record)
     if (state.kind !== 'unknown') {
       known.askedAtMs = clock.nowMs()
-      return 0
+      const why = await this.#explainRevocation(record)
+      if (why === undefined) return 0
+      await this.#runner.stop(task, why)
+      return RETRY.firstMs
     }
     // The stop keeps a start that is still on its way from taking effect after the lock is free.
     if (clock.nowMs() > known.askedAtMs + UNASKED_MS_MAX) await this.#runner.stop(task, 'nobody waited for it any more')
     return RETRY.firstMs
+  }
+
+  /** Says why the user who has started a task may not keep it. */
+  async #explainRevocation({ token, client, access }: TaskRecord): Promise<string | undefined> {
+    if (client === undefined) return undefined
+    await this.#tokens.tokensLoaded
+    const latest = this.#tokens.findLive(token)
+    if (latest === undefined) return 'its token was deleted'
+    // The router that has admitted the task may know other administrators, so only a change of the token counts.
+    if (accessOf(latest) === access) return undefined
+    const { services: config, entitlements = createSimpleEntitlements() } = this.#state.options
+    return (
+      refuseRun(latest, { token, requester: client, config, entitlements }) && 'its user has lost the right to run it'
+    )
   }
 
   #forget(id: string, state: TaskState): void {
@@ -181,6 +217,10 @@ export class LeaderTasks {
     const outcome = state.kind === 'ended' ? { cause: state.cause, exitCode: state.exitCode } : { cause: state.kind }
     this.#state.log.info({ ...fieldsOf(id, record), ...outcome }, 'a task has ended')
   }
+}
+
+function accessOf(token: TokenRecord | undefined): string | undefined {
+  return token && JSON.stringify([token.owner, token.editor, token['run-as-user']])
 }
 
 /** Whether a user's task runs beside the instances of its service. */

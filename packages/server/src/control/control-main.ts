@@ -52,6 +52,7 @@ import {
 import { DATA_FOLDER, STORE_PREFIXES } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
 import { type AccessFiles, openAccessFiles } from '../config/access-files.ts'
+import { toEntitlements } from '../config/administrators.ts'
 import { toServicesConfig } from '../config/services-config.ts'
 import { openNodeAuth } from '../node-security.ts'
 import type { Bind, ControlStart } from '../process/messages.ts'
@@ -381,6 +382,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     ownStore,
     history: parts.history,
     secretSealer: openSecretSealer(message),
+    entitlements: toEntitlements(settings),
     services: toServicesConfig(settings),
     settings: toLeaderSettings(settings, message.host),
     clock: epochClock,
