@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
+import { embedReleaseLine } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { ReleaseDirectories, UNUSED_DIRECTORY_KEPT_MS } from '../../src/process/releases/release-directories.ts'
@@ -30,6 +31,22 @@ t.test("the files belong to the service's user, and no other user can enter thei
   const { workingDirectory } = await openHost(t, releases).prepare(await releases.upload({ a: '' }), 'shop', NOBODY)
   const { uid, mode } = statSync(workingDirectory!)
   t.strictSame([uid, mode & 0o777, statSync(join(workingDirectory!, 'a')).uid], [NOBODY.uid, 0o700, NOBODY.uid])
+})
+
+t.test("only a line in cmd starts from the token's own release if the files of its step are gone", async t => {
+  const releases = new FakeReleases(t)
+  const [own, files] = [await releases.upload({ a: 'code' }), await releases.upload({ a: 'made' })]
+  const read = async (keys: object): Promise<string> => {
+    const service = defineService(own)
+    const { startStep } = openHost(t, releases, { findStepFiles: async () => files }).runner
+    const definition = { ...service, core: { ...service.core, ...keys } }
+    return readFileSync(join((await startStep.prepare({ definition, identity: null })).workingDirectory!, 'a'), 'utf8')
+  }
+  const line = { cmd: embedReleaseLine('make', 'serve') }
+  t.equal(await read(line), 'made')
+  releases.records.delete(files)
+  t.equal(await read(line), 'code')
+  await t.rejects(read({ 'release-cmd': 'make' }), { code: 'WTR_NO_SUCH_RELEASE' })
 })
 
 t.test('a damaged archive gives an error and leaves nothing behind', async t => {

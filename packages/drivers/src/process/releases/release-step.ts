@@ -1,7 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { BUILT_IMAGE, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, releaseStepOf, type ServiceDefinition } from '@waiter/services'
 import type { PendingStart, StartAdditions, StartStep } from '../start-steps.ts'
 import { FetchAttempts } from './fetch-attempts.ts'
 import { offerNode } from './release-environment.ts'
@@ -44,7 +44,7 @@ export class ReleaseStep implements StartStep {
   async #provide({ definition, identity, isReleaseStep }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
     const { directories, releases, starterEnvironment, log } = this.#host
     const tenant = tenantOf(definition)
-    const files = isReleaseStep ? undefined : await this.#host.findStepFiles?.(definition)
+    const files = isReleaseStep ? undefined : await this.#findFiles(definition)
     const own = definition.effective.release!
     const id = files ?? own
     const name = directories.find(tenant, id) ?? this.#place(tenant, id, await this.#host.findRecord(id))
@@ -66,6 +66,14 @@ export class ReleaseStep implements StartStep {
     const node =
       definition.effective.image === undefined ? await offerNode(directories, { identity, path, signal }) : {}
     return { workingDirectory: directories.pathOf(name), environment: { ...node, WAITER_RELEASE: own } }
+  }
+
+  /** A leader of 0.3.0 collects the files of steps. A line in `cmd` makes them again, so it can do without them. */
+  async #findFiles(definition: ServiceDefinition): Promise<ReleaseId | undefined> {
+    const files = await this.#host.findStepFiles?.(definition)
+    if (files === undefined || !releaseStepOf(definition.core)?.isOnEachHost) return files
+    const found = this.#host.directories.find(tenantOf(definition), files) ?? (await this.#host.findRecord(files))
+    return found === undefined ? undefined : files
   }
 
   /** Returns the name of the release's directory. @throws WaiterError if the release cannot run there */
