@@ -29,3 +29,16 @@ t.test("the output of a former owner's or user's step is refused", async t => {
     t.equal((await call({ path: '/token-release-step?token=shop' })).status, status)
   }
 })
+
+t.test('a step with an unknown result is dismissed only by a retry that says so', async t => {
+  const { call, store, setRun } = await open(t)
+  for (const [state, query, expected] of [
+    ['failed', '', 'dismissed'],
+    ['unknown', '', 'unknown'],
+    ['unknown', '&unknown-step=true', 'dismissed'],
+  ] as const) {
+    await setRun({ state })
+    await call({ method: 'POST', path: `/token-retry?token=shop${query}` })
+    t.equal(JSON.parse((await store.get('release-steps/shop'))!.value).runs[0].state, expected)
+  }
+})

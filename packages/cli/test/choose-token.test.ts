@@ -38,7 +38,7 @@ t.test('commands take the token from the settings of the folder, unless they nam
     ['history', '/token-versions?token=shop'],
     ['rollback --to 3', '/token-rollback?token=shop&to=3'],
     ['rollback other', '/token-rollback?token=other'],
-    ['retry', '/token-retry?token=shop'],
+    ['retry', '/token-retry?token=shop&unknown-step=true'],
     ['restart .', '/token-restart?token=shop'],
     ['status . other', '/overview?name=shop,other'],
     ['secrets list', '/token-secrets?token=shop'],

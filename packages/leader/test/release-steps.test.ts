@@ -39,7 +39,7 @@ async function retry(w: TokenWorld): Promise<void> {
   await w.store.compareAndSet(
     'release-steps/shop',
     version,
-    JSON.stringify(retryStep(record, record.runs[0]?.key, false)),
+    JSON.stringify(retryStep(record, record.runs[0]?.key, false, true)),
   )
   await ask(w)
 }

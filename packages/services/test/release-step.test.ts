@@ -96,14 +96,15 @@ t.test('RS5 an unknown result is said, and holds for every service of the code',
 
 t.test('RS6 a retry lets a step run again, unless it runs or has succeeded', async t => {
   for (const state of ['failed', 'unknown', 'unreachable'] as const)
-    t.equal(kindOf(retryStep({ runs: [run(state)] }, 'code', false)?.runs ?? [run(state)]), 'run', state)
+    t.equal(kindOf(retryStep({ runs: [run(state)] }, 'code', false, true)?.runs ?? [run(state)]), 'run', state)
   for (const state of ['running', 'succeeded', 'dismissed'] as const)
-    t.equal(retryStep({ runs: [run(state), run('failed', OTHER)] }, 'code', false), undefined, state)
-  t.match(retryStep({ runs: [run('unreachable', OTHER)] }, 'code', false), { runs: [{ state: 'unknown' }] })
-  t.equal(retryStep({ runs: [run('unreachable', OTHER)] }, 'code', true), undefined)
-  const both = retryStep({ runs: [run('unreachable', OTHER), run('failed')] }, 'code', false)
+    t.equal(retryStep({ runs: [run(state), run('failed', OTHER)] }, 'code', false, true), undefined, state)
+  t.match(retryStep({ runs: [run('unreachable', OTHER)] }, 'code', false, true), { runs: [{ state: 'unknown' }] })
+  t.equal(retryStep({ runs: [run('unreachable', OTHER)] }, 'code', true, true), undefined)
+  t.equal(retryStep({ runs: [run('unknown')] }, 'code', true, false), undefined)
+  const both = retryStep({ runs: [run('unreachable', OTHER), run('failed')] }, 'code', false, true)
   t.match(both, { runs: [{ state: 'unreachable' }, { state: 'dismissed' }] })
-  const retried = retryStep({ runs: [run('unreachable')] }, 'code', false)
+  const retried = retryStep({ runs: [run('unreachable')] }, 'code', false, true)
   t.equal(changeStepRun(retried, task.id, { state: 'running' }), retried, 'a host that returns does not undo it')
 })
 

@@ -163,9 +163,10 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       ...common,
       path: '/token-retry',
       summary: 'Try the withdrawn version or the failed release step of a token again',
+      query: { ...common.query, 'unknown-step': flag('Also retry a release step whose state is `unknown`.') },
       answers: written,
     },
-    async ({ call, query }) => call.json(await (await open(call, query.token)).retry()),
+    async ({ call, query }) => call.json(await (await open(call, query.token)).retry(query['unknown-step'])),
   )
   endpoints.add(
     {

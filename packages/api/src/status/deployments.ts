@@ -124,12 +124,12 @@ export class Deployments {
   }
 
   /** Gives a withdrawn version or a failed release step another try, with new instances. */
-  async retry(): Promise<VersionWritten> {
+  async retry(isChecked: boolean): Promise<VersionWritten> {
     const { token, requester } = this.#call
     const record = await this.#readToChange()
     const { latest } = (await this.#inspector.inspect(token, record, requester)).standing
     const isWithdrawn = latest.withdrawal !== undefined
-    if (!(await allowStepAgain(this.#parts, token, record, isWithdrawn)) && !isWithdrawn)
+    if (!(await allowStepAgain(this.#parts, token, record, isWithdrawn, isChecked)) && !isWithdrawn)
       throw this.#refusal(
         409,
         `The latest version of ${token} is not withdrawn. To replace its instances: waiter restart ${quoteWord(token)}`,

@@ -66,10 +66,11 @@ export async function allowStepAgain(
   token: string,
   latest: TokenRecord,
   isWithdrawn: boolean,
+  isChecked: boolean,
 ): Promise<boolean> {
   for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
     const { record, version } = await readRecord(parts, token)
-    const retried = retryStep(record, releaseStepOf(latest)?.key, isWithdrawn)
+    const retried = retryStep(record, releaseStepOf(latest)?.key, isWithdrawn, isChecked)
     if (retried === undefined) return false
     const key = STORE_PREFIXES.releaseSteps + token
     if ((await parts.options.store.compareAndSet(key, version, JSON.stringify(retried))).kind === 'written') return true

@@ -91,14 +91,18 @@ export function changeStepRun(
  *
  * `waiter deploy` also retries a failed step or a withdrawn version. So a run whose host does not answer is given up only
  * by a retry that has no other purpose.
+ *
+ * @param isChecked whether a user has asked for the retry. The `waiter deploy` of 0.3.0 sends one without knowing of steps.
  */
 export function retryStep(
   record: StepRecord | undefined,
   key: string | undefined,
   isWithdrawn: boolean,
+  isChecked: boolean,
 ): StepRecord | undefined {
   const runs = record?.runs ?? []
-  const isOver = (run: StepRun): boolean => run.key === key && (run.state === 'failed' || run.state === 'unknown')
+  const isOver = (run: StepRun): boolean =>
+    run.key === key && (run.state === 'failed' || (run.state === 'unknown' && isChecked))
   const [newest] = runs
   if (runs.some(isOver)) {
     // The leader finds that the task of such a run has ended, and so only stores its files.
