@@ -70,7 +70,7 @@ t.test('a release step does not look for its own files, and outwaits a silent st
     nowMs += 20_000
     return Promise.reject(silent)
   }
-  const clock = { nowMs: () => nowMs, wallMs: Date.now, schedule: flaky.clock.schedule.bind(flaky.clock) }
+  const clock = Object.assign(openHost(t, releases).clock, { nowMs: () => nowMs })
   const hopeless = open({ host: { ...runner.host, clock }, startSteps: [{ appliesTo: () => true, prepare }] })
   t.match((await followTask(hopeless, await start(hopeless, 'true'))).state, { cause: 'not-started' })
   t.equal(nowMs, 40_000)
