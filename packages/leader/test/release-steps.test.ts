@@ -63,6 +63,22 @@ t.test('a step outlasts its leader, and is not repeated by a rollback or a reboo
   t.strictSame([w.versions(), runs()], [['1'], ['1', '2']])
 })
 
+t.test('the old version keeps an instance during a step that outlasts the fallback period', async t => {
+  const { w, deploy, exit } = await begin(t)
+  await deploy('1')
+  await exit(0)
+  await w.visit()
+  await deploy('2')
+  await w.pass(15 * 60_000, 10_000)
+  t.strictSame(w.versions(), ['1'])
+  await exit(0)
+  await w.pass(20_000, 1_000)
+  await w.visit()
+  await w.pass(45_000, 5_000)
+  await w.visit()
+  t.strictSame(w.versions(), ['2'])
+})
+
 t.test('the newest version waits for a running step, and those in between are skipped', async t => {
   const { w, deploy, exit, runs } = await begin(t)
   for (const version of ['1', '2', '3']) await deploy(version)

@@ -2,6 +2,7 @@ import type { Millis } from '@waiter/base'
 import type { Superseded } from '@waiter/scaling'
 import {
   computeTokenMetadata,
+  extendFallback,
   type FindRollout,
   isBypassService,
   isRolledBack,
@@ -97,9 +98,13 @@ export class SupersededVersions {
     }
   }
 
-  #fallbackMsOf({ references }: ManagedService): Millis {
-    const tokens = references.tokenNames.flatMap(name => this.#tokens.findLive(name) ?? [])
-    const periods = tokens.map(one => computeTokenMetadata(one, this.#state.options.services)['fallback-period-secs'])
+  #fallbackMsOf({ references, isWithdrawn }: ManagedService): Millis {
+    const periods = references.tokenNames.map(name => {
+      const token = this.#tokens.findLive(name)
+      if (token === undefined) return 0
+      const periodSecs = computeTokenMetadata(token, this.#state.options.services)['fallback-period-secs']
+      return isWithdrawn ? periodSecs : extendFallback(periodSecs, token, this.#tokens.findRollout(name))
+    })
     return Math.max(0, ...periods) * MS_PER_SECOND
   }
 }
