@@ -12,6 +12,7 @@ interface WorldOptions {
   readonly load?: number
   readonly isHealthy?: boolean
   readonly oldKeys?: Partial<TokenRecord>
+  readonly newKeys?: Partial<TokenRecord>
   /** The new version's service. */
   readonly definition?: ServiceDefinition
   readonly settings?: Partial<LeaderSettings>
@@ -33,7 +34,8 @@ async function world(t: Test, options: WorldOptions = {}) {
   for (let count = 0; count < (options.load ?? 0); count++) router.request(oldService)
   w.leader.need(oldService, source(old))
   await w.pass(30 * SECOND)
-  const latest: TokenRecord = { ...base, version: '2', 'last-update-time': w.clock.nowMs(), previous: old }
+  const written = { version: '2', 'last-update-time': w.clock.nowMs(), previous: old }
+  const latest: TokenRecord = { ...base, ...options.newKeys, ...written }
   const stored = await w.store.get('tokens/app')
   await w.store.compareAndSet('tokens/app', stored?.version ?? 0, JSON.stringify(latest))
   w.scheduler.isHealthyAtOnce = options.isHealthy ?? true
@@ -187,10 +189,13 @@ t.test('an outage that fails both versions withdraws none, and the comparison en
   t.strictSame([state()?.kind, state()?.isCompared], ['ready', undefined])
 })
 
-t.test('the old code gets no requests for a comparison with sessions, or after access was narrowed', async t => {
+t.test('no comparison with sessions, narrowed access, a rollback, or after the fallback period', async t => {
+  const restored = { cluster: 'w', root: 'w', owner: 'alice', cmd: 'serve', version: '2', 'last-update-time': 0 }
   const stories = [
     [{ definition: service('new', { affinity: 'cookie' }) }, 'withdrawn'],
     [{ oldKeys: { authentication: 'disabled' } }, 'ready'],
+    [{ oldKeys: { previous: restored } }, 'withdrawn'],
+    [{ newKeys: { 'fallback-period-secs': 1 } }, 'withdrawn'],
   ] as const
   for (const [options, outcome] of stories) {
     const { w, oldService, newService, request, state, report, serve } = await world(t, { load: 2, ...options })

@@ -187,12 +187,16 @@ export class Succession {
       hasMigrated,
     })
     if (reason !== undefined) return { kind: 'withdraw', code: 'crash-loop', reason }
+    return this.#probation?.review(this.#look(nowMs), { mayCompare: this.#mayCompare(nowMs), hasMigrated }) ?? KEEP
+  }
+
+  #mayCompare(nowMs: Millis): boolean {
+    const { successor, predecessor } = this
     // A session that begins at the predecessor would stay there after the comparison.
-    const mayCompare =
-      (predecessor?.healthyCount ?? 0) > 0 &&
-      !this.#hasSessions &&
-      ![successor, predecessor!].some(({ definition }) => isSingleInstance(definition.effective))
-    return this.#probation?.review(this.#look(nowMs), { mayCompare, hasMigrated }) ?? KEEP
+    if (predecessor === undefined || predecessor.healthyCount === 0 || this.#hasSessions) return false
+    const { superseded } = predecessor.needs
+    if (superseded !== undefined && (superseded.isRolledBack || nowMs >= superseded.fallbackEndsAtMs)) return false
+    return ![successor, predecessor].some(({ definition }) => isSingleInstance(definition.effective))
   }
 
   withdraw(reason: string): void {
