@@ -87,6 +87,37 @@ t.test('the newest version waits for a running step, and those in between are sk
   t.strictSame(runs(), ['1', '3'])
 })
 
+t.test('a version counts as migrated if its step has succeeded since that of the fallback', async t => {
+  for (const [writes, isMigrated] of [
+    [[['2', {}]], true],
+    [[['2', { mem: 128 }]], true],
+    [
+      [
+        ['2', { mem: 128 }],
+        ['1', { mem: 128 }],
+      ],
+      false,
+    ],
+  ] as const) {
+    const { w, deploy, exit, runs } = await begin(t)
+    await deploy('1')
+    await exit(0)
+    await w.visit()
+    w.scheduler.isHealthyAtOnce = false
+    await deploy('2')
+    await exit(0)
+    for (const [version, keys] of writes) await deploy(version, { ...STEP, ...keys })
+    const { serviceId } = w.resolve()
+    for (let failure = 0; failure < 2; failure++) {
+      w.scheduler.setState(w.scheduler.running(serviceId)[0]!.instanceId, 'failed', { exitCode: 1 })
+      await w.pass(1_000, 1_000)
+    }
+    const [succession] = summaryOf(w)?.successions ?? []
+    const saysMigrated = succession?.reason.includes('Its migration has run')
+    t.strictSame([runs(), succession?.kind, saysMigrated], [['1', '2'], 'withdrawn', isMigrated])
+  }
+})
+
 t.test('with single-instance, the old instance stops first, and a rollback waits for the step', async t => {
   const { w, tasks, deploy, exit } = await begin(t)
   await deploy('1', SINGLE)

@@ -130,12 +130,21 @@ export class ReleaseSteps {
       obstacle ??= this.#findObstacle(service, token)
     const newest = own === undefined ? undefined : this.#store.find(own)?.runs[0]
     const isOwn = newest?.serviceId === service.id
-    service.hasMigrated = isOwn && newest.state === 'succeeded'
+    service.hasMigrated = isOwn ? newest.state === 'succeeded' : this.#isAheadOfFallback(service, own)
     // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
     if (service.obstacles.setStep(shown ?? null, this.#state.clock.nowMs())) this.#state.touch(service)
     return obstacle
+  }
+
+  /** Returns true if the step has succeeded after that of the fallback, even if it ran for another service of the code. */
+  #isAheadOfFallback(service: ManagedService, token: string | undefined): boolean {
+    const fallback = token === undefined ? undefined : this.#tokens.findRollout(token)?.fallback
+    if (token === undefined || fallback === undefined) return false
+    const [key, former] = [this.#stepOf(service)?.key, releaseStepOf(fallback.token)?.key]
+    const runs = key === former ? undefined : this.#store.find(token)?.runs
+    return runs?.find(run => run.state === 'succeeded' && (run.key === key || run.key === former))?.key === key
   }
 
   #findObstacle(service: ManagedService, token: string): StepObstacle | undefined {
