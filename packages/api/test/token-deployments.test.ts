@@ -88,6 +88,31 @@ t.test('a write without a deployment does not wait, and is not replaced if it br
   t.match(await write('bob', 'a', 'a'), { status: 409, text: /has got version x, and was last written by eve/ })
 })
 
+t.test('a deployment that waits does not undo a write that has restored the earlier code', async t => {
+  const { begin, write, turn, send, version } = await world(t)
+  await begin('bob', 'a')
+  await begin('eve', 'b')
+  await write('bob', 'a', 'a')
+  await send('bob', 'POST', '/token?token=shop', { ...BASE, version: '2' })
+  t.match(await write('bob', 'a', 'a'), { status: 409, text: /has got version 2/ })
+  await turn('bob', 'DELETE', 'a')
+  t.match(await write('eve', 'b', 'b'), { status: 409, text: /has got version 2, and was last written by bob/ })
+  t.equal(await version(), '2')
+})
+
+t.test('with tokens in Redis, a deployment goes on after a write of the token has failed', async t => {
+  const { begin, write, turn, store } = await world(t)
+  store.describeShared = async () => ({ isUp: true, isWritable: true, lost: 0 })
+  await begin('bob', 'a')
+  await begin('eve', 'b')
+  const before = (await store.get('tokens/shop'))!
+  await write('bob', 'a', 'a')
+  // The queue has been stored, and the token is as if its write had been lost.
+  await store.compareAndSet('tokens/shop', (await store.get('tokens/shop'))!.version, before.value)
+  await turn('bob', 'DELETE', 'a')
+  t.equal((await write('eve', 'b', 'b')).status, 200)
+})
+
 t.test('a deployment without the rights or with wrong input stores nothing', async t => {
   const { begin, send, store } = await world(t)
   t.match(await begin('sam', 'a'), { status: 403, text: /shop is owned by bob/ })

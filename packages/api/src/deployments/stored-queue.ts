@@ -13,7 +13,7 @@ import {
   writeRollback,
 } from '@waiter/services/deployments'
 import type { KeyValueStore, Write } from '@waiter/store/port'
-import { type Companion, type TokenService, tokenBusy } from '../writers/token-service.ts'
+import { type Companion, isAtomicWithTokens, type TokenService, tokenBusy } from '../writers/token-service.ts'
 
 /** In each conflict another call succeeds, so all deployments that a queue holds can begin at once. */
 const CONFLICTS_MAX = 40
@@ -68,8 +68,9 @@ export class StoredQueue {
   asDeployment(named: Named): Companion {
     return async () => {
       const { queue, replace } = await this.#read()
+      const isAtomic = await isAtomicWithTokens(this.#store)
       return (existing, after) =>
-        replace(this.#accept(writeDeployment(queue, atPresent(named), { before: liveOf(existing), after })))
+        replace(this.#accept(writeDeployment(queue, atPresent(named), { before: liveOf(existing), after, isAtomic })))
     }
   }
 

@@ -226,8 +226,7 @@ export class TokenService {
   async #join(write: Write | undefined, isTokenWritten: boolean): Promise<readonly Write[] | 'conflict'> {
     if (write === undefined) return []
     const { store } = this.#options
-    if (isTokenWritten && store.compareAndSetAll !== undefined && (await store.describeShared?.()) === undefined)
-      return [write]
+    if (isTokenWritten && (await isAtomicWithTokens(store))) return [write]
     return (await store.compareAndSet(write.key, write.expected, write.value)).kind === 'written' ? [] : 'conflict'
   }
 
@@ -288,4 +287,9 @@ export function tokenFailure(error: TokenError): WaiterError {
     status: error.status,
     details: error.details,
   })
+}
+
+/** Returns true if the store can write a token and a companion's record in one step. Tokens in Redis rule that out. */
+export async function isAtomicWithTokens(store: TokenServiceOptions['store']): Promise<boolean> {
+  return store.compareAndSetAll !== undefined && (await store.describeShared?.()) === undefined
 }

@@ -38,6 +38,8 @@ export interface DeploymentCall {
 export interface TokenChange {
   readonly before: PreviousToken | undefined
   readonly after: PreviousToken
+  /** True if the queue and the token are stored in one step. */
+  readonly isAtomic?: boolean
 }
 
 /** A command calls this often. */
@@ -103,7 +105,7 @@ export function writeDeployment(
   const index = queue.indexOf(own)
   const overtakenBy = `${call.user} has deployed ${nameVersion(change.after)}, which began later`
   // With Redis the queue is stored before the token, whose write may then fail. So the earlier code stays expected.
-  const codes = [codeOf(change.before), codeOf(change.after)]
+  const codes = change.isAtomic ? [codeOf(change.after)] : [codeOf(change.before), codeOf(change.after)]
   return ok(
     queue.map((one, at): OpenDeployment => {
       if (at < index) return { overtakenBy, ...one }
