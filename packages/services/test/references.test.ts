@@ -114,6 +114,13 @@ t.test('S6 a withdrawn version is stale, and its fallback is not', async t => {
   t.equal(staleness([ref('app', one)], { app: three }, { withdrawals })?.sinceMs, 3_000, 'until something newer comes')
 })
 
+t.test('S5 a release step prolongs the life of the fallback, but not of a withdrawn version', async t => {
+  const [one, two] = versions({ version: '1' }, { version: '2', 'release-cmd': 'go' }) as [TokenRecord, TokenRecord]
+  const withdrawals = { withdrawals: [withdrawal({ version: tokenEtag(two) })] }
+  t.equal(staleness([ref('app', one)], { app: two })?.keepMs, KEEP_MS + 3_600_000)
+  t.equal(staleness([ref('app', two)], { app: two }, { withdrawals, serviceId: 'new' })?.keepMs, KEEP_MS)
+})
+
 t.test('S6 a retried version replaces its fallback', async t => {
   const [one, two, again, owned] = versions(
     { version: '1' },

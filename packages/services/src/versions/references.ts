@@ -110,10 +110,14 @@ function historyOf(latest: TokenRecord): readonly Version[] {
  * Returns how long a stale service is kept for fallback, by its tokens' current metadata. The result is 0 for a deleted
  * token, because no request can name it.
  */
-function computeKeepMs({ sources }: ServiceReference, { findToken, findRollout, config }: StalenessInput): Millis {
+function computeKeepMs({ sources }: ServiceReference, input: StalenessInput): Millis {
+  const { serviceId, findToken, findRollout, config } = input
   if (sources.some(({ token }) => findToken(token)?.deleted === true)) return 0
   const merged = Object.assign({}, ...sources.map(({ token }) => findToken(token) ?? {})) as PreviousToken
   const metadata = computeTokenMetadata(merged, config)
-  const fallbackSecs = extendFallback(metadata['fallback-period-secs'], merged, findRollout(sources[0]!.token))
+  const [periodSecs, rollout] = [metadata['fallback-period-secs'], findRollout(sources[0]!.token)]
+  // A withdrawn version does not serve during a release step.
+  const isWithdrawn = rollout?.withdrawn.some(one => one.serviceId === serviceId)
+  const fallbackSecs = isWithdrawn ? periodSecs : extendFallback(periodSecs, merged, rollout)
   return fallbackSecs * MS_PER_SECOND + metadata['stale-timeout-mins'] * MS_PER_MINUTE
 }
