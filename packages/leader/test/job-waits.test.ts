@@ -11,8 +11,8 @@ const KINDS = {
 }
 
 /** Runs version 1 with a job. */
-async function beginJob(t: Test, kind: keyof typeof KINDS, changes: object = {}) {
-  const w = await beginWithToken(t)
+async function beginJob(t: Test, kind: keyof typeof KINDS, changes: object = {}, settings = {}) {
+  const w = await beginWithToken(t, settings)
   const jobs = new Jobs(w)
   const keys = { ...SINGLE, ...KINDS[kind].keys, ...changes }
   await w.write('1', keys)
@@ -91,6 +91,16 @@ t.test('a job that never ends delays an update until the limit of its busy check
   await w.pass(590 * SECOND, 5 * SECOND)
   t.ok(isServing())
   await w.pass(170 * SECOND, 5 * SECOND)
+  t.strictSame(w.versions(), ['2'])
+})
+
+t.test('an awaited job outlasts the time for which a superseded version is kept', async t => {
+  const keys = { 'fallback-period-secs': 60, 'stale-timeout-mins': 1 }
+  const { w, update, end, isServing } = await beginJob(t, 'busy', keys, { drainTimeoutMs: MINUTE })
+  await update()
+  await w.pass(5 * MINUTE, 5 * SECOND)
+  t.strictSame([isServing(), w.versions()], [true, ['1']])
+  await end()
   t.strictSame(w.versions(), ['2'])
 })
 

@@ -291,6 +291,8 @@ export class ServiceReviewer {
 
   /** Starts deleting a service that has been idle or broken for too long. @returns when to check again */
   #considerGarbage(service: ManagedService, nowMs: number): number {
+    // An awaited job has its own time limit, and its end causes a review.
+    if (service.needs.jobWait !== undefined) return Number.POSITIVE_INFINITY
     const { outstanding } = service.usage()
     const { effective } = service.definition
     const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)

@@ -56,7 +56,8 @@ export class ServiceStays {
 
   /** Returns why a busy check keeps the last instance. The instances go on serving while they are asked. */
   askLast(nowMs: Millis): Stay | undefined {
-    if (nowMs >= (this.#service.needs.superseded?.endsAtMs ?? NEVER)) return undefined
+    const { superseded, jobWait } = this.#service.needs
+    if (jobWait === undefined && nowMs >= (superseded?.endsAtMs ?? NEVER)) return undefined
     let hold: Stay | undefined
     for (const record of this.#service.staying()) {
       const verdict = this.judge(record, undefined, NEVER, nowMs)
