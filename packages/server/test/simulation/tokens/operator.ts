@@ -119,6 +119,8 @@ export class Operator {
         return this.#nextKill()
       case 'delete':
         return { method: 'DELETE', path: '/token' }
+      case 'retry':
+        return { method: 'POST', path: '/token-retry', query: 'unknown-step=true' }
       default:
         return { method: 'POST', path: `/token-${action}` }
     }
