@@ -215,6 +215,15 @@ t.test('H9 a burst of long requests is not taken for a stall', async t => {
   t.equal(at(15).waiting, 0)
 })
 
+t.test('H4 instances that are slow while cold are not left with one slot each', async t => {
+  const warmUp = { requests: 40, factor: 3 }
+  const application = { workers: 4, cpuSeconds: 0.002, waitSeconds: 0.1, spread: 0.7, startCpuSeconds: 2, warmUp }
+  const { states, share } = run({ application, load: [{ seconds: 30, rate: 80 }] })
+  const growing = states.filter(({ healthy, waiting, cause }) => healthy > 1 && waiting > 0 && cause === 'step')
+  t.ok(growing.filter(({ slots, healthy }) => slots <= healthy).length < growing.length / 10)
+  t.equal(share(20, 30), 1)
+})
+
 t.test('H4 requests that are long among short ones keep their slots', async t => {
   const application = { waitSeconds: 0.5, spread: 2 }
   const { states, instancesMax } = run({ application, load: [{ seconds: 60, rate: 100 }], patienceSeconds: 600 })

@@ -17,6 +17,9 @@ const SLOW_REACH_FACTOR = 2
 const SILENCE_FACTORS: Readonly<Record<Silence, number>> = { 'first-requests': 3, burst: 2, stall: 1.5 }
 /** Rounds of longer requests are too slow to follow the instances, so the reach grows with them. */
 const SHORT_SECONDS = 0.25
+/** A short queue inside an instance does no harm, and shows if it has more workers than it seemed to have while cold. */
+const CHEAP_SLOTS_MAX = 4
+const CHEAP_SECONDS = 0.35
 /** A slot is free for a moment between two requests, so the ceiling has this many for each useful one. */
 export const HEADROOM = 1.08
 /** Unless the service is likely to be full, a queue raises the ceiling by at least this factor with each sample. */
@@ -46,6 +49,7 @@ export class Ceiling {
   #cutsAt: 'middle' | 'high' | undefined = 'high'
   /** A lower limit for a moment, which shows whether fewer requests give as many answers. */
   #dip: number | undefined
+  #lastSeconds: number = NONE
   #samplesSinceDip = 0
   #isRetreating = false
   #retreatedAt: number = Number.NEGATIVE_INFINITY
@@ -77,7 +81,10 @@ export class Ceiling {
   review(sample: Sample, estimate: Estimate | undefined, mayRise: boolean): void {
     const { pending, answers, time, variance, isQueued } = sample
     const longest = isQueued ? Math.max(time, pending / rateOf(sample)) : time
-    const isSlow = longest > Math.min(LONG_SECONDS, INFLATED_FACTOR * (estimate?.baseSeconds ?? time))
+    // A full bottleneck may still pass for a jump of the base time, so the last sample counts too.
+    const usual = Math.min(estimate?.baseSeconds ?? time, this.#lastSeconds)
+    const isSlow = longest > Math.min(LONG_SECONDS, INFLATED_FACTOR * usual)
+    this.#lastSeconds = time
     // As in TCP's slow start, each answer makes room for further requests.
     const earned = isQueued ? Math.min(pending, answers) : pending
     const factor = isSlow || this.#isRetreating ? SLOW_REACH_FACTOR : REACH_FACTOR
@@ -137,10 +144,15 @@ export class Ceiling {
     return true
   }
 
-  /** @param estimate undefined if the model should not limit the requests now */
-  update({ healthy, pending }: Observation, estimate: Estimate | undefined, hasAnswers: boolean): void {
+  /**
+   * @param estimate undefined if the model should not limit the requests now
+   * @param isShared true if a bottleneck was found that the instances share
+   */
+  update(seen: Observation, estimate: Estimate | undefined, hasAnswers: boolean, isShared: boolean): void {
+    const { healthy, pending } = seen
+    const least = isShared ? 0 : healthy * Math.min(CHEAP_SLOTS_MAX, CHEAP_SECONDS / (estimate?.baseSeconds ?? NONE))
     const forInstances = this.#isRetreating || !hasAnswers ? 0 : Math.min(FIRST_SLOTS * healthy, 2 * this.#reach)
-    this.limit = Math.min(Math.max(this.#reach, forInstances), this.#limitBy(estimate, pending))
+    this.limit = Math.min(Math.max(this.#reach, forInstances), Math.max(least, this.#limitBy(estimate, pending)))
   }
 
   #limitBy(estimate: Estimate | undefined, pending: number): number {

@@ -254,7 +254,7 @@ export class ServiceCapacity {
     const estimate = this.#isLeftAlone(seen) ? undefined : this.#estimate
     const { limit } = ceiling
     if (estimate !== undefined && healthy > before && before > 0) ceiling.follow(healthy / before, estimate)
-    ceiling.update(seen, estimate, model.hasAnswers)
+    ceiling.update(seen, estimate, model.hasAnswers, this.#growth.cap < NONE)
     const hasMoved = model.last !== undefined && Math.max(ceiling.limit / limit, limit / ceiling.limit) > CHANGE_FACTOR
     if (hasMoved || (healthy === requested && healthy >= CHANGE_FACTOR * before)) this.#sampler.restart()
     if (this.control === 'instances') return
