@@ -31,7 +31,7 @@ export interface Command {
   readonly directory: string
   /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
   readonly ownsDirectory: boolean
-  /** It includes `WAITER_SANDBOX`, whose value is `sandbox`. */
+  /** The environment includes `WAITER_SANDBOX`, whose value is `sandbox`. */
   readonly environment: Readonly<Record<string, string>>
   readonly sandbox: string
   readonly identity: UserIdentity | null

@@ -10,7 +10,7 @@ import { readEngineFacts } from '../run/engine-facts.ts'
 
 const CALL_MS_MAX = 5_000
 
-/** What the keeper of a container needs to know. */
+/** A keeper starts a task's container with these settings. */
 export interface ContainerLaunch {
   readonly socket: string
   readonly name: string

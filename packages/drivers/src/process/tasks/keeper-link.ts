@@ -7,7 +7,7 @@ import { KEEPER_SOCKET } from './task-records.ts'
 /** How long a keeper may take to answer, besides the time that it is asked to wait. */
 const ANSWER_MS_MAX = 8_000
 
-/** What a keeper gets on its stdin. It includes secrets, so it is never stored. */
+/** A keeper reads this plan from its stdin. The plan includes secrets, so it is never stored. */
 export interface KeeperPlan<Launch> {
   readonly launch: Launch
   readonly timeMsMax: number

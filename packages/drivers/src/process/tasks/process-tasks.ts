@@ -11,7 +11,7 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { makePassable } from '../state-files.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
 
-/** What the keeper of a process needs to know. */
+/** A keeper starts a task's process with these settings. */
 export interface ProcessLaunch {
   readonly shell: string
   readonly openFiles: number | null

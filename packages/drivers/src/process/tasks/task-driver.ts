@@ -13,7 +13,7 @@ export interface TaskStart {
   readonly additions: StartAdditions
 }
 
-/** What differs between the tasks of processes and of containers, in a control process. */
+/** A control process has one driver for the tasks that run as processes, and one for those in containers. */
 export interface TaskDriver {
   /** The path of the keeper's program, which calls `keepTask`. */
   readonly program: string
@@ -28,7 +28,7 @@ export interface TaskDriver {
 /** Runs a task's command in its keeper. It resolves when nothing of it runs, with undefined if `stop` has ended it. */
 export type RunTask<Launch> = (launch: Launch, keeper: TaskKeeping) => Promise<TaskEnd | undefined>
 
-/** What a keeper offers to the command that it runs. */
+/** A keeper offers these functions to the code that runs its command. */
 export interface TaskKeeping {
   readonly stop: AbortSignal
   /** The time from SIGTERM to SIGKILL. */

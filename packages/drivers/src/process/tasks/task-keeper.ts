@@ -52,7 +52,7 @@ export class TaskKeeper<Launch> implements TaskKeeping {
   readonly #plan: KeeperPlan<Launch>
   readonly #clock: Clock
   readonly #log = new TaskLog()
-  /** Its reason is the task's end. */
+  /** The reason of this abort becomes the task's result. */
   readonly #stopping = new AbortController()
   readonly #controls = Promise.withResolvers<TaskControls | undefined>()
   readonly #paused = new Set<Readable>()

@@ -11,7 +11,7 @@ const [CLAIM, RESULT] = ['task.json', 'result.json']
 /** The name of the keeper's socket in the directory of a task. */
 export const KEEPER_SOCKET = 'keeper'
 
-/** What is stored before a command begins. */
+/** The host stores this claim before a command begins. */
 export interface TaskClaim {
   /** Absent if the task was refused. */
   readonly keeper?: { readonly pid: number; readonly startTicks: number; readonly bootId: string }
