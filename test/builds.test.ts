@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { packFiles, UPLOAD_LIMITS } from '@waiter/releases'
 import { eventually, type StartedWaiter } from '@waiter/testkit'
 import t from 'tap'
+import { readStat } from '../packages/drivers/src/process/process-table.ts'
 import { createHosts, untilVoters } from './support/several-hosts.ts'
 
 const isRoot = process.getuid?.() === 0
@@ -104,4 +105,18 @@ t.test('a build needs an uploaded source and a command', async t => {
   t.equal((await post(a, '/builds', { ...request, source: `sha256:${'0'.repeat(64)}` })).status, 404)
   for (const wrong of [{ source: '../a' }, { command: ' ' }, { command: 'a\0' }, { description: [] }, { mem: -1 }])
     t.equal((await post(a, '/builds', { ...request, ...wrong })).status, 400, JSON.stringify(wrong))
+})
+
+t.test('all processes of a build end when its control process crashes', async t => {
+  const note = join(hosts.root, 'pids')
+  writeFileSync(note, '')
+  chmodSync(note, 0o666)
+  // The parent of the shell is the keeper, and the fourth field of a `stat` file is the parent.
+  const command = `test -s ${note} && exit 1; setsid sleep 100 & echo $! $(cut -d' ' -f4 /proc/$PPID/stat) > ${note}; wait`
+  const result = build(a, command)
+  const pids = await eventually(() => readFileSync(note, 'utf8') || undefined, 'the build to begin')
+  const [daemon, control] = pids.split(' ').map(Number) as [number, number]
+  process.kill(control, 'SIGKILL')
+  await eventually(() => readStat(daemon)?.isZombie !== false || undefined, 'the end of the daemon')
+  t.match(await result, { kind: 'failed' })
 })

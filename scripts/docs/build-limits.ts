@@ -5,7 +5,7 @@ import {
   DOWNLOAD_ATTEMPTS_MAX,
   DOWNLOAD_SILENCE_SECS,
 } from '../../packages/drivers/src/kubernetes/spec/download-script.ts'
-import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-command.ts'
+import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-errors.ts'
 import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
 import {
   BUILDS_MAX,

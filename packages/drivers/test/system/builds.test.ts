@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { schedulerClock } from '@waiter/schedulers'
@@ -120,12 +120,9 @@ t.test('if two hosts have built the same inputs, both run the result that the to
 })
 
 t.test('a build is stopped at its time limit, when its clients have left, and when its host stops', async t => {
-  const host = openHost(t, releases, { buildMsMax: 60_000 })
+  const host = openHost(t, releases)
   const order = { source: await upload('slow'), command: 'echo $$; exec sleep 1000' }
-  const late = host.follow(order)
-  await untilOutput(late)
-  host.clock.advance(60_000)
-  t.match(summarize(await Array.fromAsync(late)).message, /took more than 60 s/)
+  t.match((await openHost(t, releases, { buildMsMax: 100 }).build(order)).message, /took more than 0.1 s/)
 
   const left = host.follow(order)
   const pid = Number(await untilOutput(left))
@@ -137,6 +134,22 @@ t.test('a build is stopped at its time limit, when its clients have left, and wh
   await untilOutput(stopped)
   await host.runner.close()
   t.match(summarize(await Array.fromAsync(stopped)), { code: 'WTR_BUILD_INTERRUPTED', retryable: true })
+  t.strictSame(await processesBelow(host.dataDir), [])
+})
+
+t.test("a build's output arrives whole and in order, and its task leaves no record", async t => {
+  const host = openHost(t, releases)
+  const command = String.raw`cat; echo 1; echo 2 >&2; echo 3 >/dev/stdout; printf '\303'; sleep 0.1; printf '\244'; kill $$`
+  const { output, message } = await host.build({ source: await upload('ordered'), command })
+  t.strictSame([output, message], ['1\n2\n3\nä', 'The build was killed by SIGTERM.'])
+  t.strictSame(readdirSync(join(host.dataDir, 'tasks')), [])
+})
+
+t.test('a build whose keeper was killed is interrupted, and nothing of it runs', async t => {
+  const host = openHost(t, releases)
+  const events = host.follow({ source: await upload('lost'), command: 'setsid sleep 1000 & echo $PPID; wait' })
+  process.kill(Number(await untilOutput(events)), 'SIGKILL')
+  t.match(summarize(await Array.fromAsync(events)), { code: 'WTR_BUILD_INTERRUPTED', retryable: true })
   t.strictSame(await processesBelow(host.dataDir), [])
 })
 

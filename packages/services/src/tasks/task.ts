@@ -49,6 +49,8 @@ export interface TaskEnd {
   readonly cause: TaskEndCause
   /** As a shell reports it: 128 plus the number of a signal. It is 0 only if the cause is `exited`. */
   readonly exitCode: number
+  /** The signal that has ended the command, if its driver can tell that from an exit code. */
+  readonly signal?: string
   /** A sentence for the user. */
   readonly message: string
 }

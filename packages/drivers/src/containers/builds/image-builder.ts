@@ -12,7 +12,7 @@ import {
   readDockerfile,
   renderDockerfile,
 } from '@waiter/services'
-import { buildFailed, describeTimeout } from '../../process/releases/build-command.ts'
+import { buildFailed, describeTimeout } from '../../process/releases/build-errors.ts'
 import { type Build, type EngineBuilder, readLazily } from '../../process/releases/builds.ts'
 import { DiskGuard } from '../../process/releases/disk-guard.ts'
 import type { ReleaseHost } from '../../process/releases/release-host.ts'

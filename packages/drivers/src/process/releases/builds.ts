@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
 import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder } from '@waiter/services'
-import { type Cgroups, openCgroups } from '../cgroups.ts'
 import { runArchiveJob } from './archive-worker.ts'
-import { buildFailed, runBuildCommand } from './build-command.ts'
+import { buildFailed, buildInterrupted } from './build-errors.ts'
 import { BuildProgress } from './build-progress.ts'
+import type { BuildTasks } from './build-tasks.ts'
 import { Lanes } from './lanes.ts'
 import type { HeldDirectory } from './release-directories.ts'
 import { describeHostTrouble, type ReleaseHost } from './release-host.ts'
@@ -51,10 +51,11 @@ export class Builds {
   /** The builds that run or wait, by owner and hash of their inputs. */
   readonly #builds = new Map<string, Build>()
   readonly #runs = new Set<Promise<void>>()
-  #cgroups: Cgroups | null | undefined
+  readonly #tasks: BuildTasks
 
-  constructor(host: ReleaseHost) {
+  constructor(host: ReleaseHost, tasks: BuildTasks) {
     this.#host = host
+    this.#tasks = tasks
   }
 
   /**
@@ -167,20 +168,18 @@ export class Builds {
     held: HeldDirectory,
     inputsHash: string,
   ): Promise<ReleaseId> {
-    const { directories, releases, hostId, architecture, cgroupPlace, log } = this.#host
+    const { directories, releases, hostId, architecture, log } = this.#host
     const { token, source, user } = order
     const { identity, claim } = held
     const directory = directories.pathOf(held.name)
     log.info({ token, source, user }, 'starting a build')
     progress.start(hostId)
     await directories.unpack(held, await releases.get(source, signal), signal)
-    if (this.#cgroups === undefined) this.#cgroups = openCgroups(cgroupPlace, directories.root, log)
     const onOutput = (text: string): void => progress.print(text)
-    const cgroups = this.#cgroups
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const
     const { dependsOnPath } = await directories.disk.watch(signal, async signal => {
-      await runBuildCommand(this.#host, { order, held, cgroups, signal, onOutput })
+      await this.#tasks.run({ order, held, signal, onOutput })
       return await runArchiveJob({ task, archive, directory, claim, signal })
     })
     const facts = { source, directoryName: inputsHash, architecture, ...(dependsOnPath && { path: directory }) }
@@ -205,15 +204,6 @@ interface Earlier {
   /** The name of the build's directory. */
   readonly name: string
   readonly release: ReleaseId | undefined
-}
-
-/** @param why completes the sentence "The build was stopped, because" */
-export function buildInterrupted(why: string): WaiterError {
-  return new WaiterError(`The build was stopped, because ${why}.`, {
-    code: 'WTR_BUILD_INTERRUPTED',
-    status: 503,
-    retryable: true,
-  })
 }
 
 /** Opens the file only when it is read, so that a refusal before that leaves no open descriptor. */

@@ -1,9 +1,8 @@
-import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import type { UserIdentity } from '../accounts.ts'
-import { Cgroup } from '../cgroup.ts'
 import { endTree, removeTree } from '../clean-up.ts'
 import { Members } from '../members.ts'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
@@ -25,11 +24,6 @@ export class Claim {
   /** The value of `WAITER_SANDBOX` in all processes that work under this claim. They are found by it after a crash. */
   get sandbox(): string {
     return join(this.path, 'home')
-  }
-
-  /** The file that names the cgroup of these processes. */
-  get cgroupFile(): string {
-    return join(this.path, 'cgroup')
   }
 
   /** Creates a temporary directory that only this user can enter. */
@@ -100,7 +94,7 @@ export class Claims {
 
   async #clear(claimName: string): Promise<void> {
     const claim = new Claim(join(this.#folder, claimName))
-    const tree = { pid: null, startTicks: null, sandbox: claim.sandbox, cgroup: findCgroup(claim) }
+    const tree = { pid: null, startTicks: null, sandbox: claim.sandbox, cgroup: null }
     await endTree({ ...tree, known: new Set() }, new Members(() => null), this.#log)
     this.#discard(claim)
   }
@@ -122,13 +116,5 @@ export class Claims {
       // The rename fails on a full disk, and if another process has cleared the same abandoned claim.
       if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') removeTree(path, this.#log)
     }
-  }
-}
-
-function findCgroup(claim: Claim): Cgroup | null {
-  try {
-    return Cgroup.find(readFileSync(claim.cgroupFile, 'utf8'))
-  } catch {
-    return null // The claim had no cgroup.
   }
 }

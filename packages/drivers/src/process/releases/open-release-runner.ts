@@ -5,7 +5,9 @@ import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
 import { findShell } from '../machine-needs.ts'
 import type { StartStep } from '../start-steps.ts'
 import { selectStarterEnvironment } from '../starter-environment.ts'
-import { Builds, buildInterrupted } from './builds.ts'
+import { buildInterrupted } from './build-errors.ts'
+import { BuildTasks } from './build-tasks.ts'
+import { Builds } from './builds.ts'
 import { readDownloadSettings } from './download-settings.ts'
 import { ReleaseDirectories } from './release-directories.ts'
 import type { ReleaseHost } from './release-host.ts'
@@ -72,7 +74,7 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
     recorded = records
     sweep()
   })
-  const builds = new Builds(host)
+  const builds = new Builds(host, new BuildTasks(host, dataDir))
   return {
     host,
     startStep: new ReleaseStep(host),

@@ -1,6 +1,3 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type CancelTimer, WaiterError } from '@waiter/base'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
@@ -21,54 +18,49 @@ import {
   type TaskReport,
 } from '@waiter/services'
 import { assertRunnable } from '../assert-runnable.ts'
-import { isAlive, readBootId, readStat } from '../process-table.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
 import type { StepFiles } from '../releases/step-files.ts'
 import { type PendingStart, runStartSteps, type StartAdditions, type StartStep } from '../start-steps.ts'
-import { callKeeper, type KeeperCall, type KeeperPlan } from './keeper-link.ts'
-import type { TaskDriver, TaskStart } from './task-driver.ts'
-import { TaskLog } from './task-log.ts'
-import { type TaskClaim, TaskRecords } from './task-records.ts'
+import type { TaskStart } from './task-driver.ts'
+import { type KeeperOptions, TaskKeepers } from './task-keepers.ts'
+import type { TaskClaim, TaskRecords } from './task-records.ts'
 
 /** The limit on tasks that run on a host at once. */
 export const TASKS_RUNNING_MAX = 64
 /** How long the outcome of a task is kept. The output of one with a client is nobody else's concern, so it goes soon. */
 const KEPT_MS = { withClient: 5 * 60_000, alone: 7 * 24 * 3_600_000 }
 const RECORDS_MAX = 2_000
-/** How often, and for how long, a keeper that lives but does not answer is called. */
-const KEEPER_CALLS = { everyMs: 20, forMs: 8_000 }
+/** How long a keeper that lives but does not answer is called. */
+const KEEPER_PATIENCE_MS = 8_000
 /** How often, and for how long, the start steps of a release step are repeated after an error that may pass. */
 const PREPARATIONS = { everyMs: 1_000, forMs: 30_000 }
 /** How long a host that stops waits for its tasks to end. Their keepers end them without it, too. */
 const CLOSE_MS_MAX = 5_000
 
-export interface HostTaskOptions {
+export interface HostTaskOptions extends KeeperOptions {
   readonly host: Pick<ReleaseHost, 'hostId' | 'findIdentity' | 'clock' | 'log'>
-  /** The directory of the host's scheduler. */
-  readonly dataDir: string
   readonly startSteps: readonly StartStep[]
-  readonly processes: TaskDriver
-  readonly containers: TaskDriver | undefined
   readonly allowsCommands: boolean
   readonly files: Pick<StepFiles, 'keep'>
   environmentFor(definition: ServiceDefinition): Readonly<Record<string, string>>
 }
 
 /**
- * Runs the tasks of this host. It runs a task's start steps, claims its id on disk, and leaves the rest to a keeper
- * (`keepTask`). So every control process of the host can answer for every task.
+ * Runs the tasks of services on this host. It runs a task's start steps, and leaves the rest to a keeper. So every control
+ * process of the host can answer for every task.
  */
 export class HostTaskRunner implements HostTasks {
   readonly #options: HostTaskOptions
   readonly #records: TaskRecords
-  readonly #bootId = readBootId()
+  readonly #keepers: TaskKeepers
   readonly #preparing = new Map<string, { readonly user: string | undefined; readonly done: Promise<void> }>()
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
 
   constructor(options: HostTaskOptions) {
     this.#options = options
-    this.#records = new TaskRecords(join(resolve(options.dataDir), 'tasks'))
+    this.#keepers = new TaskKeepers(options, KEEPER_PATIENCE_MS)
+    this.#records = this.#keepers.records
     this.#sweepAfter(0)
   }
 
@@ -99,18 +91,14 @@ export class HostTaskRunner implements HostTasks {
       if (this.#preparing.has(id)) return reportTaskState({ kind: 'preparing' }, query)
       return await this.read({ id, place: '' }, { ...query, waitMs: 0 })
     }
-    const claim = this.#findClaim(id, query.user)
-    if (claim === undefined) return reportTaskState({ kind: 'unknown' }, query)
-    const report = await this.#call<TaskReport>(id, claim, { kind: 'read', query })
-    if (report !== undefined) return report
-    const { state, log } = this.#records.readResult(id) ?? { state: { kind: 'lost' } }
-    return new TaskLog(log).report(state, query.from)
+    if (this.#findClaim(id, query.user) === undefined) return reportTaskState({ kind: 'unknown' }, query)
+    return await this.#keepers.read(id, query)
   }
 
   async send({ id }: TaskRef, input: TaskInput): Promise<TaskReceipt> {
     const claim = this.#findClaim(id, input.user)
     const preparing = this.#preparing.get(id)
-    if (claim !== undefined) return (await this.#call<TaskReceipt>(id, claim, { kind: 'send', input })) ?? { taken: 0 }
+    if (claim !== undefined) return (await this.#keepers.call<TaskReceipt>(id, { kind: 'send', input })) ?? { taken: 0 }
     if (preparing !== undefined && input.signal !== undefined) {
       requireUser(id, preparing, input.user)
       this.#records.claim(id, { user: preparing.user }, { state: TASK_ENDS.barred(`it got ${input.signal}`) })
@@ -121,7 +109,7 @@ export class HostTaskRunner implements HostTasks {
   async stop({ id }: TaskRef, why: string): Promise<void> {
     const user = this.#preparing.get(id)?.user
     if (this.#findClaim(id) === undefined && this.#records.claim(id, { user }, { state: TASK_ENDS.barred(why) })) return
-    await this.#call(id, this.#findClaim(id) ?? {}, { kind: 'stop', why })
+    await this.#keepers.call(id, { kind: 'stop', why })
   }
 
   keepFiles(task: TaskRef, code: TaskCode): Promise<KeptFiles> {
@@ -184,68 +172,17 @@ export class HostTaskRunner implements HostTasks {
     }
   }
 
-  /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
-  async #launch(start: TaskStart): Promise<void> {
-    const { id, order } = start
-    const name = driverOf(order.definition)
-    const driver = this.#options[name]!
-    const args = [driver.program, this.#records.folder, id]
-    const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
-    const child = spawn(process.execPath, args, { cwd: '/', detached: true, env, stdio: ['pipe', 'ignore', 'ignore'] })
-    if (child.pid === undefined) throw (await once(child, 'error'))[0]
-    child.unref()
-    child.stdin.on('error', () => undefined) // The keeper has died, so the task is lost.
-    let plan: KeeperPlan<object> | undefined
-    try {
-      const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
-      if (!this.#records.claim(id, { keeper, driver: name, user: order.client?.user })) return
-      plan = await this.#plan(driver, start)
-    } finally {
-      child.stdin.end(plan && JSON.stringify(plan))
-    }
-  }
-
-  async #plan(driver: TaskDriver, start: TaskStart): Promise<KeeperPlan<object> | undefined> {
+  #launch(start: TaskStart): Promise<void> {
     const { definition, timeMsMax, client } = start.order
-    try {
-      return {
-        launch: await driver.describe(start),
-        timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
-        graceMs: computeStopGraceMs(definition.effective),
-        hasClient: client !== undefined,
-      }
-    } catch (cause) {
-      this.#records.finish(start.id, { state: TASK_ENDS.notStarted((cause as Error).message) })
-      await driver.clear(start.id)
-      return undefined
-    }
-  }
-
-  /** Calls a task's keeper. Returns undefined if the task is over, and then its result is stored. */
-  async #call<Answer>(id: string, claim: TaskClaim, call: KeeperCall): Promise<Answer | undefined> {
-    const { clock, hostId } = this.#options.host
-    const untilMs = clock.nowMs() + KEEPER_CALLS.forMs
-    while (!this.#records.isFinished(id) && this.#isKept(claim)) {
-      if (clock.nowMs() > untilMs)
-        throw schedulerError('WTR_HOST_UNREACHABLE', `The task ${id} on the host ${hostId} does not answer.`)
-      const answer = await callKeeper<Answer>(this.#records.pathOf(id), call)
-      if (answer !== undefined) return answer
-      await pause(KEEPER_CALLS.everyMs)
-    }
-    await this.#settle(id, claim)
-    return undefined
-  }
-
-  /** Records a task as lost if its keeper has gone without a result. Before that, it ends what is left of the task. */
-  async #settle(id: string, claim: TaskClaim): Promise<void> {
-    if (this.#isKept(claim) || this.#records.isFinished(id)) return
-    if (claim.driver !== undefined) await this.#options[claim.driver]?.clear(id)
-    this.#records.finish(id, { state: { kind: 'lost' } })
-    this.#options.host.log.warn({ task: id }, 'a task has ended without an outcome')
-  }
-
-  #isKept({ keeper }: TaskClaim): boolean {
-    return keeper?.bootId === this.#bootId && isAlive(keeper.pid, keeper.startTicks)
+    const driver = driverOf(definition)
+    return this.#keepers.launch({
+      id: start.id,
+      driver,
+      user: client?.user,
+      timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
+      graceMs: computeStopGraceMs(definition.effective),
+      describe: () => this.#options[driver]!.describe(start),
+    })
   }
 
   #findClaim(id: string, user?: string): TaskClaim | undefined {
@@ -285,9 +222,10 @@ export class HostTaskRunner implements HostTasks {
     if (newestFirst.length > 0) this.#sweepAfter(KEPT_MS.withClient)
     for (const [rank, { id, changedAtMs }] of newestFirst.entries()) {
       const claim = TASK_ID.test(id) ? this.#records.readClaim(id) : undefined
-      const keptMs = claim !== undefined && claim.user === undefined ? KEPT_MS.alone : KEPT_MS.withClient
+      const isAlone = claim !== undefined && claim.user === undefined && !claim.hasLifeline
+      const keptMs = isAlone ? KEPT_MS.alone : KEPT_MS.withClient
       const isOld = this.#options.host.clock.wallMs() - changedAtMs > keptMs || rank >= RECORDS_MAX
-      if (claim !== undefined && !this.#records.isFinished(id)) await this.#settle(id, claim)
+      if (claim !== undefined && !this.#records.isFinished(id)) await this.#keepers.settle(id, claim)
       else if (isOld) this.#records.remove(id)
     }
   }

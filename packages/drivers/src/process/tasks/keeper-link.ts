@@ -6,13 +6,16 @@ import { KEEPER_SOCKET } from './task-records.ts'
 
 /** How long a keeper may take to answer, besides the time that it is asked to wait. */
 const ANSWER_MS_MAX = 8_000
+/** The keeper's end of a pipe that a starter holds open for as long as it follows the task. */
+export const LIFELINE_FD = 3
 
 /** A keeper reads this plan from its stdin. The plan includes secrets, so it is never stored. */
 export interface KeeperPlan<Launch> {
   readonly launch: Launch
   readonly timeMsMax: number
   readonly graceMs: number
-  readonly hasClient: boolean
+  /** Who reads the output. The command waits for that reader, and is stopped when the reader has gone. */
+  readonly follower: 'user' | 'starter' | 'nobody'
 }
 
 export type KeeperCall =

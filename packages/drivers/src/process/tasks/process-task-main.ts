@@ -1,9 +1,10 @@
 /** The keeper of a task that runs as a process. */
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, closeSync, constants as files, openSync, readFileSync, readlinkSync } from 'node:fs'
+import { chownSync, closeSync, constants as files, openSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { constants } from 'node:os'
+import { constants, setPriority } from 'node:os'
+import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
@@ -11,39 +12,45 @@ import { TASK_ENDS, type TaskEnd, type TaskOutput, type TerminalSize } from '@wa
 import type { UserIdentity } from '../accounts.ts'
 import { Cgroup } from '../cgroup.ts'
 import { removeTree } from '../clean-up.ts'
-import { LAST_OUTPUT_MS_MAX, runToEnd } from '../run-to-end.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
+import { runToEnd } from './run-to-end.ts'
 import type { TaskKeeping } from './task-driver.ts'
 import { keepTask } from './task-keeper.ts'
 
 const SIGNAL_EXIT_BASE = 128
+/** How long the last output may take to arrive. The pipe stays open only if a process has escaped. */
+const LAST_OUTPUT_MS_MAX = 1_000
+/** Both values give a task about a tenth of the CPU time of an instance that competes with it. */
+const NICENESS = 10
+const CPU_WEIGHT = 10
 
 await keepTask(runProcess)
 
 async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<TaskEnd | undefined> {
   const { identity, sandbox, terminal } = launch
-  const host = { ...launch, clock: systemClock, log: silentLogger }
   const pipes: Pipe[] = []
   let isSpawned = false
   try {
-    const [stdout, stderr] = [openPipe('stdout', identity, keeper), openPipe('stderr', identity, keeper)]
-    pipes.push(stdout, stderr)
-    const outcome = await runToEnd(host, {
+    pipes.push(openPipe('stdout', identity, keeper))
+    if (!launch.joinsOutputs) pipes.push(openPipe('stderr', identity, keeper))
+    const cgroup = launch.cgroup === null ? null : Cgroup.find(launch.cgroup)
+    const outcome = await runToEnd({
       ...launch,
       command: terminal === undefined ? launch.command : wrapInTerminal(launch, terminal),
-      ownsDirectory: false,
-      cgroup: launch.cgroup === null ? null : Cgroup.find(launch.cgroup),
-      outputs: [stdout.writer, stderr.writer],
+      cgroup,
+      outputs: [pipes[0]!.writer, pipes.at(-1)!.writer],
       signal: keeper.stop,
       graceMs: keeper.graceMs,
       onSpawn: ({ pid, stdin }) => {
         isSpawned = true
+        if (launch.hasLowPriority) lowerPriority(pid, cgroup)
         keeper.attach({ stdin, signal: name => signalGroup(pid, name), resize: size => resize(pid, identity, size) })
       },
     })
     if (outcome.kind === 'aborted') return undefined
     if (outcome.kind === 'memory-limit') return TASK_ENDS.memoryLimit(launch.memMb)
-    return TASK_ENDS.exited(outcome.code ?? SIGNAL_EXIT_BASE + constants.signals[outcome.signal!])
+    if (outcome.signal === null) return TASK_ENDS.exited(outcome.code!)
+    return { ...TASK_ENDS.exited(SIGNAL_EXIT_BASE + constants.signals[outcome.signal]), signal: outcome.signal }
   } catch (cause) {
     if (isSpawned) throw cause
     return TASK_ENDS.notStarted(`${(cause as Error).message}.`)
@@ -73,6 +80,22 @@ function openPipe(stream: TaskOutput['stream'], owner: UserIdentity | null, keep
       await waitAtMost(systemClock, LAST_OUTPUT_MS_MAX, once(reader, 'close'))
       reader.destroy()
     },
+  }
+}
+
+/** Linux may share the CPU among cgroups, among sessions, or among processes, so all three weights are lowered. */
+function lowerPriority(pid: number, cgroup: Cgroup | null): void {
+  const attempts = [
+    () => setPriority(pid, NICENESS),
+    () => writeFileSync(`/proc/${pid}/autogroup`, String(NICENESS)),
+    () => cgroup?.version === 2 && writeFileSync(join(cgroup.path, 'cpu.weight'), String(CPU_WEIGHT)),
+  ]
+  for (const attempt of attempts) {
+    try {
+      attempt()
+    } catch {
+      // This kernel lacks the setting, or Waiter itself runs with a lower priority.
+    }
   }
 }
 

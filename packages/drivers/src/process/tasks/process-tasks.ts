@@ -11,20 +11,32 @@ import type { ReleaseHost } from '../releases/release-host.ts'
 import { makePassable } from '../state-files.ts'
 import type { TaskDriver, TaskStart } from './task-driver.ts'
 
+/** The command of a task that runs as a process. */
+export interface ProcessCommand {
+  readonly command: string
+  /** By default, the command runs in its HOME. */
+  readonly directory: string | undefined
+  /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
+  readonly ownsDirectory?: boolean
+  /** The variables besides HOME and those that every instance inherits. */
+  readonly environment: Readonly<Record<string, string>>
+  readonly identity: UserIdentity | null
+  readonly memMb: number
+  readonly hasLowPriority?: boolean
+  readonly hasInput?: boolean
+  /** Whether stderr goes to stdout, which keeps the order of their lines. */
+  readonly joinsOutputs?: boolean
+  readonly terminal?: TerminalSize | undefined
+}
+
 /** A keeper starts a task's process with these settings. */
-export interface ProcessLaunch {
+export interface ProcessLaunch extends ProcessCommand {
   readonly shell: string
   readonly openFiles: number | null
-  readonly command: string
   readonly directory: string
-  readonly environment: Readonly<Record<string, string>>
   /** The task's HOME, which is removed at its end. */
   readonly sandbox: string
-  readonly identity: UserIdentity | null
   readonly cgroup: string | null
-  readonly memMb: number
-  readonly hasInput: boolean
-  readonly terminal: TerminalSize | undefined
 }
 
 type ProcessTaskHost = Pick<ReleaseHost, 'shell' | 'openFiles' | 'starterEnvironment' | 'cgroupPlace' | 'log'>
@@ -43,26 +55,35 @@ export class ProcessTasks implements TaskDriver {
   }
 
   async describe({ id, order, identity, environment, additions }: TaskStart): Promise<ProcessLaunch> {
+    return this.describeCommand(id, {
+      command: order.command,
+      directory: additions.workingDirectory,
+      environment: { HOST: '127.0.0.1', ...environment },
+      identity,
+      memMb: order.definition.effective.mem,
+      hasInput: order.client !== undefined,
+      terminal: order.client?.terminal,
+    })
+  }
+
+  /** Creates the HOME and the cgroup of a task, and returns what its keeper needs. */
+  describeCommand(id: string, command: ProcessCommand): ProcessLaunch {
     const { shell, openFiles, starterEnvironment } = this.#host
+    const { identity, environment, memMb } = command
     const { homes, cgroups } = this.#open()
     const sandbox = join(homes, id)
     mkdirSync(sandbox, { mode: 0o700 })
     if (identity !== null) chownSync(sandbox, identity.uid, identity.gid)
-    const memMb = order.definition.effective.mem
     // Bash would run the file in BASH_ENV before the limits are in place.
     const { BASH_ENV: _, ...own } = environment
     return {
+      ...command,
       shell,
       openFiles,
-      command: order.command,
-      directory: additions.workingDirectory ?? sandbox,
-      environment: { ...starterEnvironment, HOST: '127.0.0.1', HOME: sandbox, ...own, WAITER_SANDBOX: sandbox },
+      directory: command.directory ?? sandbox,
+      environment: { ...starterEnvironment, HOME: sandbox, ...own, WAITER_SANDBOX: sandbox },
       sandbox,
-      identity,
       cgroup: cgroups?.create(id, memMb, identity).path ?? null,
-      memMb,
-      hasInput: order.client !== undefined,
-      terminal: order.client?.terminal,
     }
   }
 

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { CancelTimer, Clock } from '@waiter/base'
@@ -15,7 +16,7 @@ import {
   type TaskState,
 } from '@waiter/services'
 import { parseJson } from '../state-files.ts'
-import { type KeeperCall, type KeeperPlan, listenAsKeeper } from './keeper-link.ts'
+import { type KeeperCall, type KeeperPlan, LIFELINE_FD, listenAsKeeper } from './keeper-link.ts'
 import type { RunTask, TaskControls, TaskKeeping } from './task-driver.ts'
 import { TaskLog } from './task-log.ts'
 import { TaskRecords, type TaskResult } from './task-records.ts'
@@ -27,7 +28,7 @@ const INPUT_MS_MAX = 5_000
 
 /**
  * The program of a keeper: the process that runs one task, holds it to its limits, and stores its outcome. It belongs to
- * no control process, so a crash, a reload or a new leader does not affect the task.
+ * no control process, so a crash, a reload or a new leader does not affect a task without a lifeline.
  */
 export async function keepTask<Launch>(run: RunTask<Launch>): Promise<void> {
   const [folder = '', id = ''] = process.argv.slice(2)
@@ -41,7 +42,12 @@ export async function keepTask<Launch>(run: RunTask<Launch>): Promise<void> {
   process.chdir(records.pathOf(id))
   const keeper = new TaskKeeper(plan, systemClock)
   const server = listenAsKeeper(call => keeper.answer(call))
-  process.on('SIGTERM', () => void keeper.answer({ kind: 'stop', why: 'its host is stopping' }))
+  const stop = (why: string) => (): void => void keeper.answer({ kind: 'stop', why })
+  process.on('SIGTERM', stop('its host is stopping'))
+  if (plan.follower === 'starter') {
+    const onGone = stop('its client has gone')
+    new Socket({ fd: LIFELINE_FD }).on('error', onGone).on('end', onGone).resume().unref()
+  }
   await keeper.run(run, result => records.finish(id, result))
   server.close()
 }
@@ -88,7 +94,7 @@ export class TaskKeeper<Launch> implements TaskKeeping {
 
   print(stream: TaskOutput['stream'], bytes: Buffer, source: Readable): void {
     this.#log.add(stream, bytes)
-    if (!this.#plan.hasClient || this.stop.aborted) this.#log.trim()
+    if (this.#plan.follower === 'nobody' || this.stop.aborted) this.#log.trim()
     else if (this.#log.isFull && !this.#isFlushing) this.#paused.add(source.pause())
     this.#news.resolve()
     this.#news = Promise.withResolvers()
@@ -111,7 +117,7 @@ export class TaskKeeper<Launch> implements TaskKeeping {
   }
 
   async #read({ from, waitMs, user }: TaskQuery): Promise<TaskReport> {
-    if (user !== undefined) {
+    if (user !== undefined || this.#plan.follower === 'starter') {
       this.#noteClient()
       this.#log.dropBefore(from)
       if (!this.#log.isFull) this.#resume()
@@ -148,7 +154,7 @@ export class TaskKeeper<Launch> implements TaskKeeping {
   }
 
   #noteClient(): void {
-    if (!this.#plan.hasClient || this.#state.kind !== 'running') return
+    if (this.#plan.follower !== 'user' || this.#state.kind !== 'running') return
     this.#cancelSilence?.()
     this.#cancelSilence = this.#clock.schedule(TASK_CLIENT_SILENT_MS_MAX, () =>
       this.#stopping.abort(TASK_ENDS.stopped('its client has gone')),

@@ -18,6 +18,8 @@ export interface TaskClaim {
   readonly driver?: 'processes' | 'containers'
   /** The user who follows the task. */
   readonly user?: string | undefined
+  /** Whether the process that has started the task follows it. */
+  readonly hasLifeline?: boolean
 }
 
 export interface TaskResult {

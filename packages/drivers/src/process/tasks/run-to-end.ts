@@ -1,50 +1,31 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Readable, Writable } from 'node:stream'
-import type { Clock, Logger } from '@waiter/base'
+import type { Writable } from 'node:stream'
+import { silentLogger } from '@waiter/base'
+import { systemClock as clock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import type { UserIdentity } from './accounts.ts'
-import { becomeUser, UNVEIL } from './become-user.ts'
-import { type Cgroup, moveToCgroup } from './cgroup.ts'
-import { endTree } from './clean-up.ts'
-import { Members } from './members.ts'
-import { MemoryUse } from './memory-use.ts'
-import { readStat } from './process-table.ts'
-import type { ProcessTree } from './process-tree.ts'
+import { becomeUser, UNVEIL } from '../become-user.ts'
+import { type Cgroup, moveToCgroup } from '../cgroup.ts'
+import { endTree } from '../clean-up.ts'
+import { Members } from '../members.ts'
+import { MemoryUse } from '../memory-use.ts'
+import { readStat } from '../process-table.ts'
+import type { ProcessTree } from '../process-tree.ts'
+import type { ProcessLaunch } from './process-tasks.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
 const MEMORY_CHECK_MS = 1_000
-/** How long the last output may take to arrive. The pipe stays open only if a process has escaped. */
-export const LAST_OUTPUT_MS_MAX = 1_000
-const NO_CGROUP = 'a build runs outside of its cgroup'
 
-export interface CommandHost {
-  readonly shell: string
-  readonly openFiles: number | null
-  readonly clock: Clock
-  readonly log: Logger
-}
-
-/** The command of a build or a task. */
-export interface Command {
-  readonly command: string
-  readonly directory: string
-  /** Whether no one else works in the directory, so that a daemon in it belongs to this command. */
-  readonly ownsDirectory: boolean
-  /** The environment includes `WAITER_SANDBOX`, whose value is `sandbox`. */
-  readonly environment: Readonly<Record<string, string>>
-  readonly sandbox: string
-  readonly identity: UserIdentity | null
+/** The command of a task, in its keeper. Its `WAITER_SANDBOX` is `sandbox`. */
+interface Command extends Omit<ProcessLaunch, 'cgroup'> {
   readonly cgroup: Cgroup | null
-  readonly memMb: number
-  readonly hasInput?: boolean
-  /** The descriptors of stdout and stderr. By default, both go to the `stdout` of `onSpawn`. */
-  readonly outputs?: readonly [number, number]
+  /** The descriptors of stdout and stderr. */
+  readonly outputs: readonly [number, number]
   /** Stops the command, which has `graceMs` from SIGTERM to SIGKILL. */
   readonly signal: AbortSignal
   readonly graceMs: number
   /** Called when the process exists, and before the command begins. */
-  onSpawn(child: { readonly pid: number; readonly stdin: Writable; readonly stdout: Readable }): void
+  onSpawn(child: { readonly pid: number; readonly stdin: Writable }): void
 }
 
 type Outcome =
@@ -53,43 +34,40 @@ type Outcome =
   | { readonly kind: 'aborted' }
 
 /** Runs a command as its user and within its memory. None of its processes is left when this returns or throws. */
-export async function runToEnd(host: CommandHost, run: Command): Promise<Outcome> {
-  const { directory, sandbox, cgroup, environment } = run
+export async function runToEnd(run: Command): Promise<Outcome> {
+  const { shell, outputs, directory, sandbox, cgroup, environment } = run
   const owned = run.ownsDirectory ? directory : sandbox
   const members = new Members(path => (`${path}/`.startsWith(`${owned}/`) ? sandbox : null))
   let tree: ProcessTree = { pid: null, startTicks: null, sandbox, cgroup, known: new Set() }
   let child: ChildProcess | undefined
   try {
     if (run.signal.aborted) return { kind: 'aborted' }
-    const args = ['--norc', '-c', renderWrapper(host.openFiles, run), host.shell, run.command]
-    const { program, uid, gid, ...start } = becomeUser({ program: host.shell, args, environment }, run.identity)
+    const args = ['--norc', '-c', renderWrapper(run), shell, run.command]
+    const { program, uid, gid, ...start } = becomeUser({ program: shell, args, environment }, run.identity)
     const options = { cwd: directory, detached: true, env: start.environment, uid, gid }
-    const outputs = run.outputs ?? (['pipe', 'ignore'] as const)
     child = spawn(program, start.args, { ...options, stdio: ['pipe', ...outputs, 'pipe'] })
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     tree = { ...tree, pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0 }
-    return await supervise(host, run, { child, tree, members })
+    return await supervise(run, { child, tree, members })
   } finally {
-    await endTree(tree, members, host.log, run.signal.aborted ? run.graceMs : 0)
-    const output = child?.stdout
-    if (output && !output.closed) await waitAtMost(host.clock, LAST_OUTPUT_MS_MAX, once(output, 'close'))
+    await endTree(tree, members, silentLogger, run.signal.aborted ? run.graceMs : 0)
     for (const stream of child?.stdio ?? []) stream?.destroy()
   }
 }
 
 /**
- * Renders the script that runs the command. It waits for a line on descriptor 3, which Waiter sends when the limits are
- * in place. If that closes because Waiter has died, it kills its process group. The input passes through `cat`, because
+ * Renders the script that runs the command. It waits for a line on descriptor 3, which the keeper sends when the limits are
+ * in place. If that closes because the keeper has died, it kills its process group. The input passes through `cat`, because
  * Node gives a child a socket, which cannot be opened as `/dev/stdin`. Neither helper is a child of the command, which may
  * wait for all its children.
  */
-function renderWrapper(openFiles: number | null, { hasInput, outputs }: Command): string {
+function renderWrapper({ openFiles, hasInput }: Command): string {
   const ignoreSignals = "trap '' HUP INT QUIT USR1 USR2"
   return `read -r -u 3 _ || exit 1
 ( { ${ignoreSignals}; read -r -u 3 _; kill -KILL 0; } >/dev/null 2>&1 & )
 exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &)` : '</dev/null'}
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null`}
-exec "$0" -c "$1"${outputs === undefined ? ' 2>&1' : ''}`
+exec "$0" -c "$1"`
 }
 
 interface Started {
@@ -99,7 +77,7 @@ interface Started {
 }
 
 /** Applies the limits, lets the command begin, and waits until it exits, breaks its limit or is stopped. */
-async function supervise({ clock, log }: CommandHost, run: Command, started: Started): Promise<Outcome> {
+async function supervise(run: Command, started: Started): Promise<Outcome> {
   const { child, tree, members } = started
   const { cgroup, signal } = run
   const memory = new MemoryUse(cgroup)
@@ -116,9 +94,9 @@ async function supervise({ clock, log }: CommandHost, run: Command, started: Sta
   const onAbort = (): void => end({ kind: 'aborted' })
   signal.addEventListener('abort', onAbort)
   try {
-    run.onSpawn({ pid: tree.pid!, stdin: child.stdin!, stdout: child.stdout! })
+    run.onSpawn({ pid: tree.pid!, stdin: child.stdin! })
     // Outside its cgroup, the command is held to its limit by the measurement below.
-    if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(err => log.warn({ err }, NO_CGROUP))
+    if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(() => undefined)
     gate.write('\n')
     while (outcome === undefined) {
       await waitAtMost(clock, MEMORY_CHECK_MS, ended.promise)
