@@ -19,9 +19,9 @@ const PAGES: Readonly<Record<string, (before: string) => string>> = {
   'docs/reference/limits.md': renderLimits,
   'docs/reference/metrics.md': renderMetrics,
   'docs/reference/parameters.md': renderParameters,
-  'docs/operations/clusters.md': withSnapshotContent,
-  'docs/operations/security.md': withPermissions,
-  'packages/leader/README.md': withBounds,
+  'docs/operations/backups.md': withSnapshotContent,
+  'docs/reference/permissions.md': withPermissions,
+  'docs/reference/scaling-rules.md': withBounds,
   'deploy/helm/waiter/crds/waitertokens.yaml': renderObjectDefinition,
   'deploy/kubernetes/base/waitertokens.yaml': renderObjectDefinition,
 }

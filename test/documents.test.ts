@@ -2,9 +2,11 @@ import { execFile } from 'node:child_process'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { brotliDecompressSync } from 'node:zlib'
 import { startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { missingLines, readExamples } from './support/console-examples.ts'
+import { archiveOf, RELEASES } from './support/released.ts'
 
 /** Longer than any example takes; a hanging one fails the test instead of stopping it. */
 const EXAMPLE_TIMEOUT_MS = 90_000
@@ -14,7 +16,7 @@ const IS_RUN = /^(?:curl|waiter) /
 /** `waiter` as it is after `npm link`. */
 const BIN = resolve('packages/cli/bin/waiter.mjs')
 
-for (const file of ['docs/guides/services.md', 'docs/reference/api.md', 'docs/reference/cli.md']) {
+for (const file of ['docs/reference/api.md', 'docs/reference/cli.md']) {
   t.test(`the examples of ${file} work as documented`, async t => {
     const examples = readExamples(readFileSync(file, 'utf8')).filter(example => IS_RUN.test(example.command))
     t.ok(examples.length > 0, 'there are examples')
@@ -34,7 +36,13 @@ for (const file of ['docs/guides/services.md', 'docs/reference/api.md', 'docs/re
 }
 
 t.test('all links in the documents resolve', t => {
-  const pages = globSync(['*.md', 'docs/**/*.md', 'packages/*/*.md', 'benchmarks/*/README.md'])
+  const pages = globSync([
+    '*.md',
+    'docs/**/*.md',
+    'packages/*/*.md',
+    'packages/*/src/**/*.md',
+    'benchmarks/*/README.md',
+  ])
   t.ok(pages.length > 20)
   for (const page of pages) {
     const text = readFileSync(page, 'utf8').replaceAll(/^```.*?^```|`[^`\n]*`/gms, '')
@@ -46,6 +54,27 @@ t.test('all links in the documents resolve', t => {
     }
   }
   t.end()
+})
+
+t.test('the pages that messages, comments and configuration files name exist', async t => {
+  const files = globSync(['packages/*/src/**/*.ts', 'scripts/**/*.{ts,mjs}', 'deploy/**/*.{yaml,txt,tpl}'])
+  const named = files.flatMap(file => listNamedPages(readFileSync(file, 'utf8')).map(target => ({ file, target })))
+  t.ok(named.length > 20)
+  t.strictSame(
+    named.filter(({ target }) => !isInManual(target)),
+    [],
+  )
+})
+
+t.test('each page that a released version names exists, or the index says where it has gone', async t => {
+  const index = readFileSync('docs/README.md', 'utf8')
+  for (const release of RELEASES) {
+    const sources = brotliDecompressSync(readFileSync(archiveOf(release, 'programs'))).toString()
+    const named = listNamedPages(sources.replaceAll(/^\s*(?:\/?\*|\/\/).*$/gm, ''))
+    t.ok(named.length > 0, `${release} names pages`)
+    const lost = named.filter(target => !isInManual(target) && !index.includes(`| \`${target.split('#')[0]}\` `))
+    t.strictSame([...new Set(lost)], [], release)
+  }
 })
 
 t.test('the index of the manual links to every page', async t => {
@@ -60,6 +89,16 @@ t.test('no table row of the manual is longer than 220 characters', async t => {
   )
   t.strictSame(rows, [])
 })
+
+/** Finds paths such as `docs/reference/cli.md#log-in`. */
+function listNamedPages(text: string): readonly string[] {
+  return text.match(/\bdocs\/[a-z/-]+\.md(?:#[a-z0-9-]+)?/g) ?? []
+}
+
+function isInManual(target: string): boolean {
+  const [file = '', anchor] = target.split('#')
+  return existsSync(file) && (anchor === undefined || anchorsOf(file).includes(anchor))
+}
 
 /** Returns the anchors that GitHub generates for the headings of a page. */
 function anchorsOf(file: string): readonly string[] {

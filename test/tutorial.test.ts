@@ -1,17 +1,36 @@
-/** Runs the commands of the README and of the tutorial in one shell, and compares their output with the pages. */
+/** Runs the README, the tutorial and the openings of the guides in one shell, and compares the output with the pages. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { startWaiter, within } from '@waiter/testkit'
 import t from 'tap'
 import { missingLines, readExamples } from './support/console-examples.ts'
 
-const TEST_MS_MAX = 300_000
+const TEST_MS_MAX = 420_000
 const COMMAND_MS_MAX = 90_000
 /** The shell prints this and the exit code after each command. */
 const END_MARK = '@@exit '
+/** The guides whose first console block runs here, in this order. The first one deploys the token `shop` for the others. */
+const GUIDES = [
+  'deploy',
+  'versions',
+  'host-names',
+  'run',
+  'status',
+  'troubleshooting',
+  'scaling',
+  'scale-to-zero',
+  'sessions',
+  'secrets',
+  'release-steps',
+  'data',
+  'services',
+  'simulator',
+]
+/** These guides need a container engine or Kubernetes. */
+const GUIDES_FOR_PLATFORMS = ['images', 'knative', 'kubernetes-objects']
 
 t.setTimeout(TEST_MS_MAX)
 // The README allows Node 20, so the Node that applications find on the PATH lacks `node:sqlite`.
@@ -40,6 +59,17 @@ t.test('the README deploys the example, and traffic scales it', async t => {
 
 t.test('the tutorial works as it is written', async t => {
   await follow(t, readExamples(readFileSync('docs/guides/tutorial.md', 'utf8')))
+})
+
+t.test('each guide opens with commands that work', async t => {
+  const all = [...GUIDES, ...GUIDES_FOR_PLATFORMS, 'tutorial'].map(name => `${name}.md`)
+  t.strictSame(readdirSync('docs/guides').sort(), all.sort(), 'this test knows every guide')
+  await run(`export PATH="${resolve('node_modules/.bin')}:$PATH"`)
+  await run(`cp -r '${resolve('examples/hello')}' ~/shop && cd ~/shop`)
+  for (const name of GUIDES) {
+    const opening = /```console\n.*?```/s.exec(readFileSync(`docs/guides/${name}.md`, 'utf8'))?.[0] ?? ''
+    await follow(t, readExamples(opening))
+  }
 })
 
 async function follow(test: typeof t, examples: ReturnType<typeof readExamples>): Promise<void> {

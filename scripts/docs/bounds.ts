@@ -1,4 +1,4 @@
-/** The rules for the number of instances, inside the README of the leader. */
+/** The rules for the number of instances, inside a page that people write. */
 
 import { LAST_INSTANCE_RULES, POLICY_RULES, TOTAL_RULES } from '@waiter/scaling'
 import { withGeneratedPart } from './generated-part.ts'

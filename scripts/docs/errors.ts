@@ -48,7 +48,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_OWNER_FULL:
       'The tokens of one owner have reached `token-config.limit-bytes-per-owner`. Delete some, or raise it.',
     WTR_TOKEN_BUSY: '503. Others change the same token. Try again.',
-    WTR_DEPLOYMENT_WAITS: '409. An [earlier deployment](../guides/deploy.md#one-at-a-time) has not ended. Write later.',
+    WTR_DEPLOYMENT_WAITS: '409. An [earlier deployment](deploy.md#one-at-a-time) has not ended. Write later.',
     WTR_DEPLOYMENT_OVERTAKEN: '409. A later deployment or a rollback has been written. To replace it, deploy again.',
     WTR_NO_SUCH_DEPLOYMENT: '409. The deployment has ended, or was silent for an hour. Begin a new one.',
     WTR_TOO_MANY_DEPLOYMENTS: '429. The token or the user has too many open deployments ([limits.md](limits.md)).',
@@ -88,22 +88,21 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_ACCOUNT:
       'The user in `run-as-user` has no account on the host ([security.md](../operations/security.md#accounts-of-services)).',
     WTR_UNFIT_HOST:
-      'The release was [built for another architecture or path](../guides/builds.md#where-a-built-release-runs). Deploy it again.',
+      'The release was [built for another architecture or path](builds.md#where-a-built-release-runs). Deploy it again.',
     WTR_BUILD_FAILED:
-      'The command or Dockerfile of a [build](../guides/builds.md#builds) failed or broke a limit. Read its output.',
+      'The command or Dockerfile of a [build](builds.md#builds) failed or broke a limit. Read its output.',
     WTR_NO_ENGINE: '503. No host has a container engine that answers, so none can build a Dockerfile or pull an image.',
     WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
     WTR_BUILD_INTERRUPTED: '503. The host of a build stopped or is unreachable. Try again.',
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
     WTR_SECRETS_UNAVAILABLE:
-      "The token's [secrets](../guides/secrets.md#the-key) were removed, cannot be decrypted, or cannot be written to Kubernetes.",
-    WTR_IMAGE_PULL_FAILED:
-      'A host [cannot get the image](../guides/images.md#when-a-pull-fails). The message says why.',
+      "The token's [secrets](secrets.md#the-key) were removed, cannot be decrypted, or cannot be written to Kubernetes.",
+    WTR_IMAGE_PULL_FAILED: 'A host [cannot get the image](images.md#when-a-pull-fails). The message says why.',
     WTR_LOGIN_REFUSED:
-      'The [registry login](../guides/images.md#private-registries) belongs to another user (403), does not exist (404), or is being changed (409).',
+      'The [registry login](images.md#private-registries) belongs to another user (403), does not exist (404), or is being changed (409).',
     WTR_NO_HOST: 'No host could start the instance. The message has the reason for each.',
     WTR_DATA_UNAVAILABLE:
-      "The token's [data directory](../guides/data.md#when-the-directory-is-unavailable) is missing, or belongs to another user.",
+      "The token's [data directory](data-directories.md#when-the-directory-is-unavailable) is missing, or belongs to another user.",
     WTR_START_FAILED: 'The system refused to start a process. The message says why.',
     WTR_STATE_NOT_WRITTEN: 'The disk refused the state of an instance. Free space, or replace the disk.',
     WTR_HOST_UNREACHABLE: 'The host of the instance does not answer.',

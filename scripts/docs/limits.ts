@@ -283,7 +283,7 @@ export const LIMITS: readonly LimitSection[] = [
       [
         'starts that compute at once on one host',
         'its free cores, at least 1',
-        'the next ones [start later](../operations/capacity.md#the-cores-of-a-host)',
+        'the next ones [start later](sharing.md#the-cores-of-a-host)',
         FIXED,
       ],
       ['memory of an instance', '`mem`', 'it is killed', '`mem` of the token'],

@@ -15,7 +15,7 @@ imagePullSecrets: []
 
 # Users beside `admin`, with the SHA-256 of their API keys: [{ name: alice, sha256: "…" }]
 users: []
-# Access rules (docs/guides/kubernetes-pods.md#access-rules): [{ users: [alice], secrets: [alice.db] }]
+# Access rules (docs/reference/pods.md#access-rules): [{ users: [alice], secrets: [alice.db] }]
 # Each namespace that a rule names must exist, and gets a Role, a RoleBinding and a NetworkPolicy.
 access: []
 # The namespaces whose WaiterToken objects become tokens. Each must exist, and gets the same three objects.

@@ -1,4 +1,4 @@
-/** The access rules of docs/operations/security.md as tables: ways to name a service, users, hosts and senders. */
+/** The access rules of docs/reference/permissions.md as tables: ways to name a service, users, hosts and senders. */
 import { createHash } from 'node:crypto'
 import { createSimpleEntitlements } from '@waiter/services'
 import type { TestResponse } from '@waiter/testkit'

@@ -24,7 +24,7 @@ export function withdrawalsOf(
 
 /**
  * Renders the fields that show a service's part in the rollouts of its tokens, such as whether it is stale or withdrawn
- * (docs/guides/versions.md). Empty fields are left out.
+ * (docs/reference/versions.md). Empty fields are left out.
  */
 export function renderVersionFields({ summary }: ServiceView, withdrawals: readonly Withdrawal[]): Json {
   return {

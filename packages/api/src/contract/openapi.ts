@@ -49,7 +49,7 @@ function operationOf(spec: EndpointSpec): Json {
     tags: [spec.tag],
     summary: spec.summary,
     description: notes.join('\n\n'),
-    // Names the endpoint's row in the permission table of docs/operations/security.md.
+    // Names the endpoint's row in the permission table of docs/reference/permissions.md.
     'x-permission': spec.access,
     ...(parameters.length === 0 ? {} : { parameters }),
     ...(spec.body === undefined

@@ -218,10 +218,7 @@ export class OpenIdLogin {
     const verdict = await this.#options.idTokens.verify(tokens.idToken, { clientId, nonce, fetchUserInfo })
     if (verdict.ok) return verdict
     const reason = verdict.error
-    this.#options.log.warn(
-      { reason },
-      'refused a login that the identity provider accepted (docs/operations/security.md)',
-    )
+    this.#options.log.warn({ reason }, 'refused a login that the identity provider accepted (docs/reference/logins.md)')
     return err(noToken(reason))
   }
 

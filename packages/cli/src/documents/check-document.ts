@@ -21,9 +21,7 @@ function explain(document: TokenDocument, problem: TokenKeyProblem): DocumentPro
     return [{ ...place, message: 'port: there is no such key; for the port of an image, write env: {PORT: "8080"}' }]
   if (problem.kind === 'unknown') {
     const hint =
-      problem.nearest === undefined
-        ? 'docs/reference/parameters.md and docs/guides/services.md list all keys'
-        : `did you mean ${problem.nearest}?`
+      problem.nearest === undefined ? 'docs/reference/parameters.md lists all keys' : `did you mean ${problem.nearest}?`
     return [{ ...place, message: `${key}: there is no such key; ${hint}` }]
   }
   const nested = TEXT_MAPS.includes(key) ? findUnquoted(document, key) : []

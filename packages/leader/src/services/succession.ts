@@ -12,7 +12,7 @@ import {
 } from '@waiter/services'
 import type { ManagedService } from './managed-service.ts'
 
-/** The cluster's settings for rollouts of new versions (docs/guides/versions.md). */
+/** The cluster's settings for rollouts of new versions (docs/reference/versions.md). */
 export interface SuccessionSettings {
   readonly takeover: TakeoverConfig
   /** The probation period: how long after a takeover the new version is compared with its predecessor. */

@@ -136,7 +136,7 @@ export const LEADER_METRICS = {
   ],
   waiter_service_bottleneck: [
     'gauge',
-    '1 while requests wait for a `service` that [more instances do not help](../guides/causes.md#when-more-does-not-help).',
+    '1 while requests wait for a `service` that [more instances do not help](causes.md#when-more-does-not-help).',
   ],
   waiter_instance_starts_total: [
     'counter',

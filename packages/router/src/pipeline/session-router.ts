@@ -44,7 +44,7 @@ export interface SessionRouterOptions {
 }
 
 /**
- * Sends an admitted request to the version and the instance that have its session (docs/guides/sessions.md). A known
+ * Sends an admitted request to the version and the instance that have its session (docs/reference/sessions.md). A known
  * session is found without waiting. A request whose instance is gone begins a new session.
  */
 export class SessionRouter implements SessionSteps {

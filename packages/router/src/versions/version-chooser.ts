@@ -56,7 +56,7 @@ interface Followed extends Choice {
 }
 
 /**
- * Chooses which version of a token serves (docs/guides/versions.md). It chooses when a request first names the token, and
+ * Chooses which version of a token serves (docs/reference/versions.md). It chooses when a request first names the token, and
  * again when the service of one of its versions changes or a timer expires. Requests only read the result.
  */
 export class VersionChooser implements VersionFacts {

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { section, userName } from './schema-parts.ts'
 
-export const entitlementConfig = section('Permissions ([security.md](../operations/security.md#who-may-do-what)).', {
+export const entitlementConfig = section('Permissions ([permissions.md](permissions.md#who-may-do-what)).', {
   kind: z
     .literal('simple')
     .default('simple')

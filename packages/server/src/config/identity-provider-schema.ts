@@ -169,6 +169,6 @@ export const identityProvider = z
     if (authorize === undefined && (provider['allow-oidc-auth-api?'] || provider['allow-oidc-auth-services?']))
       report('oidc-authorize-uri', 'logins by OpenID Connect need oidc-authorize-uri and oidc-token-uri')
   })
-  .describe('An [identity provider](../operations/security.md#an-identity-provider). Default: none.')
+  .describe('An [identity provider](logins.md#an-identity-provider). Default: none.')
 
 export type IdentityProviderConfig = z.infer<typeof identityProvider>

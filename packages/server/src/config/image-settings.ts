@@ -13,7 +13,7 @@ export const imageSettings = {
     .array(z.string().refine(isLocalEntry, 'the name of an image without a tag, or the start of such names and a *'))
     .max(1_000)
     .default([])
-    .describe("The engine's own images that [every user may run](../guides/images.md#who-may-run-an-image)."),
+    .describe("The engine's own images that [every user may run](images.md#who-may-run-an-image)."),
   'pull-timeout-secs': z.int().min(1).max(DAY_SECS).default(900).describe('The limit on the time of one pull.'),
   'image-bytes-max': z
     .int()
@@ -24,5 +24,5 @@ export const imageSettings = {
     .int()
     .min(1)
     .default(3_600)
-    .describe('How long a pulled image stays after [its last use](../guides/images.md#clean-up).'),
+    .describe('How long a pulled image stays after [its last use](images.md#clean-up).'),
 }

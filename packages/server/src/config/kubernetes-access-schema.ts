@@ -33,9 +33,7 @@ export const kubernetesAccess = z
   .array(rule)
   .max(ENTRIES_MAX)
   .default([])
-  .describe(
-    '[Rules](../guides/kubernetes-pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.',
-  )
+  .describe('[Rules](pods.md#access-rules) that grant users namespaces, service accounts, secrets and more.')
 
 /** A namespace name, which must be a DNS label. */
 export const kubernetesName = z
@@ -62,4 +60,4 @@ export const extraPodFields = z
   .array(extraPodField)
   .max(ENTRIES_MAX)
   .default([])
-  .describe('[Further fields](../guides/kubernetes-pods.md#allow-more-fields) that every `pod-template` may have.')
+  .describe('[Further fields](pods.md#allow-more-fields) that every `pod-template` may have.')

@@ -49,13 +49,13 @@ const kubernetes = section('Instances as pods.', {
     )
     .optional()
     .describe(
-      'The full DNS name of the [Service of the routers](../guides/kubernetes-dns.md#the-api). The API answers at its names and addresses.',
+      'The full DNS name of the [Service of the routers](kubernetes-dns.md#the-api). The API answers at its names and addresses.',
     ),
   'dns-names': z
     .boolean()
     .default(false)
     .describe(
-      'Give tokens [DNS names](../guides/kubernetes-dns.md) in the cluster. It needs `router-service`, `namespace` and `dns-namespace`.',
+      'Give tokens [DNS names](kubernetes-dns.md) in the cluster. It needs `router-service`, `namespace` and `dns-namespace`.',
     ),
   'dns-namespace': kubernetesName
     .optional()
@@ -196,7 +196,7 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .min(1)
       .max(86_400)
       .default(900)
-      .describe('How long the command of a [build](../guides/builds.md#builds) may run.'),
+      .describe('How long the command of a [build](builds.md#builds) may run.'),
     'guest-account': z
       .string()
       .min(1)

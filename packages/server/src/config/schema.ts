@@ -305,7 +305,7 @@ export const settingsSchema = z.strictObject({
     .union([z.string().min(1), z.array(z.string().min(1)).min(1)])
     .default('localhost')
     .describe(
-      'Host names of the API, in addition to the name and the addresses of the machine. Any other `Host` names a token. Do not list a name that serves pages of a service: they could [use the API as their visitors](../operations/security.md#what-a-request-may-name-under-which-host).',
+      'Host names of the API, in addition to the name and the addresses of the machine. Any other `Host` names a token. Do not list a name that serves pages of a service: they could [use the API as their visitors](permissions.md#what-a-request-may-name-under-which-host).',
     ),
   port: z
     .int()

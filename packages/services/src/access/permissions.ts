@@ -37,7 +37,7 @@ export interface Permission {
 }
 
 /**
- * The permission table. Every permission check uses it, and docs/operations/security.md shows it. The owner of a service is the
+ * The permission table. Every permission check uses it, and docs/reference/permissions.md shows it. The owner of a service is the
  * user that it runs as.
  */
 export const PERMISSIONS: Readonly<Record<PermissionName, Permission>> = {

@@ -8,7 +8,7 @@ export const HEALTH_CHECK_ENTRIES = {
     ...TEXT,
     check: oneOf(['disabled', 'standard']),
     default: 'disabled',
-    about: "`standard`: health checks carry Waiter's [credentials](../guides/services.md#what-an-instance-finds).",
+    about: "`standard`: health checks carry Waiter's [credentials](instances.md#what-an-instance-finds).",
   },
   'health-check-interval-secs': {
     since: '0.1.0',

@@ -20,14 +20,14 @@ export const METADATA_ENTRIES = {
     mayBeIgnored: 'off',
     isTokenOnly: true,
     check: booleanValue,
-    about: '`true`: the service [starts without a request](../guides/scale-to-zero.md#always-on), and keeps running.',
+    about: '`true`: the service [starts without a request](keeping-instances.md#always-on), and keeps running.',
     aboutInObjects:
       'The service starts without a request, and never stops. Default: true if min-instances is at least 1.',
   },
   'cors-rules': {
     since: '0.1.0',
     check: checkCorsRules,
-    about: 'Which [origins](../operations/security.md#pages-in-browsers) may call which paths with which methods.',
+    about: 'Which [origins](permissions.md#pages-in-browsers) may call which paths with which methods.',
   },
   'deploy-commit': {
     since: '0.4.0',
@@ -35,7 +35,7 @@ export const METADATA_ENTRIES = {
     isTokenOnly: true,
     isNotForObjects: true,
     check: checkDeployCommit,
-    about: 'The Git commit of the folder that [`waiter deploy`](../guides/deploy.md#who-deployed-what) has uploaded.',
+    about: 'The Git commit of the folder that [`waiter deploy`](deploy.md#who-deployed-what) has uploaded.',
   },
   'deploy-keys': {
     since: '0.3.0',
@@ -43,7 +43,7 @@ export const METADATA_ENTRIES = {
     isTokenOnly: true,
     isNotForObjects: true,
     check: checkDeployKeys,
-    about: 'The keys that [`waiter deploy`](../guides/deploy.md#the-file-waiter-appyaml) took from the folder.',
+    about: 'The keys that [`waiter deploy`](deploy.md#the-file-waiter-appyaml) took from the folder.',
   },
   editor: {
     since: '0.1.0',
@@ -62,7 +62,7 @@ export const METADATA_ENTRIES = {
     since: '0.2.0',
     check: booleanValue,
     about:
-      "`false`: the service gets Waiter's [credentials](../guides/services.md#what-a-service-finds-in-a-request) instead of the client's. The default is usually `true`.",
+      "`false`: the service gets Waiter's [credentials](requests.md#what-a-service-finds-in-a-request) instead of the client's. The default is usually `true`.",
   },
   hosts: {
     since: '0.3.0',
@@ -88,7 +88,7 @@ export const METADATA_ENTRIES = {
     mayBeIgnored: 'off',
     check: checkNoWake,
     about:
-      'Rules for [requests that neither start the service nor keep it running](../guides/scale-to-zero.md#requests-that-do-not-wake-a-service).',
+      'Rules for [requests that neither start the service nor keep it running](keeping-instances.md#requests-that-do-not-wake-a-service).',
   },
   owner: {
     since: '0.1.0',
@@ -101,7 +101,7 @@ export const METADATA_ENTRIES = {
     since: '0.2.0',
     check: booleanValue,
     about:
-      '`true`: the application also serves [paths that Waiter otherwise answers](../guides/services.md#paths-that-waiter-answers-itself), such as `/token`.',
+      '`true`: the application also serves [paths that Waiter otherwise answers](requests.md#paths-that-waiter-answers-itself), such as `/token`.',
   },
   'queue-timeout-ms': {
     since: '0.1.0',
@@ -114,7 +114,7 @@ export const METADATA_ENTRIES = {
     mayBeIgnored: 'off',
     isTokenOnly: true,
     check: checkSchedule,
-    about: 'The [times](../guides/schedules.md) at which instances are kept, or a path is called.',
+    about: 'The [times](schedules.md) at which instances are kept, or a path is called.',
   },
   'service-mapping': {
     since: '0.1.0',
@@ -139,7 +139,7 @@ export const METADATA_ENTRIES = {
     since: '0.3.0',
     mayBeIgnored: 'any',
     check: integerBetween(0, 3_600),
-    about: `How long streams stay open on an instance that [must end before the next one starts](../guides/versions.md#applications-that-must-not-run-twice). Default: ${STREAM_CLOSE_SECS}.`,
+    about: `How long streams stay open on an instance that [must end before the next one starts](single-instance.md). Default: ${STREAM_CLOSE_SECS}.`,
   },
   'streaming-timeout-ms': {
     since: '0.1.0',
@@ -151,12 +151,12 @@ export const METADATA_ENTRIES = {
     since: '0.1.0',
     check: checkTrafficSplit,
     about:
-      'The [share of requests](../guides/versions.md#send-only-some-requests-to-a-new-version) that the newest version gets. The previous version gets the rest.',
+      'The [share of requests](versions.md#send-only-some-requests-to-a-new-version) that the newest version gets. The previous version gets the rest.',
   },
   'withdraw-bad-versions': {
     since: '0.1.0',
     check: booleanValue,
     default: true,
-    about: '`false`: a [bad version](../guides/versions.md#bad-versions) is not withdrawn, and keeps its requests.',
+    about: '`false`: a [bad version](versions.md#bad-versions) is not withdrawn, and keeps its requests.',
   },
 } satisfies Record<string, KeyEntry>

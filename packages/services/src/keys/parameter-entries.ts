@@ -78,7 +78,7 @@ export const PARAMETER_ENTRIES = {
     ...OVERRIDABLE,
     check: booleanValue,
     about:
-      'With `adaptive`: Waiter [finds out](../guides/scaling.md#auto-tune) how many requests to send at once. Default: `false`.',
+      'With `adaptive`: Waiter [finds out](scaling-policies.md#auto-tune) how many requests to send at once. Default: `false`.',
   },
   'backend-proto': {
     since: '0.1.0',
@@ -112,7 +112,7 @@ export const PARAMETER_ENTRIES = {
     since: '0.2.0',
     platforms: PODS,
     check: checkConfigMaps,
-    about: '[ConfigMaps](../guides/kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+    about: '[ConfigMaps](pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   cpus: {
     since: '0.1.0',
@@ -159,8 +159,7 @@ export const PARAMETER_ENTRIES = {
     since: '0.2.0',
     platforms: { kinds: ['kubernetes', 'mesos'] },
     check: checkGpus,
-    about:
-      '[GPUs](../guides/kubernetes-pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
+    about: '[GPUs](pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
   'grace-period-secs': {
     since: '0.1.0',
@@ -225,7 +224,7 @@ export const PARAMETER_ENTRIES = {
     ...OVERRIDABLE,
     check: checkInstanceCount,
     default: 500,
-    about: 'There are never more instances, [except on unreachable hosts](../guides/scaling.md#the-instance-limit).',
+    about: 'There are never more instances, [except on unreachable hosts](scaling-rules.md#the-instance-limit).',
   },
   'max-queue-length': {
     since: '0.1.0',
@@ -297,7 +296,7 @@ export const PARAMETER_ENTRIES = {
     platforms: PODS,
     listLaterParts: listLaterPodFields,
     check: checkPodTemplate,
-    about: '[Further fields](../guides/kubernetes-pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
+    about: '[Further fields](pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
   },
   ports: {
     since: '0.1.0',
@@ -390,8 +389,7 @@ export const PARAMETER_ENTRIES = {
     ...TEXT,
     ...OVERRIDABLE,
     check: oneOf(SCALING_POLICIES),
-    about:
-      '`adaptive`, `kpa` or `waiter`. The [default](../guides/scaling.md#the-default-policy) depends on the token.',
+    about: '`adaptive`, `kpa` or `waiter`. The [default](scaling-policies.md#the-default-policy) depends on the token.',
   },
   'scaling-priority': {
     since: '0.2.0',
@@ -410,7 +408,7 @@ export const PARAMETER_ENTRIES = {
     since: '0.2.0',
     platforms: PODS,
     check: checkSecrets,
-    about: '[Secrets](../guides/kubernetes-pods.md#secrets-and-config-maps) that pods get as variables or files.',
+    about: '[Secrets](pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   'service-account': {
     since: '0.2.0',
@@ -428,8 +426,7 @@ export const PARAMETER_ENTRIES = {
       'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.',
     ),
     check: booleanValue,
-    about:
-      '[At most one instance](../guides/versions.md#applications-that-must-not-run-twice) of the token exists at any time.',
+    about: '[At most one instance](single-instance.md) of the token exists at any time.',
   },
   'busy-check': {
     since: '0.3.0',
