@@ -76,7 +76,8 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
     t.match(await sees('tbody tr', 'failing'), /^broken/)
     await sees('tbody', MARKUP)
     t.notMatch(await sees('tbody', 'broken'), 'sleeper')
-    await sees('.idle:not([open])', '1 idle service')
+    t.match(await sees('.idle[open]', '1 idle service'), 'sleeper')
+    await sees('.services + .history', 'services')
     await until(`document.querySelectorAll('canvas').length === 7`)
     t.strictSame(await audit(), [])
     await show('a dark phone')
@@ -178,7 +179,6 @@ t.test('in Chromium', { skip: missing('chromium') }, async t => {
 
   await t.test("an idle service's page names its secrets, without their values", async t => {
     await click('header a', 'Services')
-    await click('.idle summary', 'idle')
     await click('.idle[open] a', 'sleeper')
     t.notMatch(await sees('main', '(secrets)PASSWORD'), SECRET)
   })

@@ -45,7 +45,6 @@ export function ListPage({
   return [
     heading,
     figures(listing.totals, figure('Active services', count(all - idle), `of ${count(all)}`)),
-    h(ListPlots, { plotted, query }),
     h(
       'section',
       { class: 'card services' },
@@ -53,8 +52,9 @@ export function ListPage({
       rows.length > 0 && serviceTable(rows, time, query.get('sort')),
       rows.length + listing.collapsed.count === 0 && empty('No service matches.'),
       listing.pages > 1 && pager(listing),
-      listing.collapsed.count > 0 && idleServices(listing, rows.length === 0 || shown.has('search')),
+      listing.collapsed.count > 0 && idleServices(listing),
     ),
+    h(ListPlots, { plotted, query }),
   ]
 }
 
@@ -115,13 +115,13 @@ function filters({ counts }: Listing, current: string): ComponentChild {
   return h('nav', { class: 'filters', 'aria-label': 'Filter by state' }, links)
 }
 
-/** Collapses the idle services into one line, which opens to their names. */
-function idleServices({ collapsed }: Listing, isOpen: boolean): ComponentChild {
+/** Lists the idle services by their names alone. */
+function idleServices({ collapsed }: Listing): ComponentChild {
   const names = collapsed.names.map(name => h('li', { key: name }, link(withPeriod({ service: name }), clipped(name))))
   const more = collapsed.count - names.length
   return h(
     'details',
-    { class: 'idle', open: isOpen },
+    { class: 'idle', open: true },
     h(
       'summary',
       null,
