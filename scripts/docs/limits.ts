@@ -247,15 +247,15 @@ export const LIMITS: readonly LimitSection[] = [
         '`scaling.capacity`, `scaling.quotas`',
       ],
       ['scaling decisions of a service', count(DECISIONS_MAX), 'the oldest is dropped', FIXED],
-      ['services with a stored scaling history', count(HISTORIES_MAX), 'the oldest is dropped', FIXED],
+      ['services with stored habits', count(HISTORIES_MAX), 'the oldest is dropped', FIXED],
       [
-        '[history](../operations/history.md) on each host',
+        '[statistics](../operations/statistics.md) on each host',
         `${HISTORY_LIMITS.days} days, ${HISTORY_LIMITS.bytes / 2 ** 20} MiB, ${count(HISTORY_LIMITS.files)} files`,
         'the oldest is dropped',
         FIXED,
       ],
       ['tokens in one sum of `/history`', count(HISTORY_TOKENS_MAX), '400', FIXED],
-      ['questions about the history that wait', count(HISTORY_QUESTIONS_MAX), '503', FIXED],
+      ['questions about the statistics that wait', count(HISTORY_QUESTIONS_MAX), '503', FIXED],
       [
         'recorded demand in one answer',
         `${DEMAND_LIMITS.hours} hours, ${count(DEMAND_LIMITS.intervals)} intervals`,
@@ -316,7 +316,7 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['spans or lines that wait for the collector', count(BATCHING.maxQueueSize), 'dropped', FIXED],
-      ['services with a history for standby', count(SLEEP_LOGS_MAX), 'the oldest are forgotten', FIXED],
+      ['services whose sleeps are noted for standby', count(SLEEP_LOGS_MAX), 'the oldest are forgotten', FIXED],
       ['services with metrics of starts', count(COUNTED_SERVICES_MAX), 'the oldest count from zero again', FIXED],
       [
         'age of a WebSocket',

@@ -13,7 +13,7 @@ import {
 import { type ApiParts, leaderOf } from '../api-context.ts'
 import { badRequest } from '../contract/query.ts'
 
-const OLD_LEADER = 'The leader runs an earlier release. The history begins when it is upgraded.'
+const OLD_LEADER = 'The leader runs an earlier release. The statistics begin when it is upgraded.'
 /** Viewers who ask the same within this time share one answer of the leader. */
 const SHARED_MS = 2_000
 const SHARED_MAX = 64

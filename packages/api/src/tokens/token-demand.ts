@@ -8,7 +8,7 @@ const DAY_SECS = 86_400
 
 const demandSchema = z.strictObject({
   token: z.string(),
-  since: z.string().describe('Later than asked if the history begins later.'),
+  since: z.string().describe('Later than asked if the statistics begin later.'),
   until: z.string(),
   'interval-secs': z.number(),
   'start-seconds': z.number().nullable().describe('How long the latest start of an instance took.'),

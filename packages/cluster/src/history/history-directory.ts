@@ -54,7 +54,10 @@ export class HistoryDirectory implements HistoryFolder {
     await mkdir(path, { recursive: true, mode: 0o700 })
     const shortage = findDiskShortage(await measureDisk(path), content.length)
     if (shortage !== undefined)
-      throw new WaiterError(`The disk has no room for the history: ${shortage}.`, { code: 'WTR_NO_SPACE', status: 507 })
+      throw new WaiterError(`The disk has no room for the statistics: ${shortage}.`, {
+        code: 'WTR_NO_SPACE',
+        status: 507,
+      })
     const temporary = join(path, `${encodeURIComponent(writer)}.tmp`)
     try {
       await using file = await open(temporary, 'w', 0o600)

@@ -23,8 +23,8 @@ const STOP_MS_MAX = 3_000
 const UNSAVED_MAX = 6
 const ROWS_PER_TURN = 2_000
 
-const UNREADABLE = 'Some files of the history could not be read, so figures are missing.'
-const UNWRITABLE = "The leader cannot write the history, so recent figures are missing. Check its host's disk."
+const UNREADABLE = 'Some files of the statistics could not be read, so figures are missing.'
+const UNWRITABLE = "The leader cannot write the statistics, so recent figures are missing. Check its host's disk."
 
 export interface HistoryOptions {
   readonly hosts: HistoryHosts

@@ -61,7 +61,7 @@ export class QuestionQueue {
 }
 
 function createTooMany(): WaiterError {
-  return new WaiterError('The leader has too many questions about the history. Try again shortly.', {
+  return new WaiterError('The leader has too many questions about the statistics. Try again shortly.', {
     code: 'WTR_CONTROL_UNREACHABLE',
     status: 503,
     retryable: true,

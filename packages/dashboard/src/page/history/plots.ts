@@ -54,7 +54,7 @@ export function Plots({ title, history: { value: history, problem }, query, size
   )
   return h(
     'section',
-    { class: 'card history', 'aria-label': 'History' },
+    { class: 'card history', 'aria-label': 'Statistics' },
     h('h2', null, title),
     h('nav', { class: 'tools', 'aria-label': 'Period' }, periods),
     [problem, ...(history?.warnings ?? [])].map(text => text && notice('warn', text)),

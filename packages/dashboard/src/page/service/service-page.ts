@@ -58,7 +58,7 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
     findings(status, explanation),
     facts(status, time),
     figures(status, figure('Median latency', duration(status['median-latency-ms'])), delayFigure(status)),
-    h(Plots, { title: 'History', history, query, sizes: setup.sizes }),
+    h(Plots, { title: 'Statistics', history, query, sizes: setup.sizes }),
     deployment && h(Advice, { name, etag: deployment.etag }),
     h(
       'div',
