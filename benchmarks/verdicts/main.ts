@@ -24,32 +24,15 @@ const where = (cases: readonly Case[], test: (one: Deployment) => unknown): read
   cases.filter(({ deployment }) => test(deployment))
 
 console.log('| versions | cases | withdrawn | by the rule of 0.3.0 |\n| --- | --: | --: | --: |')
-printRates('**good**', good)
-printRates(
-  'good, with warm-up',
-  where(good, one => one.slowStart ?? one.failingStart),
-)
-printRates(
-  'good, with an outage',
-  where(good, one => one.outage),
-)
-printRates(
-  'good, on a quiet site',
-  where(good, one => one.site === 'quiet'),
-)
-printRates(
-  'good, without a comparison',
-  where(good, one => one.setup !== 'beside'),
-)
-printRates('**bad**', bad)
-printRates(
-  'bad, on a quiet site',
-  where(bad, one => one.site === 'quiet'),
-)
-printRates(
-  'bad, without a comparison',
-  where(bad, one => one.setup !== 'beside'),
-)
+const ROWS = {
+  '**good**': good,
+  'good, with warm-up': where(good, one => one.slowStart ?? one.failingStart),
+  'good, with an outage': where(good, one => one.outage),
+  ...divide('good', good),
+  '**bad**': bad,
+  ...divide('bad', bad),
+}
+for (const [title, cases] of Object.entries(ROWS)) printRates(title, cases)
 for (const group of Object.keys(GROUPS).slice(2) as (keyof typeof GROUPS)[])
   printRates(group, play(group, Math.ceil(count * LIMITS_SHARE)))
 
@@ -79,6 +62,13 @@ function play(group: keyof typeof GROUPS, seeds: number): readonly Case[] {
     const [current, former] = [simulate(deployment, RULES.current, seed), simulate(deployment, RULES['0.3.0'], seed)]
     return { deployment, current, former }
   })
+}
+
+function divide(title: string, cases: readonly Case[]): Record<string, readonly Case[]> {
+  return {
+    [`${title}, on a quiet site`]: where(cases, one => one.site === 'quiet'),
+    [`${title}, without a comparison`]: where(cases, one => one.setup !== 'beside'),
+  }
 }
 
 function rateOf(cases: readonly Case[], rule: 'current' | 'former'): number {
