@@ -61,7 +61,7 @@ for (const isShared of [false, true])
       const { begin, write, version, silence, store } = await world(t)
       if (isShared) {
         const all = store.compareAndSetAll!.bind(store)
-        store.describeShared = async () => ({ isUp: true, isWritable: true, lost: 0 })
+        Object.assign(store, REDIS)
         store.compareAndSetAll = writes => (writes.some(({ key }) => key === KEY) ? Promise.reject() : all(writes))
       }
       await begin('bob', 'a')
@@ -88,21 +88,25 @@ t.test('a write without a deployment does not wait, and is not replaced if it br
   t.match(await write('bob', 'a', 'a'), { status: 409, text: /has got version x, and was last written by eve/ })
 })
 
-t.test('a deployment that waits does not undo a write that has restored the earlier code', async t => {
-  const { begin, write, turn, send, version } = await world(t)
-  await begin('bob', 'a')
-  await begin('eve', 'b')
-  await write('bob', 'a', 'a')
-  await send('bob', 'POST', '/token?token=shop', { ...BASE, version: '2' })
-  t.match(await write('bob', 'a', 'a'), { status: 409, text: /has got version 2/ })
-  await turn('bob', 'DELETE', 'a')
-  t.match(await write('eve', 'b', 'b'), { status: 409, text: /has got version 2, and was last written by bob/ })
-  t.equal(await version(), '2')
-})
+const REDIS = { describeShared: async () => ({ isUp: true, isWritable: true, lost: 0 }) }
+
+for (const [name, kind] of Object.entries({ Raft: {}, Redis: REDIS }))
+  t.test(`with ${name}, a deployment that waits does not undo a write that has restored the earlier code`, async t => {
+    const { begin, write, turn, send, version, store } = await world(t)
+    Object.assign(store, kind)
+    await begin('bob', 'a')
+    await begin('eve', 'b')
+    await write('bob', 'a', 'a')
+    await send('bob', 'POST', '/token?token=shop', { ...BASE, version: '2' })
+    t.match(await write('bob', 'a', 'a'), { status: 409, text: /has got version 2/ })
+    await turn('bob', 'DELETE', 'a')
+    t.match(await write('eve', 'b', 'b'), { status: 409, text: /has got version 2, and was last written by bob/ })
+    t.equal(await version(), '2')
+  })
 
 t.test('with tokens in Redis, a deployment goes on after a write of the token has failed', async t => {
   const { begin, write, turn, store } = await world(t)
-  store.describeShared = async () => ({ isUp: true, isWritable: true, lost: 0 })
+  Object.assign(store, REDIS)
   await begin('bob', 'a')
   await begin('eve', 'b')
   const before = (await store.get('tokens/shop'))!

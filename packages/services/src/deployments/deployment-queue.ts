@@ -12,7 +12,7 @@ export interface OpenDeployment {
   readonly beganAtMs: Millis
   /** When its command last called. */
   readonly heardAtMs: Millis
-  /** The code that the token may have at the write, as `codeOf` names it. Any other comes from outside the queue. */
+  /** What the token may be at the write, as `codeOf` or `nameWrite` names it. All else comes from outside the queue. */
   readonly codes: readonly string[]
   readonly isWritten?: true
   /** Describes the later deployment or the rollback that has been written. */
@@ -104,13 +104,14 @@ export function writeDeployment(
     return err({ kind: 'waits', message: `A deployment by ${ahead.user} began earlier, and has not ended.` })
   const index = queue.indexOf(own)
   const overtakenBy = `${call.user} has deployed ${nameVersion(change.after)}, which began later`
-  // With Redis the queue is stored before the token, whose write may then fail. So the earlier code stays expected.
-  const codes = change.isAtomic ? [codeOf(change.after)] : [codeOf(change.before), codeOf(change.after)]
+  // With Redis the queue is stored before the token, whose write may then fail. So the earlier write stays expected.
+  // Its code does not, because a user may restore that.
+  const codes = change.isAtomic ? [codeOf(change.after)] : [nameWrite(change.before), codeOf(change.after)]
   return ok(
     queue.map((one, at): OpenDeployment => {
       if (at < index) return { overtakenBy, ...one }
       if (at === index) return { ...one, codes, heardAtMs: call.nowMs, isWritten: true }
-      return one.codes.includes(codeOf(change.before)) ? { ...one, codes } : one
+      return isExpected(one.codes, change.before) ? { ...one, codes } : one
     }),
   )
 }
@@ -131,7 +132,7 @@ export function codeOf(token: PreviousToken | undefined): string {
 
 /** Describes the write that has given the token other code than the expected ones, and than the deployment's own. */
 export function findForeignWrite(expected: readonly string[], { before, after }: TokenChange): string | undefined {
-  if ([...expected, codeOf(after)].includes(codeOf(before))) return undefined
+  if (isExpected([...expected, codeOf(after)], before)) return undefined
   if (before === undefined) return 'the token has been deleted'
   return `the token has got ${nameVersion(before)}, and was last written by ${before['last-update-user']}`
 }
@@ -139,6 +140,15 @@ export function findForeignWrite(expected: readonly string[], { before, after }:
 /** Explains why a deployment may not write. */
 export function explainOvertaken(cause: string): string {
   return `This deployment is out of date. Meanwhile, ${cause}. To replace that, deploy again.`
+}
+
+/** Names one write of a token. Another write of the same keys differs in its time and its history. */
+function nameWrite(token: PreviousToken | undefined): string {
+  return md5(JSON.stringify(token ?? null))
+}
+
+function isExpected(expected: readonly string[], token: PreviousToken | undefined): boolean {
+  return expected.includes(codeOf(token)) || expected.includes(nameWrite(token))
 }
 
 function findOwn(queue: DeploymentQueue, call: DeploymentCall): Result<OpenDeployment, QueueRefusal> {
