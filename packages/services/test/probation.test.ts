@@ -130,6 +130,13 @@ const ROWS: readonly (readonly [string, Story, string, number?])[] = [
   ['J13 alone, and failing from the start', { own: failing(100), ...alone }, 'error-rate', 16],
   ['J13 alone, in an outage of 90 s', { own: during(15, 105, failing(100)), ...alone }, 'keep'],
   ['J13 alone, and failing for good', { own: during(15, 600, failing(100)), ...alone }, 'error-rate', 140],
+  ['J13 alone, in an outage shorter than its service', { own: during(250, 480, failing(100)), ...alone }, 'keep'],
+  ['J13 alone, and failing for longer', { own: during(250, 600, failing(100)), ...alone }, 'error-rate', 505],
+  [
+    'J13 quiet, and slowed after a long service',
+    { own: during(310, 600, taking(900)), perSecond: 0.5, ...alone },
+    'keep',
+  ],
   ['J13 routers that do not compare', { own: failing(100), hasOldRouters: true }, 'error-rate', 16],
   ['J13 an outage as a new leader begins', { own: during(0, 90, failing(100)), tookOverAtMs: -1, ...alone }, 'keep'],
   ['J14 after a migration, all fail', { own: failing(100), ...migrated }, 'error-rate', 16],
