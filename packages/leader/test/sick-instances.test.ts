@@ -67,19 +67,24 @@ t.test(
 /** Starts a service. `fail` reports so many answers of 503 in a row from its oldest instance, and returns whether that is gone afterwards. */
 async function runFailing(t: Test, changes: ServiceDescription) {
   const { w, definition, seen, ids } = await run(t, changes)
-  const fail = async (consecutiveFailures: number, answered: number): Promise<boolean> => {
+  const report = (router: typeof w.front, consecutiveFailures: number, answered: number, isListening = true): void => {
     const instanceId = ids()[0]!
-    const results = { instanceId, answered, failed: 0, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false }
+    const failed = Math.min(1, consecutiveFailures)
+    const results = { instanceId, answered, failed, otherAnswers: 0, hanging: 0, hangingMs: 0, isOvertaken: false }
     const row = {
       ...{ serviceId: definition.id, outstanding: 0, waiting: 0, total: 1, lastRequestMs: w.clock.wallMs() },
       ...{ finished: 0, failed: 0, latencyCounts: [], outcomes: [results] },
-      instances: [{ instanceId, inUse: 0, consecutiveFailures, isListening: true }],
+      instances: [{ instanceId, inUse: 0, consecutiveFailures, isListening }],
     }
-    w.leader.report(w.front.session!, [row])
-    await w.pass(8_000, 500)
-    return !ids().includes(instanceId)
+    w.leader.report(router.session!, [row])
   }
-  return { w, seen, ids, fail }
+  const fail = async (consecutiveFailures: number, answered: number, isListening = true): Promise<boolean> => {
+    const [instanceId] = ids()
+    report(w.front, consecutiveFailures, answered, isListening)
+    await w.pass(8_000, 500)
+    return !ids().includes(instanceId!)
+  }
+  return { w, seen, ids, fail, report }
 }
 
 for (const policy of ['waiter', 'adaptive', 'kpa'] as const)
@@ -107,4 +112,18 @@ t.test('a successor that fails from its start stays for 30 s', async t => {
   t.strictSame([await fail(5, 1), await fail(5, 0)], [true, false])
   await w.pass(20_000)
   t.equal(await fail(6, 0), true)
+})
+
+t.test('one router does not get the only instance replaced while it answers another', async t => {
+  for (const isListening of [true, false]) {
+    const { w, fail, report } = await runFailing(t, { 'single-instance': true })
+    const other = w.router('other')
+    await w.pass(1_000, 500)
+    report(other, 0, 1)
+    t.equal(await fail(5, 0, isListening), false)
+    await w.pass(30_000)
+    report(other, 0, 1)
+    t.strictSame([await fail(6, 0, isListening), await fail(7, 0, isListening)], [false, false])
+    t.equal(await fail(8, 0, isListening), true, 'an old answer does not count')
+  }
 })

@@ -1,5 +1,6 @@
 import type { Millis } from '@waiter/base'
 import type { InstanceLoadRow, OutcomeRow, ServiceLoadRow, WorkRow } from '@waiter/protocol'
+import { Witness } from '@waiter/scaling'
 
 /** A row of a load report, without the service id and the time of the last request. */
 export type LoadFigures = Omit<ServiceLoadRow, 'serviceId' | 'lastRequestMs'>
@@ -46,6 +47,7 @@ export class RouterLoad implements LoadFigures {
   instances: readonly InstanceLoad[] = NONE
   /** The instances on which requests of this router hang. */
   hangs: readonly OutcomeRow[] = NONE
+  readonly witness: Witness = new Witness()
 
   update(row: LoadFigures, nowMs: Millis): void {
     this.outstanding = row.outstanding
@@ -67,6 +69,7 @@ export class RouterLoad implements LoadFigures {
     this.delayCounts = copyInto(this.delayCounts, row.delayCounts ?? NONE)
     this.#updateInstances(row.instances)
     this.hangs = row.outcomes?.some(isHanging) ? row.outcomes.filter(isHanging) : NONE
+    this.witness.add(row.outcomes ?? NONE, countFailuresInRow(row), nowMs)
   }
 
   #updateInstances(reported: readonly InstanceLoadRow[]): void {
@@ -95,6 +98,12 @@ export function hasRequests({ outstanding, instances }: LoadFigures): boolean {
 /** Returns true if requests run or wait at the router. `outstanding` omits those that wait for their session's instance. */
 export function hasOwnRequests({ outstanding, instances }: LoadFigures): boolean {
   return outstanding > 0 || instances.some(({ sessionIdleMs }) => sessionIdleMs === 0)
+}
+
+export function countFailuresInRow({ instances }: LoadFigures): number {
+  let count = 0
+  for (const { consecutiveFailures } of instances) count += consecutiveFailures
+  return count
 }
 
 /** Returns a copy of a histogram, in the array of the earlier one if the length is the same. */

@@ -9,7 +9,7 @@ import {
 } from '@waiter/base'
 import type { ServiceLoadRow } from '@waiter/protocol'
 import type { Hang } from '@waiter/scaling'
-import { type LoadFigures, RouterLoad } from './router-load.ts'
+import { countFailuresInRow, type LoadFigures, RouterLoad } from './router-load.ts'
 import { type MeteredTraffic, TrafficMeter } from './traffic-meter.ts'
 import { WorkTotals } from './work-totals.ts'
 
@@ -77,7 +77,7 @@ export class ServiceLoads {
     return this.#lastRequestMs
   }
 
-  /** Changes whenever the result of `suspects` may have changed. */
+  /** Changes whenever the result of `suspects` or `isVouchedFor` may have changed. */
   get failingRevision(): number {
     return this.#failingRevision
   }
@@ -151,7 +151,7 @@ export class ServiceLoads {
     load.update(row, nowMs)
     for (const { instanceId, sessionIdleMs } of row.instances)
       if (sessionIdleMs !== undefined) this.#noteSession(instanceId, nowMs - sessionIdleMs)
-    this.#noteFailing(routerId, isAnyFailing(row))
+    this.#noteFailing(routerId, countFailuresInRow(row) > 0)
   }
 
   /** Returns the traffic since the last call. */
@@ -221,21 +221,23 @@ export class ServiceLoads {
     return suspects
   }
 
+  /** Returns true if an instance answers some router well, although it fails at others. */
+  isVouchedFor(instanceId: InstanceId): boolean {
+    const witnesses = [...this.#rows.values()].map(({ witness }) => witness)
+    const accusedAtMs = Math.max(...witnesses.map(witness => witness.accusedAtMs))
+    return witnesses.some(witness => witness.vouchesFor(instanceId, accusedAtMs))
+  }
+
   #noteSession(instanceId: InstanceId, atMs: Millis): void {
     this.#lastSessionMs ??= new BoundedMap(SESSION_TIMES_MAX)
     this.#lastSessionMs.setNewest(instanceId, Math.max(atMs, this.#lastSessionMs.get(instanceId) ?? atMs))
   }
 
   #noteFailing(routerId: RouterId, isFailing: boolean): void {
-    if (!isFailing && !this.#failing?.has(routerId)) return
+    if (!isFailing && !this.#failing?.size) return
     this.#failing ??= new Set()
     if (isFailing) this.#failing.add(routerId)
     else this.#failing.delete(routerId)
     this.#failingRevision += 1
   }
-}
-
-function isAnyFailing({ instances }: LoadFigures): boolean {
-  for (const { consecutiveFailures } of instances) if (consecutiveFailures > 0) return true
-  return false
 }
