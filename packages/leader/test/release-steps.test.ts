@@ -6,6 +6,7 @@ import { beginWithToken, type TokenWorld } from './support/token-world.ts'
 
 const STEP = { 'release-cmd': 'migrate' }
 const SINGLE = { ...STEP, 'single-instance': true }
+const line = (digit: string) => ({ release: `sha256:${digit.repeat(64)}`, cmd: embedReleaseLine('migrate', 'serve') })
 
 async function begin(t: Test) {
   const w = await beginWithToken(t)
@@ -194,10 +195,6 @@ t.test(
   'a line in cmd gets no instance after its failure, and runs in the instance where there are no tasks',
   async t => {
     const { w, tasks, deploy, exit, runs } = await begin(t)
-    const line = (digit: string) => ({
-      release: `sha256:${digit.repeat(64)}`,
-      cmd: embedReleaseLine('migrate', 'serve'),
-    })
     await deploy('1', line('1'))
     await exit(1)
     await ask(w)
@@ -230,7 +227,6 @@ t.test('after a step, the old code is never compared, and serves again only if n
 })
 
 t.test('a line in cmd runs in the instance of a service that depends on its request', async t => {
-  const line = (digit: string) => ({ release: `sha256:${digit.repeat(64)}`, cmd: embedReleaseLine('migrate', 'serve') })
   for (const [keys, headers] of [
     [{ 'run-as-user': '*' }, {}],
     [{ 'allowed-params': ['COLOR'] }, { 'param-color': 'red' }],
@@ -270,3 +266,44 @@ t.test(
     }
   },
 )
+
+t.test('the failure of a line holds for a service that depends on its requester, until a retry', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  await deploy('1', line('1'))
+  await exit(1)
+  await deploy('2', { ...line('1'), 'run-as-user': '*' })
+  t.match(JSON.stringify(summaryOf(w)?.problem), /The release step of version 1 failed.*waiter retry shop/)
+  t.strictSame(w.versions(), [])
+  await retry(w)
+  t.strictSame([w.versions(), runs()], [['2'], ['1']])
+})
+
+t.test('a step waits for an instance that may be running its line', async t => {
+  const { w, deploy, runs } = await begin(t)
+  w.scheduler.isHealthyAtOnce = false
+  await deploy('1', { ...line('1'), 'run-as-user': '*' })
+  const [first] = w.scheduler.running(w.resolve().serviceId)
+  await deploy('2')
+  t.strictSame(runs(), [])
+  w.scheduler.setState(first!.instanceId, 'healthy')
+  await w.pass(2_000, 250)
+  t.strictSame(runs(), ['2'])
+})
+
+t.test('a withdrawn version keeps an instance only if that cannot repeat its line', async t => {
+  for (const hasTasks of [true, false]) {
+    const { w, tasks, deploy, exit } = await begin(t)
+    await deploy('1', {})
+    await w.visit()
+    w.scheduler.isHealthyAtOnce = false
+    if (!hasTasks) tasks.place = () => Promise.reject(schedulerError('WTR_NO_TASKS', 'The platform cannot run tasks.'))
+    await deploy('2', line('2'))
+    if (hasTasks) await exit(0)
+    for (let failure = 0; failure < 2; failure++) {
+      w.scheduler.setState(w.scheduler.running(w.resolve().serviceId)[0]!.instanceId, 'failed', { exitCode: 1 })
+      await w.pass(1_000, 1_000)
+    }
+    await w.pass(20_000, 1_000)
+    t.strictSame([summaryOf(w)?.successions[0]?.kind, w.versions().includes('2')], ['withdrawn', hasTasks])
+  }
+})

@@ -14,7 +14,7 @@ import {
   type StepRun,
 } from '../src/index.ts'
 import type { StepInput } from '../src/release-step/decide-step.ts'
-import { STEP_RUNS_MAX } from '../src/release-step/step-record.ts'
+import { findStepFiles, findStepSuccess, STEP_RUNS_MAX } from '../src/release-step/step-record.ts'
 
 const STEP = { key: 'code', command: 'migrate', isOnEachHost: false }
 const LINE = { ...STEP, isOnEachHost: true }
@@ -37,7 +37,7 @@ function run(state: StepRun['state'], changes: Partial<StepRun> = {}): StepRun {
 
 function decide(runs: readonly StepRun[], changes: Partial<StepInput> = {}) {
   const facts = { isSingleInstance: false, secretsRevision: undefined, isServing: () => true, mayHaveRun: () => false }
-  return decideStep({ record: { runs }, serviceId: 'new', step: STEP, ...facts, ...changes })
+  return decideStep({ record: { runs }, serviceId: 'new', user: 'alice', step: STEP, ...facts, ...changes })
 }
 
 const kindOf = (...input: Parameters<typeof decide>): string => decide(...input).kind
@@ -56,6 +56,18 @@ t.test('RS1 instances start only after the step of their code has succeeded, whi
     t.not(keyOf(changes), keyOf({}))
   const withoutRelease = (version: string) => releaseStepOf({ 'release-cmd': 'migrate', version })?.key
   t.not(withoutRelease('1'), withoutRelease('2'))
+})
+
+t.test('RS1 a step that has left files runs once for each user', async t => {
+  const by = (user: string, files?: string, state: StepRun['state'] = 'succeeded') =>
+    run(state, { serviceId: user, code: { token: 'shop', owner: 'alice', user, release: 'sha256:1' }, files })
+  t.equal(kindOf([by('bob')]), 'pass')
+  t.equal(kindOf([by('bob', 'b')]), 'run')
+  t.equal(kindOf([{ ...by('bob'), places: [] }], { step: LINE, mayHaveRun: () => true }), 'run')
+  for (const later of [by('bob', 'b'), by('bob'), by('bob', undefined, 'failed')]) {
+    const runs = [later, by('alice', 'a')]
+    t.strictSame([kindOf(runs), findStepFiles(findStepSuccess({ runs }, 'code', 'alice'), 'host-a')], ['pass', 'a'])
+  }
 })
 
 t.test('RS2 a step runs only for the version that should serve, and never beside another', async t => {

@@ -107,7 +107,7 @@ export class Launcher {
     this.#preparing.add(service)
     try {
       const identity = await this.#options.findIdentity(definition.effective['run-as-user'])
-      const prepared = await runStartSteps(steps, { definition, identity })
+      const prepared = await runStartSteps(steps, { definition, identity, isInstance: true })
       this.#preparing.delete(service)
       if (this.#checkDue(service)) this.#enqueue(service, prepared)
     } catch (cause) {

@@ -7,6 +7,8 @@ export interface PendingStart {
   readonly definition: ServiceDefinition
   /** The account that the instances will run as. Null means Waiter's own. */
   readonly identity: UserIdentity | null
+  /** True if instances start, and not a task. */
+  readonly isInstance?: boolean
   /** True if the release step itself starts, so that there are no files of it to look for. */
   readonly isReleaseStep?: boolean
 }

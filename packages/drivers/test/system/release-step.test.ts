@@ -49,6 +49,22 @@ t.test("only a line in cmd starts from the token's own release if the files of i
   await t.rejects(read({ 'release-cmd': 'make' }), { code: 'WTR_NO_SUCH_RELEASE' })
 })
 
+t.test('an instance that would run its line waits while a step of its token runs', async t => {
+  const releases = new FakeReleases(t)
+  const service = defineService(await releases.upload({ a: 'code' }))
+  const definition = { ...service, core: { ...service.core, cmd: embedReleaseLine('make', 'serve') } }
+  let isRunning = false
+  const { startStep } = openHost(t, releases, { isStepRunning: async () => isRunning }).runner
+  const start = { definition, identity: null, isInstance: true }
+  const { workingDirectory } = await startStep.prepare(start)
+  isRunning = true
+  await t.rejects(startStep.prepare(start), { message: /waits for the token's release step/, retryable: true })
+  await t.resolves(startStep.prepare({ ...start, isInstance: false }))
+  await t.resolves(startStep.prepare({ ...start, definition: service }))
+  writeFileSync(join(workingDirectory!, '.release-done'), '')
+  await t.resolves(startStep.prepare(start))
+})
+
 t.test('a damaged archive gives an error and leaves nothing behind', async t => {
   const releases = new FakeReleases(t)
   const id = await releases.upload({ a: 'code' })

@@ -58,6 +58,10 @@ export class RuleFacts implements BoundFacts {
     this.hasOnlyDeletedTokens = service.hasOnlyDeletedTokens
   }
 
+  get mayRunReleaseLine(): boolean {
+    return this.#service.mayRunReleaseLine
+  }
+
   get hasServed(): boolean {
     return this.#service.staying().some(({ healthyAtMs }) => healthyAtMs !== null)
   }

@@ -101,6 +101,8 @@ export class ManagedService {
   isWithdrawn = false
   /** True if the last release step of the token was that of this service, and has succeeded. */
   hasMigrated = false
+  /** True if `cmd` has a `release` line that no step has completed, so that a starting instance may run it. */
+  mayRunReleaseLine = false
   /** True if all tokens of the service are deleted. It then gets no further instance. */
   hasOnlyDeletedTokens = false
   /** The wall-clock time at which the service began starting or last lost a healthy instance; 0 if scaled to zero. */

@@ -4,6 +4,7 @@ import {
   type Descriptor,
   decideStep,
   explainStep,
+  findStepSuccess,
   findUnfinishedRun,
   isSingleInstance,
   listStepKeys,
@@ -131,11 +132,25 @@ export class ReleaseSteps {
     const newest = own === undefined ? undefined : this.#store.find(own)?.runs[0]
     const isOwn = newest?.serviceId === service.id
     service.hasMigrated = isOwn ? newest.state === 'succeeded' : this.#isAheadOfFallback(service, own)
+    service.mayRunReleaseLine = this.#mayRunLine(service, own)
     // An ordinary wait matters only to the version of the step, and to a service that lacks its first instance.
     const isWaiting = isOwn || (this.#wanting.has(service) && service.requested === 0)
     const shown = isWaiting || obstacle?.cause === 'release-step-failed' ? obstacle : undefined
     if (service.obstacles.setStep(shown ?? null, this.#state.clock.nowMs())) this.#state.touch(service)
     return obstacle
+  }
+
+  #mayRunLine(service: ManagedService, token: string | undefined): boolean {
+    const step = this.#stepOf(service)
+    if (!this.#isReady || token === undefined || !step?.isOnEachHost) return false
+    return findStepSuccess(this.#store.find(token), step.key, service.definition.effective['run-as-user']) === undefined
+  }
+
+  /** Returns true if an instance of the token may be running its line by itself. Its grace period limits that. */
+  #isLineRunning(token: string): boolean {
+    return [...this.#tokens.servicesOf(token)].some(
+      service => service.mayRunReleaseLine && service.staying().some(({ state }) => state === 'starting'),
+    )
   }
 
   /** Returns true if the step has succeeded after that of the fallback, even if it ran for another service of the code. */
@@ -180,6 +195,7 @@ export class ReleaseSteps {
     return decideStep({
       record,
       serviceId: service.id,
+      user: service.definition.effective['run-as-user'],
       step,
       isSingleInstance: isSingle,
       secretsRevision,
@@ -198,7 +214,8 @@ export class ReleaseSteps {
     if (!isDue(this.#store.find(token))) return undefined
     const place = await this.#place(service)
     if (place === undefined) return this.#stepOf(service)?.isOnEachHost ? undefined : PLACE_RETRY_MS
-    if (this.#beginning.has(token) || !isDue(this.#store.find(token))) return PLACE_RETRY_MS
+    if (this.#beginning.has(token) || this.#isLineRunning(token) || !isDue(this.#store.find(token)))
+      return PLACE_RETRY_MS
     const run = this.#describeRun(service, token, place)
     const keys = listStepKeys(this.#tokens.findLive(token), this.#tokens.findRollout(token))
     const add = (record: StepRecord | undefined): StepRecord | undefined =>

@@ -52,6 +52,8 @@ export interface BoundFacts {
   /** Set if no token sends new requests to the service. */
   readonly superseded: Superseded | undefined
   readonly isWithdrawn: boolean
+  /** True if a starting instance may run a `release` line by itself. */
+  readonly mayRunReleaseLine?: boolean
   readonly hasOnlyDeletedTokens: boolean
 }
 

@@ -122,9 +122,13 @@ export const POLICY_RULES: readonly Rule[] = [
   },
   {
     name: 'withdrawn',
-    summary: 'Exactly 1 for a withdrawn version, so that it can be examined, until the token has moved on.',
-    find({ isWithdrawn, superseded }) {
+    summary:
+      'Exactly 1 for a withdrawn version, so that it can be examined, until the token has moved on. None if its start could repeat a `release` line.',
+    find(facts) {
+      const { isWithdrawn, superseded } = facts
       if (!isWithdrawn || superseded === undefined || superseded.isOutOfUse) return undefined
+      if (facts.mayRunReleaseLine && !facts.hasServed)
+        return { atMost: 0, reason: 'The version was withdrawn, and another start could repeat its release line.' }
       return { atLeast: 1, atMost: 1, reason: 'The version was withdrawn, and keeps one instance for debugging.' }
     },
   },

@@ -5,7 +5,8 @@ import { schedulerError } from '@waiter/schedulers'
 import {
   CONFIG_TOKEN_VARIABLE,
   findStepFiles,
-  findStepRun,
+  findStepSuccess,
+  findUnfinishedRun,
   releaseStepOf,
   type ServiceDefinition,
   type StepRecord,
@@ -32,6 +33,7 @@ export function openHostRunner(
       return entry && (JSON.parse(entry.value) as ReleaseRecord)
     },
     findStepFiles: definition => readStepFiles(records, definition, message.host.hostId),
+    isStepRunning: async definition => findUnfinishedRun((await readSteps(records, definition))?.record) !== undefined,
     findIdentity: createFindIdentity(message),
     buildMsMax: settings['build-timeout-secs'] * 1000,
     openFiles: message.openFiles,
@@ -40,17 +42,24 @@ export function openHostRunner(
   })
 }
 
-async function readStepFiles(
-  records: StoreWithCopy,
-  { core, effective }: ServiceDefinition,
-  hostId: string,
-): Promise<string | undefined> {
+/** Reads the record of a service's token, if the service has a step. */
+async function readSteps(records: StoreWithCopy, { core }: ServiceDefinition) {
   // A token with a release never shares its service, so the description names the token.
   const [step, token] = [releaseStepOf(core), core.env?.[CONFIG_TOKEN_VARIABLE]]
   if (step === undefined || token === undefined) return undefined
   const { text, isConfirmed } = await readConfirmed(records, STORE_PREFIXES.releaseSteps + token)
-  const run = findStepRun(text === undefined ? undefined : (JSON.parse(text) as StepRecord), step.key)
-  if (isConfirmed || step.isOnEachHost || run?.state === 'succeeded')
-    return findStepFiles(run, effective['run-as-user'], hostId)
+  return { step, token, isConfirmed, record: text === undefined ? undefined : (JSON.parse(text) as StepRecord) }
+}
+
+async function readStepFiles(
+  records: StoreWithCopy,
+  definition: ServiceDefinition,
+  hostId: string,
+): Promise<string | undefined> {
+  const read = await readSteps(records, definition)
+  if (read === undefined) return undefined
+  const { step, token, isConfirmed, record } = read
+  const success = findStepSuccess(record, step.key, definition.effective['run-as-user'])
+  if (isConfirmed || step.isOnEachHost || success !== undefined) return findStepFiles(success, hostId)
   throw schedulerError('WTR_START_FAILED', `The release step of ${token} is unknown while the cluster has no leader.`)
 }

@@ -1,12 +1,14 @@
 import { quoteWord, type ServiceId } from '@waiter/base'
 import type { Obstacle } from '../diagnosis/causes.ts'
 import type { ReleaseStep } from './release-step.ts'
-import { findStepRun, findUnfinishedRun, type StepRecord, type StepRun } from './step-record.ts'
+import { findStepRun, findStepSuccess, findUnfinishedRun, type StepRecord, type StepRun } from './step-record.ts'
 
 /** One service of a token. */
 export interface StepInput {
   readonly record: StepRecord | undefined
   readonly serviceId: ServiceId
+  /** The user as whom the service runs. */
+  readonly user: string
   readonly step: ReleaseStep | undefined
   readonly isSingleInstance: boolean
   /** The present revision of the token's secrets, if it has any. */
@@ -35,14 +37,27 @@ export function decideStep(input: StepInput): StepDecision {
   const unfinished = findUnfinishedRun(record)
   if (unfinished !== undefined && (unfinished.isExclusive || input.isSingleInstance))
     return { kind: 'wait', run: unfinished }
-  const newest = findStepRun(record, step?.key)
-  if (step === undefined || newest?.state === 'succeeded') return { kind: 'pass' }
-  // Such an instance finds the mark of its line, or else runs the line by itself.
-  if (step.isOnEachHost && newest === undefined && input.mayHaveRun()) return { kind: 'pass' }
+  if (step === undefined || findStepSuccess(record, step.key, input.user) !== undefined) return { kind: 'pass' }
   const failure = findFailure(input, step)
   if (failure !== undefined) return { kind: 'refuse', run: failure }
+  const own = step.isOnEachHost ? decideOwnLine(input, findStepRun(record, step.key)) : undefined
+  if (own !== undefined) return own
   if (unfinished !== undefined) return { kind: 'wait', run: unfinished }
   return { kind: input.isServing() ? 'run' : 'skip' }
+}
+
+/**
+ * Decides for a service whose instances find the mark of their line, or else run the line by themselves.
+ *
+ * @param newest the newest run of the line, for any service
+ * @returns undefined if the line is treated like any other step
+ */
+function decideOwnLine(input: StepInput, newest: StepRun | undefined): StepDecision | undefined {
+  if (newest === undefined) return input.mayHaveRun() ? { kind: 'pass' } : undefined
+  if (input.isServing() || newest === findUnfinishedRun(input.record)) return undefined
+  // No step will run for this service, so the result for another one decides.
+  if (newest.state === 'failed') return { kind: 'refuse', run: newest }
+  return newest.state === 'succeeded' || input.mayHaveRun() ? { kind: 'pass' } : undefined
 }
 
 /** A failure holds for its service and secrets. A run with an unknown result holds for all services of its code. */
@@ -80,7 +95,7 @@ export function explainStep(decision: StepDecision, token: string, serviceId: Se
     return {
       cause: 'release-step-failed',
       message: `${subject} failed. ${reason}`,
-      advice: `To read its output: waiter logs ${quoteWord(token)} --release`,
+      advice: isOwn ? `To read its output: waiter logs ${quoteWord(token)} --release` : `To run it again: ${retry}`,
     }
   if (unkeptFiles !== undefined)
     return {

@@ -16,8 +16,10 @@ export interface ReleaseStep {
   readonly isOnEachHost: boolean
 }
 
+/** The file that a line in `cmd` leaves beside the code when it has succeeded. */
+export const RELEASE_LINE_MARK = '.release-done'
 /** Runs the line in `$0` unless it has succeeded in this directory. Stored tokens contain this text, so it is fixed. */
-const ONCE = `flock .release-lock sh -c 'test -e .release-done || { sh -c "$0" && touch .release-done; }' `
+const ONCE = `flock .release-lock sh -c 'test -e ${RELEASE_LINE_MARK} || { sh -c "$0" && touch ${RELEASE_LINE_MARK}; }' `
 const BEFORE_ONCE = /^(?:export PATH="[^"]*"; )?$/
 const AFTER_ONCE = /^(?:[\w./@=:+-]+|'[^']*'(?:\\''[^']*')*)(?= \|\| exit; )/
 

@@ -55,15 +55,22 @@ export function findUnfinishedRun(record: StepRecord | undefined): StepRun | und
   return run?.state === 'running' || run?.state === 'unreachable' ? run : undefined
 }
 
-/** Returns the newest run of a step. No run follows one that has succeeded. */
+/** Returns the newest run of a step. */
 export function findStepRun(record: StepRecord | undefined, key: string | undefined): StepRun | undefined {
   return record?.runs.find(run => run.key === key)
 }
 
+/** Returns the run after which a user's instances may start. Files may contain secrets, so each user needs their own. */
+export function findStepSuccess(record: StepRecord | undefined, key: string, user: string): StepRun | undefined {
+  const runs = record?.runs.filter(run => run.key === key && run.state === 'succeeded') ?? []
+  const leftNothing = ({ code, files, places }: StepRun): boolean =>
+    code === undefined || (files ?? places) === undefined
+  return runs.find(run => run.code?.user === user) ?? runs.find(leftNothing)
+}
+
 /** Returns the release from which a place runs the code of a step that has succeeded, if that is not the token's. */
-export function findStepFiles(run: StepRun | undefined, user: string, place: string): string | undefined {
-  if (run?.state !== 'succeeded' || run.code?.user !== user) return undefined
-  return (run.places?.find(one => one.place === place) ?? run).files
+export function findStepFiles(success: StepRun | undefined, place: string): string | undefined {
+  return (success?.places?.find(one => one.place === place) ?? success)?.files
 }
 
 /**

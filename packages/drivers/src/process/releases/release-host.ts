@@ -15,6 +15,8 @@ export interface ReleaseHost {
   findRecord(id: ReleaseId): Promise<ReleaseRecord | undefined>
   /** Returns the release in which a service's release step has left its files, if it has. */
   findStepFiles?(definition: ServiceDefinition): Promise<ReleaseId | undefined>
+  /** Returns true while a release step of the service's token is unfinished. */
+  isStepRunning?(definition: ServiceDefinition): Promise<boolean>
   readonly directories: ReleaseDirectories
   readonly findIdentity: FindIdentity
   /** The variables that instances and builds inherit. */

@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { WaiterError } from '@waiter/base'
 import { type ReleaseId, type ReleaseRecord, releaseNotFound, shortReleaseId } from '@waiter/releases'
 import { waitAtMost } from '@waiter/schedulers/driver'
-import { BUILT_IMAGE, releaseStepOf, type ServiceDefinition } from '@waiter/services'
+import { BUILT_IMAGE, RELEASE_LINE_MARK, releaseStepOf, type ServiceDefinition } from '@waiter/services'
 import type { PendingStart, StartAdditions, StartStep } from '../start-steps.ts'
 import { FetchAttempts } from './fetch-attempts.ts'
 import { offerNode } from './release-environment.ts'
@@ -38,7 +40,17 @@ export class ReleaseStep implements StartStep {
     const { id: serviceId, effective } = start.definition
     const id = effective.release!
     const action = `unpack the release ${shortReleaseId(id)}`
-    return await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
+    const additions = await this.#attempts.run(serviceId, action, signal => this.#provide(start, signal))
+    if (start.isInstance) await this.#requireTurn(start.definition, additions.workingDirectory!)
+    return additions
+  }
+
+  /** Keeps an instance from running its `release` line beside a step. Only the host knows whether it would run it. */
+  async #requireTurn(definition: ServiceDefinition, directory: string): Promise<void> {
+    const runsLine = releaseStepOf(definition.core)?.isOnEachHost && !existsSync(join(directory, RELEASE_LINE_MARK))
+    if (!runsLine || !(await this.#host.isStepRunning?.(definition))) return
+    const message = `Its release line must run on the host ${this.#host.hostId}, and waits for the token's release step.`
+    throw new WaiterError(message, { code: 'WTR_START_FAILED', status: 503, retryable: true })
   }
 
   async #provide({ definition, identity, isReleaseStep }: PendingStart, signal: AbortSignal): Promise<StartAdditions> {
