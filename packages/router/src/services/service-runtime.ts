@@ -15,7 +15,7 @@ import {
 } from '@waiter/slots'
 import { ServiceMetrics } from '../metrics/service-metrics.ts'
 import { AllowedSilences } from './allowed-silences.ts'
-import { AsyncHolds } from './async-holds.ts'
+import { InstanceLoads } from './instance-loads.ts'
 import { InstanceOutcomes } from './instance-outcomes.ts'
 import { OpenTunnels } from './open-tunnels.ts'
 import { RecentMaximum } from './recent-maximum.ts'
@@ -24,14 +24,13 @@ import { RequestResults } from './request-results.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { ServiceSessions } from './service-sessions.ts'
 import { UnreportedRequests } from './unreported-requests.ts'
+import { WakeTimer } from './wake-timer.ts'
 import { WorkMeter } from './work-meter.ts'
 
 /** The minimum time for which the duration of a service's slowest request is kept. */
 const SLOWEST_KEPT_MS = 3_600_000
 /** The leader tolerates an unresponsive instance for this multiple of the slowest reported request duration. */
 const SLOWEST_FACTOR = 2
-/** How long the transfer of part of a body counts as a sign that the instance is alive. It may have hung since. */
-const PROGRESS_COUNTS_MS = 60_000
 
 /** The events that a runtime sends to its table. */
 export interface RuntimeListener {
@@ -102,12 +101,10 @@ export class ServiceRuntime implements SharedService {
   #countedAtMs = 0
   /** The requests that wait for the instance of their session. They are not reported as load, because no other instance helps. */
   #pinnedWaiting = 0
-  #asyncHolds: AsyncHolds | undefined
+  readonly #instanceLoads = new InstanceLoads()
   /** The scheduled calls that run on instances. `ScheduledCalls` limits their number. */
   #calls: string[] | undefined
   readonly #slowestSuccess: RecentMaximum
-  /** When each instance last sent or received part of a long body, including on borrowed slots. */
-  readonly #progress = new Map<InstanceId, number>()
   readonly leases: Map<InstanceId, InstanceLease> = new Map()
   readonly metrics: ServiceMetrics
   readonly retries: RetryBudget
@@ -139,8 +136,7 @@ export class ServiceRuntime implements SharedService {
   unreported: UnreportedRequests | undefined
   readonly #listener: RuntimeListener
   readonly #clock: Clock
-  #cancelTimer: (() => void) | undefined
-  #timerAtMs: number = Number.POSITIVE_INFINITY
+  readonly #timer: WakeTimer
   #hadWaiters = false
   #suspicionVersion = 0
   #refusal: ServiceFailure | undefined
@@ -150,6 +146,7 @@ export class ServiceRuntime implements SharedService {
     this.definition = definition
     this.#listener = options.listener
     this.#clock = options.clock
+    this.#timer = new WakeTimer(options.clock, () => this.#expire())
     this.#slowestSuccess = new RecentMaximum(SLOWEST_KEPT_MS, options.clock.nowMs())
     this.metrics = new ServiceMetrics(options.clock.nowMs())
     this.outcomes = new InstanceOutcomes(options.clock.nowMs())
@@ -246,8 +243,7 @@ export class ServiceRuntime implements SharedService {
   /** Keeps a request outstanding, and its slot in use, while the instance continues to work after the response. */
   keepAsync(slot: Slot): void {
     this.counts.async += 1
-    this.#asyncHolds ??= new AsyncHolds()
-    this.#asyncHolds.count(slot.instanceId, 1, this.#clock.nowMs())
+    this.#instanceLoads.countAsync(slot.instanceId, 1, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
     // Mark only a local slot as asynchronous. A borrowed slot stays in use anyway until it is returned to its lender.
     if (!(slot instanceof BorrowedSlot)) this.machine.release(slot, 'success-async', this.#clock.nowMs())
@@ -256,7 +252,7 @@ export class ServiceRuntime implements SharedService {
   /** Ends an asynchronous request, and releases its slot. */
   endAsync(slot: Slot, status: 'success' | 'instance-error'): void {
     this.counts.async -= 1
-    this.#asyncHolds?.count(slot.instanceId, -1, this.#clock.nowMs())
+    this.#instanceLoads.countAsync(slot.instanceId, -1, this.#clock.nowMs())
     this.counts[status === 'success' ? 'successful' : status] += 1
     this.finish()
     this.release(slot, status)
@@ -279,17 +275,8 @@ export class ServiceRuntime implements SharedService {
 
   /** Records progress on a long body. The instance may be too busy for health checks, but it is not hung. */
   noteProgress(instanceId: InstanceId): void {
-    this.#progress.set(instanceId, this.#clock.nowMs())
+    this.#instanceLoads.noteProgress(instanceId, this.#clock.nowMs())
     this.#listener.onLoadChange(this)
-  }
-
-  /** Returns how long an instance has been silent on its running requests, or undefined if it has none. */
-  #silentMs(instanceId: InstanceId, nowMs: number): number | undefined {
-    const unansweredMs = this.machine.unansweredMs(instanceId, nowMs)
-    const progressAtMs = this.#progress.get(instanceId)
-    return progressAtMs === undefined
-      ? unansweredMs
-      : Math.min(unansweredMs ?? Number.POSITIVE_INFINITY, nowMs - progressAtMs)
   }
 
   /** Releases a slot to the next queued request, or returns it to the router that lent it. */
@@ -464,19 +451,6 @@ export class ServiceRuntime implements SharedService {
     this.#reported = { load: this.#load, waiting: this.machine.waiting, problems: this.#problems }
     const nowMs = this.#clock.nowMs()
     this.#addOutstanding(0, nowMs)
-    const inUse = this.machine.inUseByInstance()
-    const suspects = new Set(this.machine.suspectInstances())
-    for (const [instanceId, atMs] of this.#progress)
-      if (nowMs - atMs > PROGRESS_COUNTS_MS) this.#progress.delete(instanceId)
-    const asyncMs = this.#asyncHolds?.remainingMs(nowMs)
-    const sessionIdleMs = this.sessions?.idleMs(nowMs)
-    const mentioned = new Set([...inUse.keys(), ...suspects, ...this.#progress.keys(), ...(asyncMs?.keys() ?? [])])
-    for (const instanceId of sessionIdleMs?.keys() ?? []) mentioned.add(instanceId)
-    const failures = new Map(
-      suspects.size === 0
-        ? []
-        : this.machine.instanceStates().map(state => [state.instanceId, state.consecutiveFailures]),
-    )
     return {
       serviceId: this.id,
       outstanding: this.#load,
@@ -497,15 +471,7 @@ export class ServiceRuntime implements SharedService {
       slowestSuccessMs: Math.ceil(
         Math.max(this.#slowestSuccess.read(nowMs), this.allowedSilences.longestMs / SLOWEST_FACTOR),
       ),
-      instances: [...mentioned].map(instanceId => ({
-        instanceId,
-        inUse: inUse.get(instanceId) ?? 0,
-        consecutiveFailures: failures.get(instanceId) ?? 0,
-        ...(suspects.has(instanceId) && { isListening: !this.machine.hasRefused(instanceId) }),
-        asyncMs: asyncMs?.get(instanceId),
-        unansweredMs: this.#silentMs(instanceId, nowMs),
-        ...(sessionIdleMs && { sessionIdleMs: sessionIdleMs.get(instanceId) }),
-      })),
+      instances: this.#instanceLoads.read(this.machine, this.sessions, nowMs),
     }
   }
 
@@ -524,26 +490,17 @@ export class ServiceRuntime implements SharedService {
       this.#suspicionVersion = suspicionVersion
       this.#listener.onSuspicions(this)
     }
-    if (wakeAtMs === this.#timerAtMs) return
-    // Keep a timer that is set too early: it sets itself again when it fires, which is cheaper than rescheduling it on
-    // every change to the queue.
-    if (this.#cancelTimer !== undefined && wakeAtMs > this.#timerAtMs) return
-    this.#cancelTimer?.()
-    this.#cancelTimer = undefined
-    this.#timerAtMs = wakeAtMs
-    if (wakeAtMs === Number.POSITIVE_INFINITY) return
-    const delayMs = Math.max(0, Math.ceil(wakeAtMs - this.#clock.nowMs()))
-    this.#cancelTimer = this.#clock.schedule(delayMs, () => {
-      this.#cancelTimer = undefined
-      this.#timerAtMs = Number.POSITIVE_INFINITY
-      const { waiting } = this.machine
-      this.machine.expire(this.#clock.nowMs())
-      this.#tellOfGrants(waiting)
-      this.armTimer()
-    })
+    this.#timer.wakeBy(wakeAtMs)
+  }
+
+  #expire(): void {
+    const { waiting } = this.machine
+    this.machine.expire(this.#clock.nowMs())
+    this.#tellOfGrants(waiting)
+    this.armTimer()
   }
 
   dispose(): void {
-    this.#cancelTimer?.()
+    this.#timer.dispose()
   }
 }
