@@ -239,7 +239,7 @@ export class ServiceLifecycle implements ServiceCommands {
     { expected, sourceTokens }: { expected?: ExpectedRouters; sourceTokens?: readonly SourceToken[] },
   ): ManagedService {
     const service = new ManagedService(definition, this.#state.clock.nowMs(), expected)
-    service.startingSinceMs = this.#state.clock.wallMs()
+    service.startWatch.startingSinceMs = this.#state.clock.wallMs()
     this.#state.services.set(service.id, service)
     if (sourceTokens !== undefined) service.references.add(sourceTokens)
     this.#locks.track(service)

@@ -131,7 +131,7 @@ export class ServiceReviewer {
     const { settings, sessions } = this.#state
     const nextUseMs = this.#noteUse(service, nowMs)
     this.#publishSummary(service, nowMs)
-    const nextSubscriberMs = Math.min(service.nextPublishMs, this.#subscriptions.review(service, nowMs))
+    const nextSubscriberMs = Math.min(service.startWatch.nextPublishMs, this.#subscriptions.review(service, nowMs))
     replaceGrown(this.#state, service, nowMs)
     const nextTrialMs = replaceSick(this.#state, service, nowMs)
     const { ids: expired, nextMs: nextExpiryMs } = service.expired(nowMs, settings.suspectAfterFailures)
@@ -171,7 +171,7 @@ export class ServiceReviewer {
 
   #publishSummary(service: ManagedService, nowMs: number): void {
     const { settings, sessions } = this.#state
-    const urgency = service.reviewProblem(settings.deploymentError, sessions.size, nowMs)
+    const urgency = service.startWatch.review(settings.deploymentError, sessions.size, nowMs)
     if (urgency === 'none') return
     if (urgency === 'now') this.#publishState(service)
     else for (const routerId of service.subscribers.ids()) sessions.get(routerId)?.postpone(service.id, 'counts')
@@ -196,9 +196,9 @@ export class ServiceReviewer {
 
   /** Logs once per series of failed starts. The output of instances is not logged. */
   #logFailure(service: ManagedService): void {
-    const { startFailure: reason, healthyCount: healthy } = service
-    if ((reason !== null) === service.isFailureLogged) return
-    service.isFailureLogged = reason !== null
+    const [reason, healthy] = [service.startWatch.failure, service.healthyCount]
+    if ((reason !== null) === service.startWatch.isFailureLogged) return
+    service.startWatch.isFailureLogged = reason !== null
     if (reason !== null)
       this.#state.log.warn({ serviceId: service.id, healthy, reason }, 'instances are failing to start')
   }
@@ -295,7 +295,7 @@ export class ServiceReviewer {
     if (service.needs.jobWait !== undefined) return Number.POSITIVE_INFINITY
     const { outstanding } = service.usage()
     const { effective } = service.definition
-    const broken = isAlwaysOn(service) ? undefined : service.observeBroken(nowMs)
+    const broken = isAlwaysOn(service) ? undefined : service.startWatch.observeBroken(nowMs)
     if (outstanding > 0 && broken === undefined && service.staleness === undefined) return Number.POSITIVE_INFINITY
     const { scaler, needs, standby } = service
     const outlastsTimeout = scaler.hasPlan || needs.hasAlwaysOnToken || standby !== undefined

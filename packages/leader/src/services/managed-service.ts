@@ -12,7 +12,6 @@ import {
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
 import {
-  type DeploymentErrorConfig,
   IN_ORDER,
   isAskedFor,
   type QueueOrder,
@@ -30,7 +29,7 @@ import {
 } from '@waiter/services'
 import { type ExpectedRouters, hashText, SlotLedger } from '@waiter/slots'
 import { DecisionLog, type LoggedDecision } from './decision-log.ts'
-import { examineStarts, NOTHING_KNOWN, type StartReview } from './examine-starts.ts'
+import type { StartReview } from './examine-starts.ts'
 import { findFailing } from './find-failing.ts'
 import { type Expired, InstanceExpiry } from './instance-expiry.ts'
 import { isSameDescription } from './is-same-description.ts'
@@ -44,11 +43,10 @@ import { ServiceReferences } from './service-references.ts'
 import { ServiceScaler } from './service-scaler.ts'
 import { SharedInstances } from './shared-instances.ts'
 import type { Standby } from './standby.ts'
+import { StartWatch } from './start-watch.ts'
 import { findStaying, type Lingering, type Staying } from './staying-instances.ts'
 import { Subscribers } from './subscribers.ts'
 import type { Succession } from './succession.ts'
-import { summarizeService } from './summarize-service.ts'
-import { SummaryThrottle, type Urgency } from './summary-throttle.ts'
 import { forgetEnded, isEnded, type TrackedInstance, trackInstance } from './tracked-instance.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
@@ -105,10 +103,6 @@ export class ManagedService {
   mayRunReleaseLine = false
   /** True if all tokens of the service are deleted. It then gets no further instance. */
   hasOnlyDeletedTokens = false
-  /** The wall-clock time at which the service began starting or last lost a healthy instance; 0 if scaled to zero. */
-  startingSinceMs: Millis = 0
-  /** True once the current series of failed starts has been logged. */
-  isFailureLogged = false
   readonly traffic: TrafficTotals = new TrafficTotals()
   /** The rollouts in which this service replaces an older version, by the older version's id. */
   successions: ReadonlyMap<ServiceId, Succession> = NO_ENTRIES
@@ -131,8 +125,7 @@ export class ManagedService {
   lastModifiedMs: Millis
   /** When this leader last learned that a request began or ended. 0 if none has. */
   lastUsedMs: Millis = 0
-  /** The diagnosis of instance starts from the last review. */
-  starts: StartReview = NOTHING_KNOWN
+  readonly startWatch: StartWatch = new StartWatch(this)
   /** True once the scheduler has listed or created the service. The service cannot be scaled before that. */
   isCreated = false
   /**
@@ -148,18 +141,10 @@ export class ManagedService {
   #deletion: Deletion | undefined
   /** True if a request arrived during the deletion. The service is then recreated as soon as it is deleted. */
   isWantedAgain = false
-  #hadHealthyAtMs: Millis = 0
-  /**
-   * Set while the service's instances only fail: the highest number of hosts on which they have failed, and since when.
-   */
-  #broken: { readonly failedHosts: number; readonly sinceMs: Millis } | undefined
-  readonly #throttle = new SummaryThrottle()
   #isQueueNearlyFull = false
   /** Revision counters that invalidate caches: one for the instances, and one for all data that is sent to routers. */
   #instancesRevision = 0
   #revision = 0
-  #reviewedRevision = -1
-  #nextPublishMs: Millis = Number.POSITIVE_INFINITY
   #stayingNow: Staying | undefined
   #expiredNow: (Expired & { readonly revision: number; readonly failingRevision: number }) | undefined
   #gone: PromiseWithResolvers<void> | undefined
@@ -236,7 +221,7 @@ export class ManagedService {
   set requested(requested: number) {
     if (requested === this.#requested) return
     this.#requested = requested
-    if (requested === 0) this.startingSinceMs = 0
+    if (requested === 0) this.startWatch.startingSinceMs = 0
     this.#changeFigures()
   }
 
@@ -263,7 +248,7 @@ export class ManagedService {
   beginRemoval(instanceId: InstanceId, removal: Removal): void {
     // Record that the service was healthy until now, so that earlier failures of other instances do not make it look
     // broken once it has scaled to zero.
-    if (this.#instances.get(instanceId)?.state === 'healthy') this.#hadHealthyAtMs = removal.sinceMs
+    if (this.#instances.get(instanceId)?.state === 'healthy') this.startWatch.noteHealthy(removal.sinceMs)
     this.#removals = withEntry(this.#removals, instanceId, removal)
     this.#change()
   }
@@ -331,13 +316,6 @@ export class ManagedService {
     return { begun: total - waiting, ended: total - outstanding }
   }
 
-  failedSince(sinceMs: Millis): number {
-    let count = 0
-    for (const record of this.instances.values())
-      if (record.state === 'failed' && (record.endedAtMs ?? 0) >= sinceMs) count += 1
-    return count
-  }
-
   /** Replaces all instances with the scheduler's new listing. */
   listInstances(records: readonly InstanceRecord[], clocks: Clocks): void {
     const before = this.#instances
@@ -363,11 +341,8 @@ export class ManagedService {
 
   #follow(record: TrackedInstance, clocks: Clocks): void {
     this.#change()
-    const isLost = record.state !== 'healthy' && this.#instances.get(record.instanceId)?.state === 'healthy'
-    const isFirst = record.state === 'starting' && this.startingSinceMs === 0
-    if (isFirst || (isLost && this.#requested > 0)) this.startingSinceMs = clocks.wallMs()
+    this.startWatch.observe(record, clocks)
     this.#instances.set(record.instanceId, record)
-    if (record.state === 'healthy') this.#hadHealthyAtMs = clocks.nowMs()
     this.lost.observe(record)
     if (isEnded(record)) {
       this.#removals = withoutEntry(this.#removals, record.instanceId)
@@ -420,22 +395,6 @@ export class ManagedService {
   /** Drops the removals of instances that no longer exist. */
   dropObsoleteRemovals(): void {
     for (const instanceId of this.#removals.keys()) if (!this.#instances.has(instanceId)) this.endRemoval(instanceId)
-  }
-
-  /**
-   * Returns how many hosts have had failures since the service was last healthy, and since when. Returns undefined if
-   * the service is not failing.
-   */
-  observeBroken(nowMs: Millis): { readonly failedHosts: number; readonly sinceMs: Millis } | undefined {
-    if (this.healthyCount > 0) {
-      this.#broken = undefined
-      return undefined
-    }
-    const hosts = new Set<string>()
-    for (const { state, endedAtMs, host } of this.instances.values())
-      if (state === 'failed' && (endedAtMs ?? 0) >= this.#hadHealthyAtMs) hosts.add(host)
-    if (hosts.size > (this.#broken?.failedHosts ?? 0)) this.#broken = { failedHosts: hosts.size, sinceMs: nowMs }
-    return this.#broken
   }
 
   /**
@@ -499,37 +458,14 @@ export class ManagedService {
     this.#changeFigures()
   }
 
-  /**
-   * Diagnoses why instances fail to start.
-   * @returns how urgently routers must be sent the service's updated state and instance counts (its summary)
-   */
-  reviewProblem(config: DeploymentErrorConfig, routers: number, nowMs: Millis): Urgency {
-    // No other host can replace an instance that has a data directory. So once such instances have stopped answering
-    // on a dead host, requests fail with the scheduler's reason instead of waiting.
-    const isStranded =
-      this.obstacles.isDataUnavailable &&
-      !this.lost.isEmpty &&
-      this.staying().every(record => this.lost.isWithdrawn(record))
-    const revision = this.#revision + this.obstacles.revision
-    const isKnown = this.#reviewedRevision === revision && (!isStranded || this.problem !== null)
-    if (isKnown && nowMs < this.#nextPublishMs) return 'none'
-    this.#reviewedRevision = revision
-    this.starts = examineStarts({
-      definition: this.definition,
-      instances: this.instances,
-      staying: isStranded ? [] : this.staying(),
-      healthy: isStranded ? 0 : this.healthyCount,
-      hadHealthyAtMs: this.#hadHealthyAtMs,
-      refusal: this.obstacles.refusal,
-      startError: this.obstacles.hopelessError,
-      config,
-      nowMs,
-    })
-    const { nextMs } = this.starts
-    const audience = { routers, subscribers: this.subscribers.size }
-    const { urgency, postponedUntilMs } = this.#throttle.offer(summarizeService(this), audience, nowMs)
-    this.#nextPublishMs = Math.min(nextMs, postponedUntilMs ?? nextMs)
-    return urgency
+  /** Changes whenever something that is sent to routers does. */
+  get revision(): number {
+    return this.#revision + this.obstacles.revision
+  }
+
+  /** The diagnosis of instance starts from the last review. */
+  get starts(): StartReview {
+    return this.startWatch.diagnosis
   }
 
   /** The reason why no instance of the service can start. */
@@ -537,19 +473,8 @@ export class ManagedService {
     return this.starts.problem
   }
 
-  /** The reason why the first or further instances fail to start, or null. */
-  get startFailure(): string | null {
-    const { problem, failing } = this.starts
-    return problem === null ? failing : [problem.message, problem.details.cause].filter(Boolean).join(': ')
-  }
-
   /** True if some instances are running but all additional ones fail to start. */
   get hasFailingStarts(): boolean {
     return this.starts.failing !== null
-  }
-
-  /** When a postponed summary is due, or when the summary changes through the passage of time alone. */
-  get nextPublishMs(): Millis {
-    return this.#nextPublishMs
   }
 }

@@ -177,13 +177,13 @@ export class Succession {
       this.#problemSinceMs !== null &&
       (successor.obstacles.refusal !== null || nowMs >= this.#problemSinceMs + PROBLEM_MS_MAX)
     )
-      return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startFailure}` }
+      return { kind: 'withdraw', code: 'crash-loop', reason: `No instance can start: ${successor.startWatch.failure}` }
     const { hasMigrated } = successor
     const reason = findCrashLoop({
       healthy: successor.healthyCount,
-      failed: successor.failedSince(this.#startedAtMs),
-      problem: successor.problem && successor.startFailure,
-      failedOfPredecessor: predecessor?.failedSince(this.#startedAtMs) ?? 0,
+      failed: successor.startWatch.failedSince(this.#startedAtMs).length,
+      problem: successor.problem && successor.startWatch.failure,
+      failedOfPredecessor: predecessor?.startWatch.failedSince(this.#startedAtMs).length ?? 0,
       hasMigrated,
     })
     if (reason !== undefined) return { kind: 'withdraw', code: 'crash-loop', reason }

@@ -31,7 +31,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     awaitsJob: obstacles.lockWait?.awaitsJob === true,
     startOutput: starts.output,
     recentFailure: starts.recentFailure,
-    startingSinceMs: healthy === 0 ? service.startingSinceMs : 0,
+    startingSinceMs: healthy === 0 ? service.startWatch.startingSinceMs : 0,
     sourceTokens: references.sourceTokens,
     isOnTheFly: references.isOnTheFly,
     isStale: service.staleness !== undefined,

@@ -15,7 +15,8 @@ const SICK_SHOWN_MS = 120_000
 
 /** Collects what only the leader knows about a service's troubles. @param sinceMs the beginning of the last minute */
 export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Clocks): LeaderFacts {
-  const { loads, starts, startingSinceMs } = service
+  const { loads, starts } = service
+  const { startingSinceMs } = service.startWatch
   const live = [...service.instances.values()].filter(record => !isEnded(record))
   const lost = live.filter(({ hostContact }) => hostContact !== undefined)
   const { lockWait } = service.obstacles

@@ -279,7 +279,7 @@ export class ReleaseSteps {
       const { needs } = service
       needs.expectsRequestUntilMs = Math.max(needs.expectsRequestUntilMs, clock.nowMs() + EXPECT_REQUEST_MS)
       // The time of the step must not make the start look slow.
-      service.startingSinceMs = clock.wallMs()
+      service.startWatch.startingSinceMs = clock.wallMs()
     }
     this.#recordChanged(token)
     this.tokenChanged(token)

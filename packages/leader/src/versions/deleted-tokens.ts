@@ -14,7 +14,7 @@ export function hasOnlyDeletedTokens({ references }: ManagedService, knowledge: 
 export function deleteUnlessServing(service: ManagedService, nowMs: number): void {
   if (service.deletion !== undefined || service.healthyCount > 0) return
   const isRequested = service.requested > 0 && (service.isCreated || service.isScaling)
-  const isStarting = isRequested && service.failedSince(0) === 0
+  const isStarting = isRequested && service.startWatch.failedSince(0).length === 0
   if (isStarting && service.loads.outstanding > 0) return
   service.deletion = { reason: 'Its token was deleted.', drainUntilMs: nowMs, isRevocable: true, isStarted: false }
 }
