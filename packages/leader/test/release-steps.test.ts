@@ -47,6 +47,19 @@ async function retry(w: TokenWorld): Promise<void> {
 
 const summaryOf = (w: TokenWorld) => w.view(w.resolve().serviceId)?.summary
 
+/** Reports 30 s of traffic of the latest version. Returns the states of its rollout. */
+async function failRequests(w: TokenWorld, failedOfTen: number) {
+  const idle = { serviceId: w.resolve().serviceId, outstanding: 0, waiting: 0, instances: [], latencyCounts: [] }
+  const states = []
+  for (let second = 1; second <= 30; second++) {
+    const counts = { total: second * 10, finished: second * 10, failed: second * failedOfTen }
+    w.leader.report(w.front.session!, [{ ...idle, ...counts, lastRequestMs: w.clock.wallMs() }])
+    await w.pass(1_000, 250)
+    states.push(summaryOf(w)?.successions[0])
+  }
+  return states
+}
+
 t.test('a step outlasts its leader, and is not repeated by a rollback or a reboot', async t => {
   const { w, deploy, exit, runs } = await begin(t)
   await deploy('1')
@@ -212,14 +225,7 @@ t.test('after a step, the old code is never compared, and serves again only if n
       await deploy(version, { ...STEP, 'min-instances': 1 })
       await exit(0)
     }
-    const idle = { serviceId: w.resolve().serviceId, outstanding: 0, waiting: 0, instances: [], latencyCounts: [] }
-    const states = []
-    for (let second = 1; second <= 30; second++) {
-      const counts = { total: second * 10, finished: second * 10, failed: second * failedOfTen }
-      w.leader.report(w.front.session!, [{ ...idle, ...counts, lastRequestMs: w.clock.wallMs() }])
-      await w.pass(1_000, 250)
-      states.push(summaryOf(w)?.successions[0])
-    }
+    const states = await failRequests(w, failedOfTen)
     t.notOk(states.some(state => state?.isCompared))
     const withdrawn = { kind: 'withdrawn', reason: /requests failed; .* Its migration has run/ }
     t.match(states.at(-1), failedOfTen === 10 ? withdrawn : { kind: 'ready' })
@@ -305,5 +311,17 @@ t.test('a withdrawn version keeps an instance only if that cannot repeat its lin
     }
     await w.pass(20_000, 1_000)
     t.strictSame([summaryOf(w)?.successions[0]?.kind, w.versions().includes('2')], ['withdrawn', hasTasks])
+  }
+})
+
+t.test('the old code is not compared with a version whose instances have run their line', async t => {
+  for (const hasLine of [true, false]) {
+    const { w, tasks, deploy } = await begin(t)
+    tasks.place = () => Promise.reject(schedulerError('WTR_NO_TASKS', 'The platform cannot run tasks.'))
+    for (const version of ['1', '2']) await deploy(version, { ...(hasLine && line(version)), 'min-instances': 1 })
+    t.equal(
+      (await failRequests(w, 6)).some(state => state?.isCompared),
+      !hasLine,
+    )
   }
 })

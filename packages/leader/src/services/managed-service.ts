@@ -11,13 +11,7 @@ import {
   withoutMember,
 } from '@waiter/base'
 import { type ExternalMetricsRow, ServiceJournal, type ServiceProblem } from '@waiter/protocol'
-import {
-  IN_ORDER,
-  isAskedFor,
-  type QueueOrder,
-  type ServiceCapacity,
-  SickInstances,
-} from '@waiter/scaling'
+import { IN_ORDER, isAskedFor, type QueueOrder, type ServiceCapacity, SickInstances } from '@waiter/scaling'
 import type { InstanceRecord, ServiceRecord } from '@waiter/schedulers'
 import {
   type EffectiveDescription,

@@ -194,6 +194,9 @@ export class Succession {
     const { successor, predecessor } = this
     // A session that begins at the predecessor would stay there after the comparison.
     if (predecessor === undefined || predecessor.healthyCount === 0 || this.#hasSessions) return false
+    // An instance that has run its `release` line may have migrated the data, although no step says so.
+    const isOtherCode = successor.definition.effective.release !== predecessor.definition.effective.release
+    if (successor.mayRunReleaseLine && isOtherCode) return false
     const { superseded } = predecessor.needs
     if (superseded !== undefined && (superseded.isRolledBack || nowMs >= superseded.fallbackEndsAtMs)) return false
     return ![successor, predecessor].some(({ definition }) => isSingleInstance(definition.effective))
