@@ -139,8 +139,14 @@ export class Doubt {
     const outageMs = Math.max(OUTAGE_MS, servedMs)
     if (lastedMs < (hasServedWell || awaitsComparison ? outageMs : FROM_START_MS)) return undefined
     const own = this.#own(this.sign.isPresent ? mark : from)
-    if (!this.#isWorse(from, own, this.#usual)) return undefined
+    if (!this.#isWorse(from, own, this.#usual) || this.#isWellNow()) return undefined
     return `${describeShare(this.sign, own)}; of the version before it, ${percentOf(this.sign.usual)}.`
+  }
+
+  /** The end of a long outage hardly changes the share of the whole period. */
+  #isWellNow(): boolean {
+    const latest = this.#own(this.#log.at(this.#log.latest.atMs - LIVE_MS))
+    return !this.sign.isPresent && latest.of > 0 && rateOf(latest) <= this.#limit
   }
 
   #leaveOut(warm: Sample, from: Sample): Sample {
