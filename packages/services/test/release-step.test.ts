@@ -37,7 +37,15 @@ function run(state: StepRun['state'], changes: Partial<StepRun> = {}): StepRun {
 
 function decide(runs: readonly StepRun[], changes: Partial<StepInput> = {}) {
   const facts = { isSingleInstance: false, secretsRevision: undefined, isServing: () => true, mayHaveRun: () => false }
-  return decideStep({ record: { runs }, serviceId: 'new', user: 'alice', step: STEP, ...facts, ...changes })
+  return decideStep({
+    record: { runs },
+    serviceId: 'new',
+    user: 'alice',
+    step: STEP,
+    isSuperseded: false,
+    ...facts,
+    ...changes,
+  })
 }
 
 const kindOf = (...input: Parameters<typeof decide>): string => decide(...input).kind

@@ -198,6 +198,7 @@ export class ReleaseSteps {
       user: service.definition.effective['run-as-user'],
       step,
       isSingleInstance: isSingle,
+      isSuperseded: service.staleness !== undefined,
       secretsRevision,
       isServing,
       mayHaveRun,

@@ -11,6 +11,8 @@ export interface StepInput {
   readonly user: string
   readonly step: ReleaseStep | undefined
   readonly isSingleInstance: boolean
+  /** True if the token sends no new requests to the service. */
+  readonly isSuperseded: boolean
   /** The present revision of the token's secrets, if it has any. */
   readonly secretsRevision: number | undefined
   /** Returns true for the token's latest version, or for its fallback if the latest one is withdrawn. */
@@ -57,7 +59,7 @@ function decideOwnLine(input: StepInput, newest: StepRun | undefined): StepDecis
   if (input.isServing() || newest === findUnfinishedRun(input.record)) return undefined
   // No step will run for this service, so the result for another one decides.
   if (newest.state === 'failed') return { kind: 'refuse', run: newest }
-  return newest.state === 'succeeded' || input.mayHaveRun() ? { kind: 'pass' } : undefined
+  return newest.state === 'succeeded' || (!input.isSuperseded && input.mayHaveRun()) ? { kind: 'pass' } : undefined
 }
 
 /** A failure holds for its service and secrets. A run with an unknown result holds for all services of its code. */
