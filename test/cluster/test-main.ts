@@ -15,7 +15,8 @@ import { findObstacle } from './requirements.ts'
 
 const RUN_MS_MAX = 30 * 60_000
 const CLUSTER = `test-${process.pid}`
-/** It needs no installation, so it begins while the image is built. */
+const JOBS = 3
+/** It takes longest, so it must not begin last. It needs no installation, so it can begin while the image is built. */
 const CONTRACT = 'test/cluster/contract.test.ts'
 /** It disturbs the nodes and the installation, so it runs last and alone. */
 const DISRUPTIONS = 'test/cluster/disruptions.test.ts'
@@ -48,7 +49,7 @@ async function testAndCompareMachine(): Promise<void> {
   const contract = runTests(early)
   const install = [process.execPath, join(import.meta.dirname, 'install-main.ts')]
   const isInstalled = (await built) && (await step('helm install', () => runInside(install)))
-  if (isInstalled) await runTests(files.filter(file => !early.includes(file) && file !== DISRUPTIONS))
+  if (isInstalled) await runContractFirst(files.filter(file => !early.includes(file) && file !== DISRUPTIONS))
   await contract
   if (isInstalled) await runTests(files.filter(file => file === DISRUPTIONS))
   await step('the machine is as it was', async () => {
@@ -73,10 +74,17 @@ async function step<T>(title: string, work: () => Promise<T>): Promise<{ result:
   }
 }
 
-async function runTests(chosen: readonly string[]): Promise<void> {
+/** The contract takes as long as the other files take with two jobs, so it gets the third. */
+async function runContractFirst(chosen: readonly string[]): Promise<void> {
+  if (!chosen.includes(CONTRACT)) return await runTests(chosen)
+  const others = chosen.filter(file => file !== CONTRACT)
+  await Promise.all([runTests([CONTRACT]), runTests(others, JOBS - 1)])
+}
+
+async function runTests(chosen: readonly string[], jobs = JOBS): Promise<void> {
   if (chosen.length === 0) return
   const failedBefore = summary.failed
-  const options = ['--jobs=3', '--timeout=600', ...summary.options]
+  const options = [`--jobs=${jobs}`, '--timeout=600', ...summary.options]
   try {
     const hasResult = await runInside([process.execPath, 'scripts/test.mjs', ...options, ...chosen])
     if (!hasResult) throw new Error('it printed no result')
