@@ -129,6 +129,35 @@ t.test('a shared process loses no failure', async t => {
   t.type((await run('passes.ts', 'exits.ts')).problem, 'string')
 })
 
+t.test('in a shared process, an uncaught error after an await fails the test that is running', async t => {
+  const folder = t.testdir({
+    'passes.ts': FILES['passes.ts'],
+    'late.ts': `import t from 'tap'
+const hang = () => new Promise(() => {})
+t.test('throws', async () => { await null; setImmediate(() => { throw new Error('thrown') }); await hang() })
+t.test('group', async t => {
+  t.test('rejects', async () => { await new Promise(setImmediate); Promise.reject(new Error('rejected')); await hang() })
+  t.test('goes on', async t => t.equal(1, 1))
+})`,
+    'afterwards.ts': `import t from 'tap'
+t.test('has ended', async () => { await null; setTimeout(() => { throw new Error('afterwards') }) })`,
+  })
+  const run = (...names: string[]) =>
+    runTestProcess(
+      names.map(name => join(folder, name)),
+      { timeoutMs: 60_000 },
+    ).ended
+  const { tests, report } = await run('late.ts', 'passes.ts')
+  t.strictSame(describe(tests), [
+    'failed late.ts > throws',
+    'failed late.ts > group > rejects',
+    'passed late.ts > group > goes on',
+    'passed passes.ts > is quiet',
+  ])
+  t.match(report.join('\n'), /not ok 1 - thrown.*not ok 1 - rejected/s)
+  t.type((await run('passes.ts', 'afterwards.ts')).problem, 'string', 'after the last test, it fails the process')
+})
+
 t.test('the tests of a shared process begin when all its files are loaded', async t => {
   const folder = t.testdir({
     'first.ts': "import t from 'tap'\nt.test('begins', async t => t.equal(globalThis.isLoaded, true))",
