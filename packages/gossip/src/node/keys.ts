@@ -1,10 +1,11 @@
-import { hkdfSync } from 'node:crypto'
+import { createSecretKey, hkdfSync, type KeyObject } from 'node:crypto'
 
 /** The values derived from one cluster secret: an id, a key for packets and a key for streams. */
 export interface ClusterKey {
   /** Eight hexadecimal digits that identify the secret without revealing it. */
   readonly name: string
-  readonly packets: Buffer
+  /** Node takes five times as long for an HMAC if the key is a Buffer. */
+  readonly packets: KeyObject
   readonly streams: Buffer
 }
 
@@ -19,7 +20,7 @@ export function deriveKey(secret: string, cluster: string): ClusterKey {
     Buffer.from(hkdfSync('sha256', secret, `waiter gossip ${purpose}`, cluster, bytes))
   return {
     name: derive('name', NAME_BYTES).toString('hex'),
-    packets: derive('packets', KEY_BYTES),
+    packets: createSecretKey(derive('packets', KEY_BYTES)),
     streams: derive('streams', KEY_BYTES),
   }
 }

@@ -93,8 +93,8 @@ t.test('a packet whose nonce was evicted by a flood cannot be replayed', async t
 
 t.test('keys differ by secret, cluster and purpose', async t => {
   const others = [deriveKey('a secret that is long enough', 'other'), deriveKey('another secret, long enough', 'test')]
-  const all = [key, ...others].flatMap(({ packets, streams }) => [packets.toString('hex'), streams.toString('hex')])
-  t.equal(new Set(all).size, 6)
+  const all = [key, ...others].flatMap(({ packets, streams }) => [packets.export(), streams])
+  t.equal(new Set(all.map(bytes => bytes.toString('hex'))).size, 6)
   const [sender] = pair()
   t.strictSame(new Envelope([others[0]!], clocks).open(sender.seal('x')), { refusal: 'key' })
 })

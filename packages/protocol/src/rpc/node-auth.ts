@@ -1,4 +1,4 @@
-import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto'
 import {
   type ChannelCredentials,
   type ClientOptions,
@@ -93,7 +93,7 @@ function describeSkew(skewMs: number): string {
  * that long, and retries.) Proofs use the wall clock, the only clock that hosts share.
  */
 export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: NodeAuthOptions): NodeAuth {
-  const keys = secrets.map(secret => Buffer.from(hkdfSync('sha256', secret, 'waiter', 'node-auth v1', 32)))
+  const keys = secrets.map(deriveKey)
   const [newest] = keys
   if (newest === undefined) throw new RangeError('a cluster needs a secret')
   /** The start time of this process, adjusted when the wall clock is set. */
@@ -159,7 +159,12 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
   }
 }
 
-function sign(key: Buffer, claim: string, method: string): string {
+/** Node takes five times as long for an HMAC if the key is a Buffer. */
+function deriveKey(secret: string): KeyObject {
+  return createSecretKey(Buffer.from(hkdfSync('sha256', secret, 'waiter', 'node-auth v1', 32)))
+}
+
+function sign(key: KeyObject, claim: string, method: string): string {
   return createHmac('sha256', key).update(`${claim} ${method}`).digest('hex')
 }
 
