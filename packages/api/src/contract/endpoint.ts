@@ -96,6 +96,7 @@ export class Endpoints {
 
 function matchesPath(pattern: string, path: string): boolean {
   if (pattern.endsWith('/*')) return path.startsWith(pattern.slice(0, -1))
+  if (!pattern.includes(':')) return pattern === path
   const wanted = pattern.split('/')
   const given = path.split('/')
   if (wanted.length !== given.length) return false
