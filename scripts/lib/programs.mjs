@@ -51,16 +51,17 @@ export function ensureBuilt() {
   return true
 }
 
+/** Every command of a checkout waits for this, so it avoids `join` and a hash update for each file. */
 function fingerprintSources() {
-  const hash = createHash('sha256')
+  let listing = ''
   const add = path => {
-    const stats = statSync(join(ROOT, path), { throwIfNoEntry: false })
-    if (stats?.isDirectory()) for (const name of readdirSync(join(ROOT, path)).sort()) add(`${path}/${name}`)
-    else if (stats !== undefined) hash.update(`${path} ${stats.size} ${stats.mtimeMs}\n`)
+    const stats = statSync(`${ROOT}/${path}`, { throwIfNoEntry: false })
+    if (stats?.isDirectory()) for (const name of readdirSync(`${ROOT}/${path}`).sort()) add(`${path}/${name}`)
+    else if (stats !== undefined) listing += `${path} ${stats.size} ${stats.mtimeMs}\n`
   }
   const sources = readdirSync(join(ROOT, 'packages'), { withFileTypes: true })
     .filter(entry => entry.isDirectory())
     .flatMap(({ name }) => [`packages/${name}/package.json`, `packages/${name}/src`])
   for (const path of ['package-lock.json', 'scripts/package', ...sources.sort()]) add(path)
-  return hash.digest('hex')
+  return createHash('sha256').update(listing).digest('hex')
 }
