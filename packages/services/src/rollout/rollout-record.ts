@@ -2,6 +2,7 @@ import { md5, type Millis, type ServiceId } from '@waiter/base'
 import { pickParameters } from '../request/discover-service.ts'
 import type { PreviousToken } from '../tokens/token.ts'
 import { canonicalJson } from '../values/json.ts'
+import { oncePerObject } from '../values/once-per-object.ts'
 import type { Withdrawal } from '../versions/withdrawal.ts'
 
 /**
@@ -51,14 +52,15 @@ export type FindRollout = (token: string) => RolloutRecord | undefined
 export const PROBATION_MS = 600_000
 
 /** Hashes the parts of a token on which its service id depends. */
-export function descriptionKey(write: PreviousToken): string {
+export const descriptionKey: (write: PreviousToken) => string = oncePerObject(write => {
   const secretsId = write['secrets-id'] === undefined ? [] : [write['secrets-id']]
   return md5(canonicalJson([pickParameters(write), write['service-mapping'] ?? null, ...secretsId]))
-}
+})
 
 /** Returns the `descriptionKey` that a write would have if its token had no secrets. */
-export function keyWithoutSecrets({ 'secrets-id': _, ...write }: PreviousToken): string {
-  return descriptionKey(write)
+export function keyWithoutSecrets(write: PreviousToken): string {
+  const { 'secrets-id': secretsId, ...rest } = write
+  return descriptionKey(secretsId === undefined ? write : rest)
 }
 
 export function splitsTraffic(write: PreviousToken): boolean {

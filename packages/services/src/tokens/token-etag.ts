@@ -1,5 +1,6 @@
 import { md5 } from '@waiter/base'
 import { isJsonObject } from '../values/json.ts'
+import { oncePerObject } from '../values/once-per-object.ts'
 import type { PreviousToken, TokenRecord } from './token.ts'
 
 /**
@@ -7,14 +8,14 @@ import type { PreviousToken, TokenRecord } from './token.ts'
  * Strings are written unchanged, numbers and booleans as in JSON, and nested values as `{"a" "b", "c" 1}` and `["a"
  * "b"]`.
  */
-export function tokenEtag(record: TokenRecord | PreviousToken): string {
+export const tokenEtag: (record: TokenRecord | PreviousToken) => string = oncePerObject(record => {
   let text = ''
   for (const key of Object.keys(record).sort()) {
     const value: unknown = record[key as keyof typeof record]
     if (key !== 'previous' && value !== undefined) text += key + topLevelText(value)
   }
   return `E-${md5(text)}`
-}
+})
 
 /** Returns the token's etag, or undefined if the token is deleted or absent. */
 export function tokenVersion(record: TokenRecord | undefined): string | undefined {
