@@ -3,15 +3,20 @@ import { AttachRequest, AttachResponse, BorrowRequest, BorrowResponse } from '@w
 import type { Codec, ServerEnd, SimNetwork, SimStream } from './sim-network.ts'
 import type { SimProcess } from './sim-time.ts'
 
+type Writer = ReturnType<typeof AttachRequest.encode>
+
 interface Bytes<T> {
-  encode(message: T): { finish(): Uint8Array }
+  encode(message: T, writer: Writer): Writer
   decode(bytes: Uint8Array): T
 }
+
+/** All messages share one writer, because growing a new buffer costs more than the encoding. */
+const writer = AttachRequest.encode({ message: undefined })
 
 const through =
   <T>(codec: Bytes<T>) =>
   (message: unknown): T =>
-    codec.decode(codec.encode(message as T).finish())
+    codec.decode(codec.encode(message as T, writer).finish())
 const asIs = (message: unknown): unknown => message
 export const AS_IS: Codec = { request: asIs, response: asIs }
 const CODECS = {

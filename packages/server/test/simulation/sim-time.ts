@@ -4,6 +4,7 @@ import type { SimHost } from './sim-host.ts'
 
 /** Turns within one millisecond; more means an endless loop. */
 const TURNS_MAX = 20_000
+const TURNS_PER_ROUND = 32
 
 /** Virtual time: events in order, and after each turn all promises that can be settled. */
 export class SimTime {
@@ -42,15 +43,15 @@ export class SimTime {
       isOver = true
     })
     let turns = 0
-    while (!isOver) {
-      const event = this.#queue.pop()
-      if (event === undefined) return
+    await repeatInTurns(() => {
+      const event = isOver ? undefined : this.#queue.pop()
+      if (event === undefined) return false
       if (event.atMs > this.#nowMs) {
         turns = 0
         this.onMoment()
         if (isDone()) {
           this.#queue.push(event.atMs, event.run)
-          return
+          return false
         }
         this.#nowMs = event.atMs
       }
@@ -59,10 +60,32 @@ export class SimTime {
       if (++turns > TURNS_MAX) throw new Error('time does not pass: somebody goes in circles')
       this.current = undefined
       event.run()
-      // Promises follow at once, in an order that depends on nothing but what was done.
-      await new Promise<void>(resolve => setImmediate(resolve))
-    }
+      return true
+    })
   }
+}
+
+/**
+ * Calls `step` until it returns false. Node settles all promises between two immediates, in an order that depends on
+ * nothing but what was done. Many immediates wait at once, because each round of the event loop costs system calls.
+ */
+function repeatInTurns(step: () => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let isRunning = true
+    const turn = (): void => {
+      if (!isRunning) return
+      isRunning = false
+      try {
+        isRunning = step()
+        if (isRunning) setImmediate(turn)
+        else resolve()
+      } catch (error) {
+        reject(error)
+      }
+    }
+    turn()
+    for (let count = 1; count < TURNS_PER_ROUND; count++) setImmediate(turn)
+  })
 }
 
 /** A simulated process. Its tasks wait while it is paused, and are dropped when it ends. */

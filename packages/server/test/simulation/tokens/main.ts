@@ -18,10 +18,14 @@ const say = (line: string): void => console.error(line)
 
 const violatingSeeds: number[] = []
 const sums: Record<string, number> = {}
+let isRepeatable = true
 for (let seed = first; seed < first + count; seed++) {
   const lines: string[] = []
   const trace = values.trace ? (line: string) => void lines.push(line) : undefined
-  const { counts, violation, mix, faults } = await simulateTokens({ seed, ...choice, trace, mutant: planted })
+  const options = { seed, ...choice, trace, mutant: planted, hasDigest: seed === first && !values.trace }
+  const outcome = await simulateTokens(options)
+  if (options.hasDigest) isRepeatable = isDeepStrictEqual(outcome, await simulateTokens(options))
+  const { counts, violation, mix, faults } = outcome
   // Of several seeds, only those with a violation are traced.
   if (count === 1 || violation !== undefined) for (const line of lines) say(line)
   for (const [key, value] of Object.entries(counts)) sums[key] = (sums[key] ?? 0) + value
@@ -29,8 +33,6 @@ for (let seed = first; seed < first + count; seed++) {
   violatingSeeds.push(seed)
   say(`seed ${seed}: ${JSON.stringify(violation)} ${mix} ${faults.join(' ')}`)
 }
-const again = { seed: first, ...choice, hasDigest: true }
-const isRepeatable = values.trace || isDeepStrictEqual(await simulateTokens(again), await simulateTokens(again))
 const mutants = values.mutants ? await searchMutants(TOKEN_MUTANTS, findMutant, say) : undefined
 const violations = violatingSeeds.length
 const result = { seeds: count, violations, violatingSeeds: violatingSeeds.slice(0, 20), ...sums, isRepeatable, mutants }
