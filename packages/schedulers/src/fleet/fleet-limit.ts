@@ -26,8 +26,6 @@ export interface FleetLimitOptions extends PlacementOptions {
 export class FleetLimit {
   readonly #options: FleetLimitOptions
   readonly #retries = new Map<ServiceId, CancelTimer>()
-  /** The services that are about to be deleted. A move that is in progress must not start their instances. */
-  readonly deleting: Set<ServiceId> = new Set()
   #isStopped = false
 
   constructor(options: FleetLimitOptions) {
@@ -48,7 +46,7 @@ export class FleetLimit {
 
   async #tryStart(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const { view, placement, data } = this.#options
-    if (this.deleting.has(definition.id)) return
+    if (placement.deleting.has(definition.id)) return
     const isBlocked =
       hasData(definition) && !(await data.admit(definition, planned => placement.chooseDataHost(definition, planned)))
     const wanted = view.postponed(definition.id) + count

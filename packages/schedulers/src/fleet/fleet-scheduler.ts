@@ -220,9 +220,9 @@ export class FleetScheduler implements Scheduler {
 
   async delete(id: ServiceId, fence: Fence, reason?: string): Promise<void> {
     this.#note(fence)
-    this.#limit.deleting.add(id)
+    this.#placement.deleting.add(id)
     await this.#inTurn(id, fence, async () => {
-      this.#limit.deleting.delete(id)
+      this.#placement.deleting.delete(id)
       // An unreachable host may run the service without this leader knowing it.
       for (const follower of this.#followers.values())
         if (!follower.isReachable && !follower.mirror.has(id)) this.#deleteOnReturn(follower, id)

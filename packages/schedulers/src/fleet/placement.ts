@@ -20,6 +20,8 @@ export interface PlacementOptions {
 
 /** Starts instances on the hosts that {@link chooseHosts} picks, and falls back to other hosts on failure. */
 export class Placement {
+  /** The services that are about to be deleted. A start or a move that is in progress asks no further host for them. */
+  readonly deleting: Set<ServiceId> = new Set()
   readonly #options: PlacementOptions
 
   constructor(options: PlacementOptions) {
@@ -210,6 +212,7 @@ export class Placement {
     fence: Fence,
   ): Promise<void> {
     const { id, effective } = definition
+    if (this.deleting.has(id)) return
     const cpus = share * effective.cpus
     const memMb = share * effective.mem
     const to = mirror.requested(id) + share

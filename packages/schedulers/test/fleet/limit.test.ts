@@ -2,6 +2,7 @@ import { VirtualClock } from '@waiter/testkit/clock'
 import { MemoryMachine, MemoryScheduler } from '@waiter/testkit/memory-scheduler'
 import { createExampleDefinition, SchedulerView } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
+import { schedulerError } from '../../src/errors.ts'
 import { FleetScheduler } from '../../src/fleet/fleet-scheduler.ts'
 import type { InstanceRecord } from '../../src/scheduler.ts'
 
@@ -162,4 +163,22 @@ t.test('a move that is in progress starts nothing once the service is to be dele
   await clock.advance(2 * STOP_MS)
   await deleted
   t.equal(starts, 0)
+})
+
+t.test('a start that a host has left unanswered goes to no other host once the service is to be deleted', async t => {
+  const { clock, hosts, lead } = createHosts(t)
+  const answer = Promise.withResolvers<void>()
+  let asked = 0
+  for (const { scheduler } of hosts)
+    scheduler.create = () => {
+      asked += 1
+      return answer.promise
+    }
+  const { fleet } = await lead()
+  const created = fleet.create(ONE, 1, FENCE)
+  await clock.settle()
+  const deleted = fleet.delete('s', FENCE)
+  answer.reject(schedulerError('WTR_HOST_UNREACHABLE', 'The host does not answer.'))
+  await Promise.allSettled([created, deleted])
+  t.equal(asked, 1)
 })

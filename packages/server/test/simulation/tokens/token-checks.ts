@@ -46,7 +46,7 @@ export class TokenChecks {
   readonly #calledAtMs = new Map<string, number>()
   /** When each scheduled call reached an instance, by token and by the time that the schedule names. */
   readonly #scheduledCalls = new Map<string, Map<string, number>>()
-  /** The leaders' orders that are not finished. */
+  /** The leaders' orders to start instances that are not finished. */
   readonly #orders = new Set<{ readonly id: ServiceId }>()
   #sampledAtMs = 0
 
@@ -163,7 +163,7 @@ export class TokenChecks {
 
   // -- T2: deleted tokens ----------------------------------------------------------------------------------------------
 
-  /** Follows a leader's order. Until it ends, the fleet scheduler may take an earlier start from a silent host to another. */
+  /** Follows a leader's order to start instances, which its fleet scheduler may take to a second host if the first is silent. */
   followOrder<T>(id: ServiceId, result: Promise<T>): Promise<T> {
     const order = { id }
     const end = (): void => void this.#orders.delete(order)

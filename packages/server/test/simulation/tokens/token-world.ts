@@ -110,8 +110,6 @@ export class TokenWorld extends SimCluster<WholeRouter> {
   /** Shows the checks the leader's own orders. The hosts also get those that the fleet scheduler makes by itself. */
   #watchStarts(fleet: FleetScheduler, leader: SimProcess, term: Term): void {
     const [create, scale] = [fleet.create.bind(fleet), fleet.scale.bind(fleet)]
-    const remove = fleet.delete.bind(fleet)
-    fleet.delete = (id, ...rest) => this.checks.followOrder(id, remove(id, ...rest))
     fleet.create = (definition, count, fence) => {
       if (count > 0) this.checks.orderedStart(definition, leader, term, 'leader')
       return this.checks.followOrder(definition.id, create(definition, count, fence))
