@@ -137,16 +137,10 @@ export class Operator {
     }
     if (this.#mix.features.includes('releases'))
       body['release'] = await upload(this.#world.store, this.#world.host('client'), `${this.token} ${version}`, USER)
-    if (this.#mix.features.includes('steps')) body['release-cmd'] = this.#drawStep(behaviour)
+    Object.assign(body, drawStep(this.#world, this.#mix, behaviour))
     // The limit must also hold while the flag is added or removed.
     if (this.token === 'single' && this.#world.happens(150)) delete body['single-instance']
     return body
-  }
-
-  /** Returns the command of a release step. A `flaky` one fails every second time. */
-  #drawStep(behaviour: Behaviour): 'succeed' | 'fail' | 'flaky' {
-    if (behaviour === 'broken' && this.#world.happens(500)) return 'fail'
-    return this.#world.happens(200) ? 'flaky' : 'succeed'
   }
 
   #nextKill(): ClientRequest | undefined {
@@ -164,4 +158,11 @@ export class Operator {
     const body = split === undefined ? await this.#nextVersion(this.#world.happens(700) ? 'good' : 'broken') : present
     return { ...body, 'traffic-split': { percent: Math.min(100, (split?.percent ?? 0) + 10) } }
   }
+}
+
+/** Returns the key of a version's release step, if its token has steps. A `flaky` one fails every second time. */
+export function drawStep(world: TokenWorld, { features }: TokenMix, behaviour: Behaviour): Keys {
+  if (!features.includes('steps')) return {}
+  if (behaviour === 'broken' && world.happens(500)) return { 'release-cmd': 'fail' }
+  return { 'release-cmd': world.happens(200) ? 'flaky' : 'succeed' }
 }

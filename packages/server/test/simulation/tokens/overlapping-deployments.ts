@@ -1,6 +1,7 @@
 import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { RENEW_MS } from '@waiter/services/deployments'
 import type { TokenMix } from './mix.ts'
+import { drawStep } from './operator.ts'
 import { commandOf } from './programs.ts'
 import type { Answer, ClientRequest } from './sim-exchange.ts'
 import type { TokenWorld } from './token-world.ts'
@@ -66,7 +67,8 @@ export class OverlappingDeployments {
       void this.#renew(command)
       this.#disturb(command)
       await this.#pause(random.below(BUILD_MS_MAX))
-      const body = { ...mix.keys, version: id, cmd: commandOf({ token: mix.name, version: id, behaviour: 'good' }) }
+      const cmd = commandOf({ token: mix.name, version: id, behaviour: 'good' })
+      const body = { ...mix.keys, version: id, cmd, ...drawStep(this.#world, mix, 'good') }
       const write = { method: 'POST', path: '/token', query: `token=${mix.name}&deployment=${id}`, body }
       if (await this.#repeat(command, write)) await this.#pause(random.below(GAP_MS_MAX))
     }

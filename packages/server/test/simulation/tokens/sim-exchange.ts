@@ -74,7 +74,7 @@ export class SimExchange {
     if (this.#world.isCut(host, target.host)) {
       const outcome = { kind: 'not-sent', reason: 'connect-timeout', code: 'ETIMEDOUT' } as const
       clock.schedule(target.connectTimeoutMs, () => {
-        if (instance !== undefined) instance.connectTimeouts += 1
+        instance?.noteConnection(this.#process, 'timed out')
         target.onOutcome(outcome)
       })
       return
@@ -92,6 +92,7 @@ export class SimExchange {
       tookMs,
       {
         onAnswer: status => {
+          instance.noteConnection(this.#process, 'answered')
           target.onResponseHead?.(status, name => (name === 'content-length' ? '0' : undefined), 1)
           this.finish({ status, instance })
           target.onOutcome({ kind: 'completed', status, requestBytes: 0, responseBytes: 0 })

@@ -5,6 +5,9 @@ import type { ServiceState } from '../../../../drivers/src/process/service-state
 import { type Program, programOf } from './programs.ts'
 import type { SimMachine } from './sim-machine.ts'
 
+/** The default of `expiry-threshold`. */
+const EXPIRY_THRESHOLD = 5
+
 /** A request that `fails` gets the status 500 at once. One that `hangs` gets no response. */
 export type Sickness = 'fails' | 'hangs'
 
@@ -32,8 +35,8 @@ export class SimInstance {
   restartedInTerm: Term | undefined
   killedInTerm: Term | undefined
   wasOfferedStandby = false
-  /** The connections to it that have timed out, because their router was cut off from its host. */
-  connectTimeouts = 0
+  /** Set once `expiry-threshold` connections of one router have timed out in a row. */
+  hasExpired = false
   /** How long its scheduled calls take, if that is not left to chance. */
   callMs: number | undefined
   /** Set if all requests go wrong, although the health check passes. */
@@ -43,6 +46,7 @@ export class SimInstance {
   readonly requests = new Set<() => void>()
   /** When the last of its background jobs ends, by the clock of its host. */
   #busyUntilMs = 0
+  readonly #timeoutsByRouter = new Map<object, number>()
 
   constructor(machine: SimMachine, { definition, streak }: ServiceState, record: InstanceRecord, nowMs: number) {
     this.startedAtMs = nowMs
@@ -67,6 +71,12 @@ export class SimInstance {
 
   get isListening(): boolean {
     return this.isActive && this.record.state === 'healthy'
+  }
+
+  noteConnection(router: object, outcome: 'answered' | 'timed out'): void {
+    const timeouts = outcome === 'answered' ? 0 : (this.#timeoutsByRouter.get(router) ?? 0) + 1
+    this.#timeoutsByRouter.set(router, timeouts)
+    if (timeouts >= EXPIRY_THRESHOLD) this.hasExpired = true
   }
 
   get healthyMs(): number {

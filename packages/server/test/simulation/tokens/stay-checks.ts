@@ -12,8 +12,6 @@ const REPORT_MS = 2_000
 const STOPPED_MS = 45_000
 /** An instance that became healthy within this time does not go on standby. */
 const QUICK_START_MS = 250
-/** The default of `expiry-threshold`. A service's only instance expires after so many time-outs at one router. */
-const EXPIRY_THRESHOLD = 5
 
 /** The rules T7 to T10 of README.md: the reasons for which an instance stays. */
 export class StayChecks {
@@ -66,7 +64,8 @@ export class StayChecks {
     const others = [...this.#world.instances.values()].filter(
       other => other !== instance && other.definition.id === id && other.isActive,
     )
-    if (others.length > 0 || instance.connectTimeouts >= EXPIRY_THRESHOLD) return
+    // Only at the limit does an expired instance stop before its replacement starts.
+    if (others.length > 0 || (instance.hasExpired && instance.definition.effective['max-instances'] === 1)) return
     const usedAtMs = this.#usedAtMs.get(id) ?? Number.NEGATIVE_INFINITY
     if (time.nowMs < usedAtMs + this.#keepWarmMsOf(instance.program))
       checks.fail('keep-warm', `${instance} is the last instance, and is stopped after a request at ${usedAtMs}`)
@@ -94,9 +93,9 @@ export class StayChecks {
     return mix.settings.capacity !== undefined && hasRival
   }
 
-  #isOwedStandby({ definition, startedAtMs, healthyAtMs, wasOfferedStandby }: SimInstance): boolean {
+  #isOwedStandby({ definition, startedAtMs, healthyAtMs, wasOfferedStandby, hasExpired }: SimInstance): boolean {
     const { mix, hostErrorsAtMs } = this.#world
-    if (!mix.settings.standbyMemMb || definition.core['idle-timeout-mins'] !== undefined) return false
+    if (hasExpired || !mix.settings.standbyMemMb || definition.core['idle-timeout-mins'] !== undefined) return false
     return !wasOfferedStandby && healthyAtMs - startedAtMs > QUICK_START_MS && hostErrorsAtMs < startedAtMs
   }
 }

@@ -21,6 +21,8 @@ interface Run {
   /** How often the token's step may have been asked for again, before this run. */
   readonly excuses: number
   state: 'running' | 'succeeded' | 'failed'
+  /** Set when an instance has started after its success. The cluster then knows its outcome. */
+  isKnown?: true
 }
 
 /** Runs the commands of release steps, and checks the rules T18 to T20 of README.md. */
@@ -81,7 +83,9 @@ export class StepChecks {
   started(instance: SimInstance): void {
     const { checks } = this.#world
     const { definition, program } = instance
-    if (definition.core['release-cmd'] !== undefined && !this.#runsOf(program).some(run => run.state === 'succeeded'))
+    const succeeded = this.#runsOf(program).findLast(run => run.state === 'succeeded')
+    if (succeeded !== undefined) succeeded.isKnown = true
+    else if (definition.core['release-cmd'] !== undefined)
       checks.fail('step first', `${instance} starts, but its release step has not succeeded`)
     const isSingle = definition.core['single-instance'] === true
     const beside = this.#listRunning(program.token).find(run => isSingle || run.isExclusive)
@@ -114,7 +118,8 @@ export class StepChecks {
   }
 
   /** With a retry, the user confirms that a step on an unreachable host has ended. */
-  #isGivenUp({ program, machine, beganAtMs }: Omit<Run, 'life'>): boolean {
+  #isGivenUp({ program, machine, beganAtMs, isKnown }: Omit<Run, 'life'>): boolean {
+    if (isKnown) return false
     const retriedAtMs = this.#asked.get(program.token)?.retriedAtMs ?? Number.NEGATIVE_INFINITY
     return retriedAtMs >= beganAtMs - ORDER_MS && this.#world.checks.wasAway(machine, beganAtMs - ORDER_MS)
   }
