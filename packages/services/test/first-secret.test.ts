@@ -22,6 +22,7 @@ function begin() {
       token = addSecretsId({ live: token, rollout, id: 'id', user: 'alice', nowMs: NOW_MS + 1, config })
       step()
     },
+    rolledBack: () => rollout?.rolledBack,
     versions: () =>
       [rollout?.latest, rollout?.fallback].map(one => [one?.token.version, one?.token['secrets-id'], one?.isGood]),
   }
@@ -49,3 +50,12 @@ for (const [state, changes] of [
     w.addSecret()
     t.strictSame(w.versions(), BOTH_HAVE_SECRETS)
   })
+
+t.test('RB2 the first secret during a split rolls back neither version, but a later return does', async t => {
+  const w = begin()
+  w.write({ version: '2', 'traffic-split': { percent: 10 } })
+  w.addSecret()
+  t.equal(w.rolledBack(), undefined)
+  w.write({ version: '1', 'last-update-time': NOW_MS + 2 })
+  t.equal(w.rolledBack()?.length, 1)
+})

@@ -12,12 +12,19 @@ import { type FindRollout, keyWithoutSecrets, type RolloutRecord, usesFallback }
 export function findLeftWrites({ latest, fallback }: RolloutRecord, write: PreviousToken): readonly string[] {
   const key = keyWithoutSecrets(write)
   const isRestored = (one: PreviousToken): boolean => keyWithoutSecrets(one) === key
-  if (isRestored(latest.token)) return []
+  if (isRestored(latest.token) || isOfFirstSecret(write, latest.token)) return []
   const earlier = writesOf(write).slice(1)
   const restored = earlier.findIndex(isRestored)
   if (restored < 0 && !(fallback !== undefined && isRestored(fallback.token))) return []
   const left = restored < 0 ? earlier : earlier.slice(0, restored)
   return [...latest.etags, ...left.map(one => tokenEtag(one))]
+}
+
+/** The first secret may write the fallback and then the latest version again (`addSecretsId`). Neither write goes back. */
+function isOfFirstSecret(write: PreviousToken, before: PreviousToken): boolean {
+  const isSecond = before['last-update-time'] === write['last-update-time']
+  const original = isSecond ? write.previous?.previous : before
+  return write['secrets-id'] !== undefined && original?.['secrets-id'] === undefined
 }
 
 /** Returns true if a rollback has left one of these writes, and it gets no requests for a split or a withdrawal. */
