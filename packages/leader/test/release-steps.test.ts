@@ -93,6 +93,16 @@ t.test('the old version keeps an instance during a step that outlasts the fallba
   t.strictSame(w.versions(), ['2'])
 })
 
+t.test('the old version stops after the fallback period if nobody has asked for the version with the step', async t => {
+  const { w, deploy, exit, runs } = await begin(t)
+  await deploy('1')
+  await exit(0)
+  await w.visit()
+  await w.write('2', STEP)
+  await w.pass(15 * 60_000, 10_000)
+  t.strictSame([w.versions(), runs()], [[], ['1']])
+})
+
 t.test('the newest version waits for a running step, and those in between are skipped', async t => {
   const { w, deploy, exit, runs } = await begin(t)
   for (const version of ['1', '2', '3']) await deploy(version)

@@ -103,7 +103,9 @@ export class SupersededVersions {
       const token = this.#tokens.findLive(name)
       if (token === undefined) return 0
       const periodSecs = computeTokenMetadata(token, this.#state.options.services)['fallback-period-secs']
-      return isWithdrawn ? periodSecs : extendFallback(periodSecs, token, this.#tokens.findRollout(name))
+      // No release step runs until somebody asks for the latest version, so an idle token need not wait for one.
+      const isAskedFor = [...this.#tokens.servicesOf(name)].some(({ staleness }) => staleness === undefined)
+      return isWithdrawn || !isAskedFor ? periodSecs : extendFallback(periodSecs, token, this.#tokens.findRollout(name))
     })
     return Math.max(0, ...periods) * MS_PER_SECOND
   }
