@@ -1,13 +1,13 @@
-import { releaseStepOf, type StepRun } from '@waiter/services'
+import { createServicesConfig, releaseStepOf, type StepRun } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
 const SHOP = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'alice', 'release-cmd': 'migrate', version: '1' }
 
 /** A router with the token `shop` of alice, whose step has one run. */
-async function open(t: Test) {
-  const router = await startTestRouter(t)
-  const written = await router.call({ method: 'POST', path: '/token?token=shop', body: JSON.stringify(SHOP) })
+async function open(t: Test, token: object = SHOP, options: Parameters<typeof startTestRouter>[1] = {}) {
+  const router = await startTestRouter(t, options)
+  const written = await router.call({ method: 'POST', path: '/token?token=shop', body: JSON.stringify(token) })
   t.equal(written.status, 200, written.text)
   const setRun = async (changes: Partial<StepRun>): Promise<void> => {
     const task = { id: 'step-one', place: 'host-a' }
@@ -27,6 +27,15 @@ t.test("the output of a former owner's or user's step is refused", async t => {
   ] as const) {
     await setRun(changes)
     t.equal((await call({ path: '/token-release-step?token=shop' })).status, status)
+  }
+})
+
+t.test('the only user reads the step of a token without a fixed run-as-user', async t => {
+  const services = createServicesConfig({ waiterHostnames: ['localhost', '127.0.0.1'], oneUser: 'alice' })
+  for (const user of [undefined, '*']) {
+    const { call, setRun } = await open(t, { ...SHOP, 'run-as-user': user, 'permitted-user': '*' }, { services })
+    await setRun({ user })
+    t.equal((await call({ path: '/token-release-step?token=shop' })).status, 200)
   }
 })
 

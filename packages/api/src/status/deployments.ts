@@ -90,8 +90,11 @@ export class Deployments {
   async releaseStep(position: Parameters<typeof readStepOutput>[2]): Promise<StepOutputReport> {
     const { token, requester } = this.#call
     const record = await this.#read()
-    const { entitlements } = this.#parts.options
-    if (!mayInspect(requester, record, entitlements) && !mayOperate(requester, record, entitlements))
+    const { entitlements, services } = this.#parts.options
+    // Where only one user exists, a step runs even if the token names none.
+    const isOpen = services.oneUser !== undefined && (record['run-as-user'] ?? '*') === '*'
+    const service = isOpen ? { ...record, 'run-as-user': services.oneUser } : record
+    if (!mayInspect(requester, service, entitlements) && !mayOperate(requester, record, entitlements))
       throw this.#refusal(403, `Only those who may read the logs of ${token} may read its release step`)
     const run = await readStepRun(this.#parts, token, record)
     if (run === undefined) throw this.#refusal(404, `No release step has run for the latest version of ${token}`)
