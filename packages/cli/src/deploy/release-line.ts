@@ -11,8 +11,11 @@ export async function settleReleaseLine(target: FolderTarget, stored: JsonObject
   const { plan, project, tell } = target
   const { withoutStep } = plan
   if (withoutStep === undefined || (stored[RELEASE_CMD] ?? project.file.keys[RELEASE_CMD]) !== undefined) return plan
-  const mayHaveKey = await allowsKey(target, stored)
-  if (mayHaveKey && (stored['cmd'] ?? stored['image']) === undefined) return plan
+  const description = composeFor(target, stored)
+  const mayHaveKey = await allowsKey(target, description)
+  // The line in `cmd` leaves its mark beside the code, where a container cannot write.
+  const isInImage = description['image'] !== undefined
+  if (mayHaveKey && (isInImage || (stored['cmd'] ?? stored['image']) === undefined)) return plan
   tell('The release line is a part of cmd, and runs once on each host.')
   if (mayHaveKey)
     tell(
@@ -21,9 +24,8 @@ export async function settleReleaseLine(target: FolderTarget, stored: JsonObject
   return { ...plan, start: { cmd: withoutStep.cmd }, defaults: { ...plan.defaults, ...withoutStep.defaults } }
 }
 
-async function allowsKey(target: FolderTarget, stored: JsonObject): Promise<boolean> {
+async function allowsKey(target: FolderTarget, description: JsonObject): Promise<boolean> {
   if (findUnknown([findKey(RELEASE_CMD)!], target.members).length > 0) return false
-  const description = composeFor(target, stored)
   // The key makes a token private, so requests could no longer choose among several services.
   if (description['run-as-user'] === '*' || description['allowed-params'] !== undefined) return false
   return (await findPlatformRefusal(target, description, false)) === undefined

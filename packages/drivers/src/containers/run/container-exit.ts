@@ -33,6 +33,11 @@ export function isLive(status: string): boolean {
   return LIVE_STATUSES.has(status)
 }
 
+/** Podman 4 does not set `OOMKilled`. @param hasKernelKilled as in `ExitFacts` */
+export function hasExceededMemory(state: ContainerState, hasKernelKilled: boolean): boolean {
+  return state.OOMKilled || (state.ExitCode === KILLED_CODE && hasKernelKilled)
+}
+
 /** Says why a container has ended. Without an `ending`, the exit code says it. */
 export function explainContainerExit(facts: ExitFacts): WorkloadExit {
   const { state, hasRun } = facts
@@ -40,8 +45,7 @@ export function explainContainerExit(facts: ExitFacts): WorkloadExit {
   if (state === undefined || UNSTARTED_STATUSES.has(state.Status))
     return withoutCode('killed', 'Waiter or the container engine stopped while starting it')
   const exit = { code: state.ExitCode, signal: null }
-  // Podman 4 does not set `OOMKilled`.
-  if (state.OOMKilled || (state.ExitCode === KILLED_CODE && facts.hasKernelKilled)) {
+  if (hasExceededMemory(state, facts.hasKernelKilled)) {
     const message = 'Exceeded allocated memory usage'
     return { ...exit, ending: { state: 'failed', message, flag: 'memory-limit-exceeded' } }
   }

@@ -8,12 +8,17 @@ import type { TaskKeeping } from '../../process/tasks/task-driver.ts'
 import { keepTask } from '../../process/tasks/task-keeper.ts'
 import { type EngineCall, EngineClient } from '../api/engine-client.ts'
 import { hasStatus } from '../api/engine-error.ts'
-import { type ContainerState, isLive } from '../run/container-exit.ts'
+import { type ContainerState, hasExceededMemory, isLive } from '../run/container-exit.ts'
+import { KernelKills } from '../run/kernel-facts.ts'
 import { splitPieces } from '../run/log-frames.ts'
 import type { ContainerLaunch } from './container-tasks.ts'
 
 const LAST_OUTPUT_MS_MAX = 5_000
+/** A kill for memory counts as recent for one or two of these periods. */
+const KILLS_AGE_MS = 5_000
 
+const kills = new KernelKills()
+setInterval(() => kills.age(), KILLS_AGE_MS).unref()
 await keepTask(runContainer)
 
 /** If the engine fails after the start, this throws. The task is then lost, and the host removes its container. */
@@ -73,7 +78,7 @@ function copyOutput(streams: Duplex, { terminal }: ContainerLaunch, keeper: Task
 
 async function awaitEnd(
   client: EngineClient,
-  { name, memMb }: ContainerLaunch,
+  { name, memMb, isPodman }: ContainerLaunch,
   keeper: TaskKeeping,
   signal: (name: string) => void,
 ): Promise<TaskEnd | undefined> {
@@ -97,5 +102,7 @@ async function awaitEnd(
   if (keeper.stop.aborted) return undefined
   const { State: state } = await client.json<{ State: ContainerState }>({ method: 'GET', path: `${path}/json` })
   if (isLive(state.Status)) throw new Error('the engine has stopped waiting for a running container')
-  return state.OOMKilled ? TASK_ENDS.memoryLimit(memMb) : TASK_ENDS.exited(state.ExitCode)
+  return hasExceededMemory(state, isPodman && kills.hasRecent)
+    ? TASK_ENDS.memoryLimit(memMb)
+    : TASK_ENDS.exited(state.ExitCode)
 }

@@ -13,6 +13,7 @@ const CALL_MS_MAX = 5_000
 /** A keeper starts a task's container with these settings. */
 export interface ContainerLaunch {
   readonly socket: string
+  readonly isPodman: boolean
   readonly name: string
   /** The body of `POST /containers/create`. */
   readonly spec: object
@@ -53,6 +54,7 @@ export class ContainerTasks implements TaskDriver {
     const spec = createTaskSpec(input, id, order)
     return {
       socket: client.socket,
+      isPodman: (await client.version()).kind === 'podman',
       name: this.#nameOf(id),
       spec,
       memMb: definition.effective.mem,
