@@ -1,7 +1,9 @@
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { createCommandLine } from '../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../packages/cli/test/support/folders.ts'
 import { VERSION } from '../packages/server/src/version.ts'
 import { untilLed } from './support/control-nodes.ts'
 import { deployApp, describeApp } from './support/deployed-app.ts'
@@ -121,6 +123,32 @@ async function expectBorrowing(t: Test, { lender, borrower }: Pair, token: strin
   }, what)
 }
 
+/** Beside hosts without tasks, a `release` line runs once on each host. What only a task can do is refused. */
+async function expectReleaseLine(t: Test, upgraded: StartedWaiter, token: string, steps: number): Promise<void> {
+  const { runHere: run, directory, remove } = createCommandLine(upgraded.url)
+  t.teardown(remove)
+  const log = join(directory, 'runs')
+  const deploy = (settings: Description) => {
+    writeFiles(join(directory, token), {
+      Procfile: `release: cp source.txt built.txt; echo "$WAITER_TASK $PWD" >> ${log}\nweb: exec node server.js`,
+      ...describeApp(token, { cmd: undefined, build: undefined, ...settings }),
+    })
+    return run(['deploy', token, '--watch-secs', '0'])
+  }
+  t.match(await deploy({}), { code: 0, stderr: /release line is a part of cmd/ }, token)
+  const runs = readFileSync(log, 'utf8').trimEnd().split('\n')
+  t.equal(runs.filter(line => line.startsWith('step-')).length, steps, `${token}: the runs that are steps`)
+  t.equal(new Set(runs.map(line => line.split(' ')[1])).size, runs.length, `${token}: no host runs the line twice`)
+  t.match(await deploy({ 'release-cmd': 'true' }), { code: 1, stderr: /Upgrade all hosts first.\n.*has not written/ })
+  t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
+}
+
+async function expectRun(t: Test, { url }: StartedWaiter, token: string): Promise<void> {
+  const { run, remove } = createCommandLine(url)
+  t.teardown(remove)
+  t.match(await run(['run', token, '--', 'cat', 'source.txt']), { code: 0, stdout: token }, 'all hosts run tasks now')
+}
+
 /** A new host gets all data, serves it, and writes. */
 async function expectJoined(t: Test, newcomer: StartedWaiter, seed: StartedWaiter, what: string): Promise<Member> {
   const node = newcomer.nodes[0]?.id ?? ''
@@ -196,6 +224,7 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
         const how = canDeploy(release) ? byDeploy(follower) : byPost(follower)
         await expectScaling(t, all, how, `scaled-by-${who}`, leads)
         tokens.push(`scaled-by-${who}-1`)
+        if (release === '0.3.0') await expectReleaseLine(t, upgraded, `migrated-by-${who}`, who === 'new' ? 1 : 0)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)
@@ -216,6 +245,7 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
   process.once('exit', () => console.log(JSON.stringify(figures)))
 
   const running = [...byName.values()]
+  if (release === '0.3.0') await expectRun(t, running[0]!, 'migrated-by-released')
   if (release === LATEST_RELEASE) {
     const seed = byName.get(first) ?? a
     const next = await hosts.start('d', [seed], args, NEXT_RELEASE)

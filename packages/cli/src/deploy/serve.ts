@@ -13,7 +13,7 @@ import { withRetries } from './retry.ts'
 import { rollOut } from './roll-out.ts'
 import { listUrls } from './token-body.ts'
 import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
-import { type Compose, type Target, writeVersion } from './write-version.ts'
+import { type Compose, type Target, type WrittenVersion, writeVersion } from './write-version.ts'
 
 export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly name?: string
@@ -36,6 +36,8 @@ export interface NewVersion {
 
 /** The exit code of a shell command that SIGINT has ended. */
 const INTERRUPTED = 130
+/** The statuses for a token that is invalid, or that a node of the cluster would not understand. */
+const REFUSALS: readonly unknown[] = [400, 409]
 
 /** A deployment of a folder or an image. */
 export interface Deployment {
@@ -58,27 +60,30 @@ export async function serve(
 ): Promise<number> {
   const { io, token } = target
   const unchanged = `The token ${token} is unchanged.`
+  const unwritten = `This deployment has not written ${token}.`
   const mayGoOn = `The deployment may go on. To see its state: waiter status ${token}`
   const turn = await explainingEnd(io, unchanged, () => beginTurn(target, { description, commit: commit?.id }))
   const step = <Result>(state: string, run: () => Promise<Result>) => explainingEnd(io, state, run, turn.end)
   try {
     const version = await step(unchanged, prepare)
-    await step(`This deployment has not written ${token}.`, () => withRetries(target.tell, turn.wait))
-    return await step(mayGoOn, () => writeAndFollow(target, turn, { ...version, commit }, options, report))
+    await step(unwritten, () => withRetries(target.tell, turn.wait))
+    const write = () => writeVersion(target, turn, { ...version, commit })
+    const written = await explainingEnd(io, mayGoOn, write, turn.end, unwritten)
+    return await step(mayGoOn, () => follow(target, turn, { ...version, ...written }, options, report))
   } finally {
     await turn.end()
   }
 }
 
-async function writeAndFollow(
+async function follow(
   target: Target,
   turn: Turn,
-  version: NewVersion & Pick<Deployment, 'commit'>,
+  version: NewVersion & WrittenVersion,
   options: DeployOptions,
   report: Report,
 ): Promise<number> {
   const { io, api, token, tell } = target
-  const { result, etag, body, clusterUrl } = await writeVersion(target, turn, version)
+  const { result, etag, body, clusterUrl } = version
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
   const hasFolder = options.image === undefined
@@ -106,12 +111,14 @@ async function writeAndFollow(
 /**
  * Runs a step. If the step throws or the user presses Ctrl-C, `state` tells the user what became of the token.
  * @param beforeExit runs after Ctrl-C, and the step's result is ignored from then on
+ * @param ifRefused replaces `state` if the cluster has refused what the step has sent
  */
 async function explainingEnd<Result>(
   io: Io,
   state: string,
   step: () => Promise<Result>,
   beforeExit?: () => Promise<void>,
+  ifRefused = state,
 ): Promise<Result> {
   let exit: Promise<never> | undefined
   const interrupt = (): void => {
@@ -126,7 +133,8 @@ async function explainingEnd<Result>(
     // A deployment that is out of date does not go on, and its message says what became of the token.
     if (!(error instanceof WaiterError) || error.code === OVERTAKEN) throw error
     const { code, status, details } = error
-    throw new WaiterError(`${error.message}\n${state}`, { code, status, details, cause: error })
+    const end = REFUSALS.includes(status) ? ifRefused : state
+    throw new WaiterError(`${error.message}\n${end}`, { code, status, details, cause: error })
   } finally {
     await exit
     process.off('SIGINT', interrupt)
