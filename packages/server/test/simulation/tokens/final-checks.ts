@@ -87,6 +87,9 @@ export function requireSchedules(world: TokenWorld): Promise<void> {
       }
       // Idle services get only the room that others leave.
       if (world.mix.settings.capacity !== undefined) continue
+      // The kill of an always-on service holds until the next write, and so outlasts the window.
+      const life = world.checks.tokens.find(name)
+      if (life?.isKilled && life.record?.['always-on'] === true) continue
       const serving = instancesOf(world, name).filter(one => one.isListening && one.record.standby === undefined)
       const isOpen = isWindowOpen(world.newest?.control.process.clock.wallMs() ?? 0)
       if (isOpen && serving.length >= entry.instances) filled.add(name)
