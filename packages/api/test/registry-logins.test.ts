@@ -1,19 +1,13 @@
-import { hash } from 'node:crypto'
 import { STORE_PREFIXES } from '@waiter/services'
 import t, { type Test } from 'tap'
+import { authenticateByName } from '../../router/test/support/api-keys.ts'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
 const PASSWORD = 'hunter2 of bob'
-const keys = ['bob', 'eve'].map(user => ({ principal: user, sha256: hash('sha256', user) }))
 
 async function begin(t: Test) {
   const { call, store } = await startTestRouter(t, {
-    authentication: {
-      authenticator: { kind: 'api-keys', keys },
-      secrets: ['a secret of this test'],
-      clusterName: 'waiter',
-      cookie: { maxAgeSecs: 60, sameSite: 'lax' },
-    },
+    authentication: authenticateByName(['bob', 'eve']),
   })
   const ask = (method: string, query: string, body?: object, user = 'bob') =>
     call({

@@ -1,21 +1,15 @@
-import { hash } from 'node:crypto'
 import { createServicesConfig } from '@waiter/services'
 import t, { type Test } from 'tap'
+import { authenticateByName } from '../../router/test/support/api-keys.ts'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, version: '1', 'run-as-user': 'bob', 'permitted-user': '*' }
-const keys = ['alice', 'bob', 'ed', 'eve'].map(user => ({ principal: user, sha256: hash('sha256', user) }))
 const as = (user: string) => ({ authorization: `Bearer ${user}` })
 
 /** Bob owns the token `shop`, Ed is its editor, and Alice is an administrator. */
 async function begin(t: Test, changes: object = {}) {
   const { call, store } = await startTestRouter(t, {
-    authentication: {
-      authenticator: { kind: 'api-keys', keys },
-      secrets: ['a secret of this test'],
-      clusterName: 'waiter',
-      cookie: { maxAgeSecs: 60, sameSite: 'lax' },
-    },
+    authentication: authenticateByName(['alice', 'bob', 'ed', 'eve']),
     services: createServicesConfig({
       waiterHostnames: ['localhost'],
       platforms: ['process', 'tasks'],

@@ -1,21 +1,15 @@
-import { hash } from 'node:crypto'
 import t, { type Test } from 'tap'
+import { authenticateByName } from '../../router/test/support/api-keys.ts'
 import { startTestRouter } from '../../router/test/support/started-router.ts'
 import { QUEUES_PER_USER_MAX } from '../src/deployments/stored-queue.ts'
 
 const BASE = { cmd: 'serve', cpus: 1, mem: 64, 'run-as-user': 'bob', editor: 'eve' }
 const KEY = 'deployments/shop'
-const keys = ['bob', 'eve', 'sam'].map(user => ({ principal: user, sha256: hash('sha256', user) }))
 
 /** Bob owns the token `shop`, which has the versions 1 and 2. Eve is its editor. */
 async function world(t: Test) {
   const { call, store } = await startTestRouter(t, {
-    authentication: {
-      authenticator: { kind: 'api-keys', keys },
-      secrets: ['a secret of this test'],
-      clusterName: 'waiter',
-      cookie: { maxAgeSecs: 60, sameSite: 'lax' },
-    },
+    authentication: authenticateByName(['bob', 'eve', 'sam']),
   })
   const send = async (user: string, method: string, path: string, body?: object) => {
     const headers = { authorization: `Bearer ${user}`, accept: 'application/json' }

@@ -1,8 +1,5 @@
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
-import { createCommandLine } from './support/command-line.ts'
+import { mockApi } from './support/mock-api.ts'
 
 /**
  * Deploys an image to a router of 0.3.0, whose token changes during the pull. The router refuses the write, which ends
@@ -11,7 +8,7 @@ import { createCommandLine } from './support/command-line.ts'
 async function deployDuring(t: Test, memberRelease: string, change: object) {
   let stored: object = { image: 'shop:1', version: '1', 'last-update-user': 'bob' }
   const calls: string[] = []
-  const server = createServer(({ method, url = '' }, response) => {
+  const command = await mockApi(t, ({ method, url = '' }, response) => {
     const call = `${method} ${url.split('?')[0]}`
     const answer = (status: number, body: object) => void response.writeHead(status).end(JSON.stringify(body))
     calls.push(call)
@@ -21,12 +18,6 @@ async function deployDuring(t: Test, memberRelease: string, change: object) {
     if (call !== 'POST /image-check') return answer(call === 'POST /token' ? 403 : 404, {})
     stored = { ...stored, ...change }
     answer(200, { kind: 'unchecked' })
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const command = createCommandLine(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
-  t.teardown(() => {
-    server.close().closeAllConnections()
-    command.remove()
   })
   const { code, stderr } = await command.runHere(['deploy', '--image', 'shop:2'])
   return { code, stderr, writes: calls.includes('POST /token'), begins: calls.includes('POST /token-deployments') }

@@ -1,13 +1,10 @@
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { createServicesConfig } from '@waiter/services'
 import t, { type Test } from 'tap'
 import { withAutoTune, withTunedLevel } from '../src/deploy/auto-tune.ts'
 import { keepKnownDefaults } from '../src/deploy/known-defaults.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
-import { createCommandLine } from './support/command-line.ts'
+import { mockApi } from './support/mock-api.ts'
 
 const membersOf = (...releases: string[]) =>
   releases.map((release, index) => ({ nodeId: `node-${index + 1}`, release }))
@@ -39,7 +36,7 @@ async function deployTo(
 ) {
   const written: JsonObject[] = []
   const members = releases && membersOf(...releases).map(({ nodeId, release }) => ({ node: nodeId, release }))
-  const server = createServer(async (request, response) => {
+  const command = await mockApi(t, async (request, response) => {
     const body = await text(request)
     const answer = (status: number, json: unknown) => void response.writeHead(status).end(JSON.stringify(json))
     const fail = (status: number) => answer(status, { 'waiter-error': { status, message: 'No.' } })
@@ -52,12 +49,6 @@ async function deployTo(
     if (call !== 'POST /token') return fail(404)
     written.push(JSON.parse(body))
     fail(403)
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const command = createCommandLine(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
-  t.teardown(() => {
-    server.close().closeAllConnections()
-    command.remove()
   })
   const { stderr } = await command.runHere(['deploy', '--image', 'shop:1', ...flags])
   const tuning = [written[0]?.['auto-tune'], written[0]?.['concurrency-level']]
