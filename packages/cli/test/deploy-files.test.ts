@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process'
-import { symlinkSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { chooseFiles } from '../src/deploy/choose-files.ts'
+import { DockerIgnore } from '../src/deploy/docker-ignore.ts'
+import { describeLeftOut } from '../src/deploy/left-out.ts'
 import { readProject } from '../src/deploy/read-project.ts'
 import { createFolder } from './support/folders.ts'
 
@@ -30,6 +32,100 @@ t.test('nested .gitignore files choose the same files as Git', async t => {
   )
   t.notOk(filesOf(join(folder, 'i')).includes('a.log'), 'the rules of the repository apply to a folder in it')
   t.strictSame(filesOf(join(folder, 'build')), ['out.js'], 'they do not apply if they ignore the folder itself')
+})
+
+/** Returns Git and `chooseFiles` for a user whose home directory is `home`. */
+function asUser(home: string, more: NodeJS.ProcessEnv = {}) {
+  const env = { PATH: process.env['PATH'], HOME: home, GIT_CONFIG_NOSYSTEM: '1', ...more }
+  const identity = ['-c', 'user.name=a', '-c', 'user.email=a@example.test']
+  return {
+    git: (path: string, ...args: string[]): string =>
+      execFileSync('git', [...identity, ...args], { cwd: join(home, path), env, stdio: 'pipe' }).toString(),
+    choose: (path: string) => {
+      const chosen = chooseFiles(join(home, path), [], undefined, env)
+      return { ...chosen, list: [...chosen.files].sort() }
+    },
+  }
+}
+
+t.test("Git's exclude files choose the same files as Git, and what they leave out is named", async t => {
+  const names = [
+    'a.sql',
+    'seed.sql',
+    'kept.bak',
+    'x.bak',
+    'own.tmp',
+    'x.tmp',
+    'notes/a',
+    'notes/b',
+    'drafts/a',
+    'x.old',
+  ]
+  const home = createFolder(t, {
+    ...empty(...['shop/', 'shop/app/'].flatMap(parent => names.map(name => parent + name))),
+    '.config/git/ignore': '*.bak\n*.tmp',
+    'other-ignore': '*.old',
+    'xdg/git/ignore': 'x.*',
+    'shop/.gitignore': '!kept.bak',
+    'shop/.git/info/exclude': '*.sql\n!own.tmp\n/notes\ndrafts/',
+  })
+  const { git, choose } = asUser(home)
+  git('shop', 'init')
+  git('shop', 'add', '-f', 'seed.sql', 'notes/a', 'app/seed.sql')
+  const compare = (user: ReturnType<typeof asUser>, title: string): void => {
+    for (const path of ['shop', 'shop/app']) {
+      const wanted = user.git(path, 'ls-files', '--cached', '--others', '--exclude-standard', '-z')
+      t.strictSame(user.choose(path).list, wanted.split('\0').filter(Boolean).sort(), `${title}: ${path}`)
+    }
+  }
+  compare(asUser(home), 'the default file')
+  compare(asUser(home, { XDG_CONFIG_HOME: join(home, 'xdg') }), 'XDG_CONFIG_HOME')
+  t.strictSame(describeLeftOut(choose('shop/app'), false), [
+    "Not uploaded, because of .git/info/exclude or Git's global ignore file: a.sql, drafts/, x.bak, x.tmp. To upload one, write !/a.sql in .waiterignore.",
+  ])
+  const withoutGit = asUser(home, { PATH: home }).choose('shop/app')
+  t.strictSame(withoutGit.excluded, ['a.sql', 'drafts/', 'seed.sql', 'x.bak', 'x.tmp'], 'Git need not be installed')
+  git('shop', 'config', '--global', 'core.excludesFile', '~/other-ignore')
+  compare(asUser(home), 'core.excludesFile')
+
+  git('shop', 'commit', '-m', 'first')
+  git('shop', 'worktree', 'add', '../linked')
+  writeFileSync(join(home, 'linked/b.sql'), '')
+  t.strictSame(choose('linked').excluded, ['b.sql'], 'a linked worktree')
+})
+
+t.test('exclude files apply wherever .gitignore does, and .waiterignore wins', async t => {
+  const home = createFolder(t, {
+    ...empty('plain/a.bak', 'plain/b.bak', 'repo/dist/a.sql', 'repo/dist/a.log', 'repo/dist/index.html'),
+    ...empty('plain/inner/a.sql', 'plain/a.sql'),
+    '.config/git/ignore': '*.bak',
+    'plain/.waiterignore': '!/b.bak',
+    'plain/inner/.git/info/exclude': '*.sql',
+    'repo/.git/info/exclude': 'dist\n*.sql',
+    'repo/.gitignore': '*.log',
+  })
+  const { choose } = asUser(home)
+  t.strictSame(choose('plain').excluded, ['a.bak', 'inner/a.sql'], 'outside a repository, and in an inner one')
+  t.strictSame(choose('repo/dist').list, ['index.html'], 'only the pattern for the folder itself is dropped')
+  const env = { HOME: home }
+  t.strictSame(chooseFiles(join(home, 'plain'), [], new DockerIgnore(''), env).excluded, [], '.dockerignore')
+})
+
+t.test('tracked files that .gitignore lists stay at home, and are named', async t => {
+  const built = Array.from({ length: 11 }, (_, index) => `dist/${index}.js`)
+  const home = createFolder(t, {
+    ...empty(...built, 'a.log', 'b.log', 'notes.txt', 'logs/.gitkeep'),
+    '.gitignore': 'dist\n*.log\nlogs',
+    '.waiterignore': 'notes.txt',
+  })
+  const { git, choose } = asUser(home)
+  git('.', 'init')
+  git('.', 'add', '-f', 'dist', 'a.log', 'notes.txt', 'logs')
+  const chosen = choose('.')
+  t.strictSame(chosen.list, ['.gitignore', '.waiterignore'])
+  t.strictSame(chosen.trackedIgnored, ['a.log', ...built].sort())
+  t.match(describeLeftOut(chosen, false), [/although Git tracks them: a.log, dist.0.js, .* and 2 more/])
+  t.match(describeLeftOut(chosen, true), [/dist.9.js\. To upload/])
 })
 
 t.test('.waiterignore wins over .gitignore and the defaults, but cannot include .git, .env or credentials', async t => {

@@ -1,11 +1,10 @@
-import { type Dirent, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { type Dirent, existsSync, readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { decodeText } from '@waiter/base'
 import { UPLOAD_LIMITS } from '@waiter/releases'
-import { FILE_BYTES_MAX } from '../documents/read-text.ts'
 import { APP_FILES } from './app-file.ts'
 import type { DockerIgnore } from './docker-ignore.ts'
-import { type IgnoreFiles, IgnoreRules } from './ignore-rules.ts'
+import { listTracked, readExcludes } from './git-excludes.ts'
+import { IgnoreRules, readRules } from './ignore-rules.ts'
 
 export interface ChosenFiles {
   /** The files, links and directories to upload, relative to the folder. */
@@ -14,6 +13,10 @@ export interface ChosenFiles {
   readonly files: ReadonlySet<string>
   /** The files of environment variables that were left out, without templates such as `.env.example`. */
   readonly envFiles: readonly string[]
+  /** What only Git's exclude files have left out. The path of a directory ends with a slash. */
+  readonly excluded: readonly string[]
+  /** The files that Git tracks, and that a `.gitignore` has left out. */
+  readonly trackedIgnored: readonly string[]
 }
 
 /**
@@ -22,84 +25,148 @@ export interface ChosenFiles {
  */
 const NEVER_UPLOADED: ReadonlySet<string> = new Set(['.git', '.env', '.waiter', '.waiter.json', ...APP_FILES])
 const ENV_FILE = /^(?:\.env(?:\.(?!example$|sample$|template$|dist$).+)?|.+\.env)$/
+/** Such a file is tracked only so that its directory exists. */
+const PLACEHOLDER = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/
 
 /**
  * Lists the content of a folder that belongs in its release. Links are not followed.
  *
  * @param leftOut further patterns that apply unless `.waiterignore` overrides them
  * @param docker the rules that replace those of Git
+ * @param environment the variables by which Git finds the user's settings
  */
-export function chooseFiles(folder: string, leftOut: readonly string[], docker?: DockerIgnore): ChosenFiles {
-  const obeysGit = docker === undefined
-  const { prefix, rules } = readRepositoryRules(folder, obeysGit)
-  const paths: string[] = []
-  const files = new Set<string>()
-  const envFiles: string[] = []
-  const take = (entry: Dirent, path: string): void => {
-    const isFile = entry.isFile() || entry.isSymbolicLink()
-    if (isFile || entry.isDirectory()) paths.push(path)
-    if (isFile) files.add(path)
-  }
-  const pending = [{ parent: '', inherited: rules.withDefaults(prefix, leftOut) }]
+export function chooseFiles(
+  folder: string,
+  leftOut: readonly string[],
+  docker?: DockerIgnore,
+  environment: NodeJS.ProcessEnv = {},
+): ChosenFiles {
+  const walk = new Walk(folder, docker, environment)
+  const pending = [{ parent: '', inherited: walk.rulesAbove.withDefaults(walk.prefix, leftOut) }]
   // One path beyond the limit is enough for `packFiles` to refuse the list.
-  while (pending.length > 0 && paths.length <= UPLOAD_LIMITS.entriesMax) {
+  while (pending.length > 0 && walk.paths.length <= UPLOAD_LIMITS.entriesMax) {
     const { parent, inherited } = pending.pop()!
-    const own = inherited.with(prefix + parent, readIgnoreFiles(join(folder, parent), obeysGit))
-    for (const entry of readdirSync(join(folder, parent), { withFileTypes: true })) {
-      const path = parent + entry.name
-      const isDirectory = entry.isDirectory()
-      if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || own.ignores(prefix + path + (isDirectory ? '/' : ''))) {
-        if (!isDirectory && ENV_FILE.test(entry.name)) envFiles.push(path)
-        continue
-      }
-      const isIncluded = docker?.ignores(path) !== true
-      if (isDirectory && (isIncluded || docker?.mayIncludeBelow(path)))
-        pending.push({ parent: `${path}/`, inherited: own })
-      if (isIncluded) take(entry, path)
+    const own = walk.enter(parent, inherited)
+    for (const entry of readdirSync(join(folder, parent), { withFileTypes: true }))
+      if (walk.visit(entry, parent + entry.name, own))
+        pending.push({ parent: `${parent}${entry.name}/`, inherited: own })
+  }
+  return walk.finish()
+}
+
+/** Sorts the entries of a folder into those that are uploaded and those that are not. */
+class Walk {
+  /** The folder's path in its repository. */
+  readonly prefix: string
+  readonly rulesAbove: IgnoreRules
+  readonly paths: string[] = []
+  readonly #folder: string
+  readonly #docker: DockerIgnore | undefined
+  readonly #environment: NodeJS.ProcessEnv
+  readonly #files = new Set<string>()
+  readonly #envFiles: string[] = []
+  readonly #excluded: string[] = []
+  readonly #trackedIgnored: string[] = []
+  /** The tracked files at or below each path. */
+  readonly #tracked = new Map<string, string[]>()
+
+  constructor(folder: string, docker: DockerIgnore | undefined, environment: NodeJS.ProcessEnv) {
+    this.#folder = folder
+    this.#docker = docker
+    this.#environment = environment
+    const above = docker === undefined ? readRulesAbove(folder, environment) : { prefix: '', rules: IgnoreRules.none() }
+    this.prefix = above.prefix
+    this.rulesAbove = above.rules
+  }
+
+  /** Returns the rules of a directory. A repository inside the folder has its own exclude files and tracked files. */
+  enter(parent: string, inherited: IgnoreRules): IgnoreRules {
+    const directory = join(this.#folder, parent)
+    const waiter = readRules(join(directory, '.waiterignore'))
+    if (this.#docker !== undefined) return inherited.with(parent, { waiter })
+    const isInner = parent !== '' && existsSync(join(directory, '.git'))
+    if (isInner || parent === '')
+      for (const path of listTracked(directory, this.#environment)) this.#track(parent + path)
+    const exclude = isInner ? readExcludes(directory, this.#environment) : ''
+    return inherited.with(this.prefix + parent, { exclude, git: readRules(join(directory, '.gitignore')), waiter })
+  }
+
+  /** Returns true for a directory whose entries must be visited. */
+  visit(entry: Dirent, path: string, rules: IgnoreRules): boolean {
+    const isDirectory = entry.isDirectory()
+    if (NEVER_UPLOADED.has(entry.name.toLowerCase()) || this.#isIgnored(path, isDirectory ? '/' : '', rules)) {
+      if (!isDirectory && ENV_FILE.test(entry.name)) this.#envFiles.push(path)
+      return false
+    }
+    if (this.#docker?.ignores(path) === true) return isDirectory && this.#docker.mayIncludeBelow(path)
+    const isFile = entry.isFile() || entry.isSymbolicLink()
+    if (isFile || isDirectory) this.paths.push(path)
+    if (isFile) this.#files.add(path)
+    return isDirectory
+  }
+
+  finish(): ChosenFiles {
+    return {
+      paths: this.paths.sort(),
+      files: this.#files,
+      envFiles: this.#envFiles.sort(),
+      excluded: this.#excluded.sort(),
+      trackedIgnored: this.#trackedIgnored.sort(),
     }
   }
-  return { paths: paths.sort(), files, envFiles: envFiles.sort() }
+
+  #isIgnored(path: string, end: '/' | '', rules: IgnoreRules): boolean {
+    const source = rules.findIgnoring(this.prefix + path + end)
+    const tracked = this.#tracked.get(path)
+    // As in Git, an exclude file does not hide what is tracked. Otherwise colleagues would deploy one commit differently.
+    if (source === undefined || (source === 'exclude' && tracked !== undefined)) return false
+    if (source === 'exclude') this.#excluded.push(path + end)
+    if (source === 'git') for (const file of tracked ?? []) if (!PLACEHOLDER.test(file)) this.#trackedIgnored.push(file)
+    return true
+  }
+
+  #track(file: string): void {
+    for (let end = file.length; end > 0; end = file.lastIndexOf('/', end - 1)) {
+      const path = file.slice(0, end)
+      const below = this.#tracked.get(path)
+      if (below === undefined) this.#tracked.set(path, [file])
+      else below.push(file)
+    }
+  }
 }
 
 /**
- * Reads the `.gitignore` files above a folder in a Git repository, and returns the folder's path in the repository.
- * They do not apply if they ignore the folder itself, as they often do with `dist`.
+ * Reads Git's exclude files and the `.gitignore` files above a folder, and returns the folder's path in its repository.
+ * The user has asked for this folder, so rules that ignore the folder itself, as they often do with `dist`, do not apply.
  */
-function readRepositoryRules(
+function readRulesAbove(
   folder: string,
-  obeysGit: boolean,
+  environment: NodeJS.ProcessEnv,
 ): { readonly prefix: string; readonly rules: IgnoreRules } {
-  const alone = { prefix: '', rules: IgnoreRules.none() }
-  if (!obeysGit) return alone
-  const above: string[] = []
-  let root = folder
-  while (!existsSync(join(root, '.git'))) {
-    if (dirname(root) === root) return alone
-    root = dirname(root)
-    above.unshift(root)
-  }
+  const none = IgnoreRules.none()
+  const above = listDirectoriesAbove(folder)
+  const root = above[0] ?? folder
   const prefixOf = (directory: string): string => (directory === root ? '' : `${relative(root, directory)}/`)
-  const rules = above.reduce(
-    (before, directory) => before.with(prefixOf(directory), { git: readRules(directory, '.gitignore'), waiter: '' }),
-    alone.rules,
+  const prefix = prefixOf(folder)
+  const sparesFolder = (rules: IgnoreRules): boolean => prefix === '' || rules.findIgnoring(prefix) === undefined
+  const ignored = above.reduce(
+    (before, directory) => before.with(prefixOf(directory), { git: readRules(join(directory, '.gitignore')) }),
+    none,
   )
-  return root === folder || rules.ignores(prefixOf(folder)) ? alone : { prefix: prefixOf(folder), rules }
+  const exclude = readExcludes(root, environment)
+    .split(/\r?\n/)
+    .filter(line => sparesFolder(none.with('', { exclude: line })))
+    .join('\n')
+  return { prefix, rules: (sparesFolder(ignored) ? ignored : none).with('', { exclude }) }
 }
 
-function readIgnoreFiles(directory: string, obeysGit: boolean): IgnoreFiles {
-  return { git: obeysGit ? readRules(directory, '.gitignore') : '', waiter: readRules(directory, '.waiterignore') }
-}
-
-function readRules(directory: string, name: string): string {
-  const path = join(directory, name)
-  const stats = statSync(path, { throwIfNoEntry: false })
-  if (!stats?.isFile()) return ''
-  if (stats.size > FILE_BYTES_MAX) throw new Error(`${path} is larger than ${FILE_BYTES_MAX} bytes`)
-  const bytes = readFileSync(path)
-  try {
-    return decodeText(bytes)
-  } catch {
-    // Git accepts any encoding, so a comment in Latin-1 must not disable the rules.
-    return bytes.toString('utf8')
+/** Lists the directories from the top of the folder's repository down to its parent. */
+function listDirectoriesAbove(folder: string): readonly string[] {
+  const above: string[] = []
+  for (let directory = folder; !existsSync(join(directory, '.git')); ) {
+    if (dirname(directory) === directory) return []
+    directory = dirname(directory)
+    above.unshift(directory)
   }
+  return above
 }

@@ -4,9 +4,10 @@ import { BUILT_IMAGE } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILE } from './app-file.ts'
+import { describeLeftOut } from './left-out.ts'
 import { type Plan, planDeployment } from './plan.ts'
 import { findPlatformRefusal } from './publish.ts'
-import { type ReadProject, readProject } from './read-project.ts'
+import { type MayUseDockerfile, type ReadProject, readProject } from './read-project.ts'
 import type { DeployOptions } from './serve.ts'
 import { deriveTokenName } from './token-name.ts'
 import { openTarget } from './write-version.ts'
@@ -26,19 +27,22 @@ export async function chooseProject(
   folder: string,
   options: DeployOptions,
 ): Promise<ChosenProject> {
-  const { workingDirectory } = context.io
+  const { workingDirectory, environment } = context.io
   const named = ({ file, folderName }: Pick<ReadProject, 'file' | 'folderName'>): string =>
     options.name ?? file.token ?? deriveTokenName(folderName)
   let refusal: string | undefined
-  const project = await readProject(workingDirectory, folder, async found => {
+  const mayUse: MayUseDockerfile = async found => {
     refusal = await askCluster(context, named(found), found.file).catch(error => {
       // `--init` and `--dry-run` also work without a cluster.
       if (!(error instanceof WaiterError && (options.init === true || options.dryRun === true))) throw error
       return `The cluster did not say whether it can build one. To use it anyway, write the key dockerfile in ${APP_FILE}.`
     })
     return refusal === undefined
-  })
+  }
+  const project = await readProject(workingDirectory, folder, mayUse, environment)
   const token = named(project)
+  // This comes before the plan, which may fail for lack of one of these files.
+  for (const line of describeLeftOut(project.chosen, options.dryRun === true)) context.io.err(`${token}: ${line}`)
   if (options.init === true && project.appFileName !== undefined)
     throw cliError(
       'notDone',

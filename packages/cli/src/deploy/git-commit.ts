@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process'
 import { COMMIT_ID, type GitCommit, SUBJECT_CHARS_MAX } from '@waiter/services/deployments'
 
-const GIT_MS_MAX = 10_000
+export const GIT_MS_MAX = 10_000
 /** These keep Git from writing to the repository, and from running programs that its settings name. */
-const GIT_FLAGS = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'log.showSignature=false']
+export const GIT_FLAGS = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'log.showSignature=false']
 
 /** Returns the commit that a folder has checked out. Returns undefined if Git is missing, or knows of none. */
 export async function readGitCommit(directory: string, environment: NodeJS.ProcessEnv): Promise<GitCommit | undefined> {

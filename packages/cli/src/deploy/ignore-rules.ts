@@ -1,50 +1,80 @@
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { decodeText } from '@waiter/base'
 import ignore, { type Ignore } from 'ignore'
+import { FILE_BYTES_MAX } from '../documents/read-text.ts'
 
 /** Files that are left out unless `.waiterignore` asks for them with `!`. They may hold secrets, or fit one machine only. */
 const DEFAULT_PATTERNS = ['.env.*', '*.env', '.envrc', '.hg', '.svn', '.DS_Store', '__pycache__', '.venv', 'venv/']
 
-/** The texts of the ignore files of one directory. */
-export interface IgnoreFiles {
-  readonly git: string
-  readonly waiter: string
-}
+/** The sources of patterns. Later ones win. */
+const SOURCES = ['exclude', 'git', 'waiter'] as const
+type Source = (typeof SOURCES)[number]
+type Patterns = Readonly<Record<Source, readonly string[]>>
+
+/** The texts of the ignore files of one directory: Git's exclude files, `.gitignore` and `.waiterignore`. */
+export type IgnoreFiles = Readonly<Partial<Record<Source, string>>>
 
 /**
- * The ignore rules that apply in a directory. Later patterns win: first come all `.gitignore` files from the top down,
- * then the defaults, then all `.waiterignore` files.
+ * The ignore rules that apply in a directory. Later patterns win: first come Git's exclude files, then all `.gitignore`
+ * files from the top down, then the defaults, then all `.waiterignore` files.
  *
  * All patterns are rewritten to start at one root, and share one matcher. With a matcher for each file, a directory that
  * one file includes again would still have its content excluded by another file.
  */
 export class IgnoreRules {
-  readonly #git: readonly string[]
-  readonly #waiter: readonly string[]
-  readonly #matcher: Ignore
+  readonly #patterns: Patterns
+  /** For each source, the matcher of its patterns and all that win over them. */
+  readonly #matchers: Partial<Record<Source, Ignore>> = {}
 
-  private constructor(git: readonly string[], waiter: readonly string[]) {
-    this.#git = git
-    this.#waiter = waiter
-    this.#matcher = ignore({ ignorecase: false, allowRelativePaths: true }).add([...git, ...waiter])
+  private constructor(patterns: Patterns) {
+    this.#patterns = patterns
   }
 
   static none(): IgnoreRules {
-    return new IgnoreRules([], [])
+    return new IgnoreRules({ exclude: [], git: [], waiter: [] })
   }
 
   /** @param prefix the path of the directory that holds the files: empty for the root, and otherwise with a final slash */
-  with(prefix: string, { git, waiter }: IgnoreFiles): IgnoreRules {
-    if (git === '' && waiter === '') return this
-    return new IgnoreRules([...this.#git, ...rebase(prefix, git)], [...this.#waiter, ...rebase(prefix, waiter)])
+  with(prefix: string, files: IgnoreFiles): IgnoreRules {
+    if (SOURCES.every(source => !files[source])) return this
+    const add = (source: Source) => [...this.#patterns[source], ...rebase(prefix, files[source] ?? '')]
+    return new IgnoreRules({ exclude: add('exclude'), git: add('git'), waiter: add('waiter') })
   }
 
   /** Adds the default patterns, and `more`, for the deployed folder at `prefix`. */
   withDefaults(prefix: string, more: readonly string[]): IgnoreRules {
-    return this.with(prefix, { git: '', waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
+    return this.with(prefix, { waiter: [...DEFAULT_PATTERNS, ...more].join('\n') })
   }
 
-  /** @param path relative to the root; the path of a directory ends with a slash */
-  ignores(path: string): boolean {
-    return this.#matcher.ignores(path)
+  /**
+   * Returns the source because of which a path is left out, or undefined if it is not.
+   *
+   * @param path relative to the root; the path of a directory ends with a slash
+   */
+  findIgnoring(path: string): Source | undefined {
+    if (!this.#matcherFrom('exclude').ignores(path)) return undefined
+    return SOURCES.findLast(source => this.#matcherFrom(source).ignores(path))
+  }
+
+  #matcherFrom(first: Source): Ignore {
+    this.#matchers[first] ??= ignore({ ignorecase: false, allowRelativePaths: true }).add(
+      SOURCES.slice(SOURCES.indexOf(first)).flatMap(source => this.#patterns[source]),
+    )
+    return this.#matchers[first]
+  }
+}
+
+/** Reads a file of patterns. Returns an empty text if there is no such file. */
+export function readRules(path: string): string {
+  const stats = existsSync(path) ? statSync(path) : undefined
+  if (!stats?.isFile()) return ''
+  if (stats.size > FILE_BYTES_MAX) throw new Error(`${path} is larger than ${FILE_BYTES_MAX} bytes`)
+  const bytes = readFileSync(path)
+  try {
+    return decodeText(bytes)
+  } catch {
+    // Git accepts any encoding, so a comment in Latin-1 must not disable the rules.
+    return bytes.toString('utf8')
   }
 }
 

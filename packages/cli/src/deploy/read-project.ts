@@ -33,6 +33,7 @@ export async function readProject(
   workingDirectory: string,
   name: string,
   mayUse: MayUseDockerfile = async () => true,
+  environment: NodeJS.ProcessEnv = {},
 ): Promise<ReadProject> {
   try {
     const path = resolve(workingDirectory, name)
@@ -42,7 +43,10 @@ export async function readProject(
         `${name} is not a folder. Name the folder of the application, or an image with --image; --name names the token.`,
       )
     const folderName = basename(path)
-    return { ...(await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }))), folderName }
+    return {
+      ...(await readFolder(realpathSync(path), name, file => mayUse({ file, folderName }), environment)),
+      folderName,
+    }
   } catch (error) {
     if (error instanceof WaiterError) throw error
     throw unreadableFolder(error)
@@ -58,6 +62,7 @@ async function readFolder(
   directory: string,
   name: string,
   mayUse: (file: AppFile) => Promise<boolean>,
+  environment: NodeJS.ProcessEnv,
 ): Promise<Omit<ReadProject, 'folderName'>> {
   const read = (path: string): string => {
     try {
@@ -76,7 +81,12 @@ async function readFolder(
   if (path !== false) {
     const dockerfile = { path, text: read(path) }
     const ignoreFile = [`${path}.dockerignore`, '.containerignore', '.dockerignore'].find(exists)
-    const chosen = chooseFiles(directory, [], ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile)))
+    const chosen = chooseFiles(
+      directory,
+      [],
+      ignoreFile === undefined ? undefined : parseIgnoreFile(open(ignoreFile)),
+      environment,
+    )
     // With a Dockerfile, `cmd` is an ordinary key, which replaces the image's command.
     const keys = { ...file.keys, ...(file.cmd !== undefined && { cmd: file.cmd }) }
     const folder = { has: (one: string) => chosen.files.has(one), read }
@@ -85,7 +95,7 @@ async function readFolder(
   const manifest = exists('package.json') ? await parseManifest(open('package.json')) : undefined
   // The build installs the packages for the server's machine. Without a build, the folder's own copies are needed.
   const isInstalled = manifest !== undefined && needsInstall(manifest) && file.build !== false
-  const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [])
+  const chosen = chooseFiles(directory, isInstalled ? ['node_modules'] : [], undefined, environment)
   const folder = { has: (path: string) => chosen.files.has(path), read }
   return { directory, appFileName, chosen, folder, file, manifest: folder.has('package.json') ? manifest : undefined }
 }
