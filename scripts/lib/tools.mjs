@@ -3,6 +3,7 @@
 /** The programs behind `npm run KIND -- NAME`, as `NAME: [file, purpose]`. */
 export const TOOLS = {
   bench: {
+    applications: ['benchmarks/applications/main.ts', "whether other people's applications work, and keep their data"],
     'cold-start': ['benchmarks/cold-start/main.ts', "how long a first request takes, and Waiter's share of it"],
     containers: ['benchmarks/containers/main.ts', 'a cold start on Docker and Podman, beside a start by hand'],
     dashboard: ['benchmarks/dashboard/main.ts', 'what 100 viewers cost with 10,000 tokens'],

@@ -1,0 +1,88 @@
+/** The format of a list of applications. */
+import { Ajv } from 'ajv'
+import { parse } from 'yaml'
+
+/** One request, and what must come back. `{name}` in a text stands for the marker, or for a value of an earlier step. */
+export interface Step {
+  readonly path: string
+  /** Each of these three makes the request a POST. */
+  readonly body?: string
+  readonly form?: Readonly<Record<string, string>>
+  readonly json?: Readonly<Record<string, string>>
+  /** The status after all redirects; 200 by default. */
+  readonly status?: number
+  /** A regular expression for the body. Its named groups become values. */
+  readonly expect?: string
+}
+
+/** The keys of a `waiter-app.yaml`. */
+export type Settings = Readonly<Record<string, unknown>>
+
+export interface Application {
+  readonly name: string
+  readonly kind: string
+  /** `OWNER/NAME`. The checkout is the folder `NAME`. */
+  readonly repository: string
+  readonly commit: string
+  readonly licence: string
+  /** The folder to deploy, if that is not the whole checkout. */
+  readonly folder?: string
+  /** What the application's own manual requires on any platform. */
+  readonly settings?: Settings
+  /** What Waiter's message said to write, when the first try failed. */
+  readonly advice?: Settings
+  readonly checks: readonly Step[]
+  readonly data?: { readonly write: readonly Step[]; readonly read: readonly Step[] }
+}
+
+const TEXT = { type: 'string' }
+const FIELDS = { type: 'object', additionalProperties: TEXT }
+const matching = (pattern: string) => ({ ...TEXT, pattern })
+const only = (required: readonly string[], properties: object) => ({
+  type: 'object',
+  additionalProperties: false,
+  required,
+  properties,
+})
+const steps = (minItems: number) => ({
+  type: 'array',
+  minItems,
+  items: only(['path'], {
+    path: TEXT,
+    body: TEXT,
+    form: FIELDS,
+    json: FIELDS,
+    status: { type: 'integer' },
+    expect: TEXT,
+  }),
+})
+const SCHEMA = {
+  type: 'array',
+  minItems: 1,
+  items: only(['name', 'kind', 'repository', 'commit', 'licence', 'checks'], {
+    name: matching('^[a-z][a-z0-9-]*$'),
+    kind: TEXT,
+    repository: matching('^[\\w-]+/\\w[\\w.-]*$'),
+    commit: matching('^[0-9a-f]{40}$'),
+    licence: TEXT,
+    folder: matching('^\\w[\\w.-]*(/\\w[\\w.-]*)*$'),
+    settings: { type: 'object' },
+    advice: { type: 'object' },
+    // The first page alone says little.
+    checks: steps(2),
+    data: only(['write', 'read'], { write: steps(1), read: steps(1) }),
+  }),
+}
+
+/** @throws {Error} with the place of the first mistake */
+export function parseList(text: string): readonly Application[] {
+  const ajv = new Ajv()
+  const list: unknown = parse(text)
+  if (!ajv.validate<Application[]>(SCHEMA, list)) throw new Error(ajv.errorsText(ajv.errors, { dataVar: 'list' }))
+  for (const [index, { name, data }] of list.entries()) {
+    if (list.findIndex(other => other.name === name) < index) throw new Error(`${name} is in the list twice`)
+    if (data !== undefined && !JSON.stringify(data.read).includes('{marker}'))
+      throw new Error(`${name} does not use {marker} when it reads its data`)
+  }
+  return list
+}

@@ -1,0 +1,99 @@
+/** Runs the steps of a check as one browser would: with cookies, and through redirects. */
+import type { TestRequest, TestResponse } from '@waiter/testkit'
+import type { Step } from './list.ts'
+
+export type Request = Pick<TestRequest, 'method' | 'path' | 'headers' | 'body'>
+export type Answer = Pick<TestResponse, 'status' | 'headers' | 'text'>
+export type Send = (request: Request) => Promise<Answer>
+
+const REDIRECTS_MAX = 5
+const SHOWN_CHARS = 300
+
+export class Visitor {
+  readonly #site: URL
+  readonly #send: Send
+  readonly #values: Map<string, string>
+  readonly #cookies = new Map<string, string>()
+
+  /** `marker` is a text that the application can know only from this visitor. */
+  constructor(site: string, send: Send, marker: string) {
+    this.#site = new URL(site)
+    this.#send = send
+    this.#values = new Map([['marker', marker]])
+  }
+
+  /** @returns what went wrong at the first step that failed, if one did */
+  async run(steps: readonly Step[]): Promise<string | undefined> {
+    for (const step of steps) {
+      try {
+        this.#judge(step, await this.#open(step))
+      } catch (error) {
+        return `${step.path}: ${(error as Error).message}`
+      }
+    }
+    return undefined
+  }
+
+  async #open(step: Step): Promise<Answer> {
+    let url = new URL(this.#fill(step.path), this.#site)
+    let content = this.#encode(step)
+    for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
+      if (url.origin !== this.#site.origin) throw new Error(`it leads away from the application, to ${url}`)
+      const answer = await this.#request(url, content)
+      const { location } = answer.headers
+      if (location === undefined || answer.status < 300 || answer.status > 399) return answer
+      url = new URL(location, url)
+      if (answer.status < 307) content = undefined
+    }
+    throw new Error(`it redirects more than ${REDIRECTS_MAX} times`)
+  }
+
+  async #request(url: URL, content: Content | undefined): Promise<Answer> {
+    const cookie = [...this.#cookies.values()].join('; ')
+    const headers = { host: url.host, accept: '*/*', ...(cookie === '' ? {} : { cookie }) }
+    const path = url.pathname + url.search
+    const answer = await this.#send(
+      content === undefined
+        ? { path, headers }
+        : {
+            method: 'POST',
+            path,
+            headers: { ...headers, origin: url.origin, 'content-type': content.type },
+            body: content.body,
+          },
+    )
+    for (const line of answer.headers['set-cookie'] ?? []) {
+      const [pair = ''] = line.split(';', 1)
+      this.#cookies.set(pair.slice(0, pair.indexOf('=')), pair)
+    }
+    return answer
+  }
+
+  #encode({ body, form, json }: Step): Content | undefined {
+    const fields = Object.fromEntries(Object.entries(form ?? json ?? {}).map(([key, text]) => [key, this.#fill(text)]))
+    if (form !== undefined) return { type: 'application/x-www-form-urlencoded', body: `${new URLSearchParams(fields)}` }
+    if (json !== undefined) return { type: 'application/json', body: JSON.stringify(fields) }
+    return body === undefined ? undefined : { type: 'text/plain', body: this.#fill(body) }
+  }
+
+  #judge({ status = 200, expect = '' }: Step, answer: Answer): void {
+    const beginning = answer.text.replaceAll(/\s+/g, ' ').slice(0, SHOWN_CHARS)
+    if (answer.status !== status) throw new Error(`the status is ${answer.status}, not ${status}: ${beginning}`)
+    const found = new RegExp(this.#fill(expect, value => value.replaceAll(/\W/g, '\\$&'))).exec(answer.text)
+    if (found === null) throw new Error(`the answer lacks ${expect}: ${beginning}`)
+    for (const [name, value] of Object.entries(found.groups ?? {})) this.#values.set(name, value)
+  }
+
+  #fill(text: string, quote = (value: string): string => value): string {
+    return text.replaceAll(/\{([a-z]+)\}/g, (_, name: string) => {
+      const value = this.#values.get(name)
+      if (value === undefined) throw new Error(`no earlier step has found {${name}}`)
+      return quote(value)
+    })
+  }
+}
+
+interface Content {
+  readonly type: string
+  readonly body: string
+}
