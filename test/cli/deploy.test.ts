@@ -70,6 +70,13 @@ t.test('a Vite site is built with its development dependencies, although it has 
   t.equal((await get('counter', '/package.json')).status, 404)
 })
 
+t.test('a static site answers under its path prefix', async t => {
+  write('manual', { 'index.html': 'home', 'a.html': 'a' })
+  t.match(await deploy('manual', '--host', 'example.test/docs'), { code: 0 })
+  for (const [path, text] of Object.entries({ '/docs/': 'home', '/docs/a': 'a' }))
+    t.match(await waiter.request({ path, headers: { host: 'example.test' } }), { status: 200, text })
+})
+
 t.test('a Django project runs the release and web lines of its Procfile', { skip: withoutDjango }, async t => {
   const Procfile = `release: ${PYTHON} manage.py migrate\r\nweb: /usr/bin/gunicorn mysite.wsgi\r\n`
   const folder = write('my_site', { Procfile })

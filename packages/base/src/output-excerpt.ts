@@ -36,13 +36,32 @@ const FRAME = /^(?:\s|$|#\d+ |goroutine \d+ |created by |[\w./*()[\]-]+\(.*\)$)/
 const NODE_PLACE = /^(?:file:\/\/)?\/.+:\d+$/
 /** The source line, a marker and an empty line stand between the place and the error. */
 const PLACE_LINES_ABOVE = 4
-const COLOUR = /\u001b\[[\d;]*m/g
+/** Matches colours, moves of the cursor, links and titles, also if the end of the line has cut them off. */
+const TERMINAL_CODE = /\u001b(?:\[[0-?]*[ -/]*(?:[@-~]|$)|\][^\u0007\u001b]*(?:\u0007|\u001b\\|$)|\(B|$)/g
+/** Matches a line that reports an error, in the wording of common languages and shells. */
+const ERROR_LINE = /error|exception|fatal|panic|cannot|can't|could not|denied|in use|not found|no such|failed/i
+/** Matches the lines of a stack trace, and the error properties that Node prints below one. */
+const TRACE_LINE = /^\s+(?:at\s|[\w$]+: |File ")|^\s*(?:[{}\]^]|\[\s*$)|^Emitted 'error' event|^Node\.js v\d/
+
+/** Returns a line of a program's output without the codes that were meant for a terminal. */
+export function withoutTerminalCodes(line: string): string {
+  return line.replace(TERMINAL_CODE, '')
+}
+
+/** Returns the most relevant output line: the last uncaught error, else the last complaint, else the last line. */
+export function findTellingLine(lines: readonly string[]): string | undefined {
+  return (
+    lines.findLast(isErrorHeadline) ??
+    lines.findLast(line => ERROR_LINE.test(line) && !TRACE_LINE.test(line)) ??
+    lines.at(-1)
+  )
+}
 
 /** Returns true if a runtime reports an uncaught error with this line. */
-export function isErrorHeadline(line: string): boolean {
+function isErrorHeadline(line: string): boolean {
   // Keep both ends of a long line, because Ruby names the error at the end.
   const ends = line.length > 2 * LINE_CHARS_MAX ? line.slice(0, LINE_CHARS_MAX) + line.slice(-LINE_CHARS_MAX) : line
-  const plain = ends.replace(COLOUR, '').trimEnd()
+  const plain = withoutTerminalCodes(ends).trimEnd()
   return HEADLINES.some(pattern => pattern.test(plain))
 }
 
@@ -79,7 +98,7 @@ function findHeadlines(lines: readonly string[]): readonly number[] {
   let ordinary = 0
   for (let index = lines.length - 1; index >= 0; index--) {
     const line = lines[index] as string
-    if (!isErrorHeadline(line)) ordinary += FRAME.test(line.slice(0, LINE_CHARS_MAX).replace(COLOUR, '')) ? 0 : 1
+    if (!isErrorHeadline(line)) ordinary += FRAME.test(withoutTerminalCodes(line.slice(0, LINE_CHARS_MAX))) ? 0 : 1
     else if (!found.has(line)) found.set(line, index)
     if (found.size === HEADLINES_MAX || ordinary > LINES_AFTER_ERROR_MAX) break
   }

@@ -8,10 +8,10 @@ import t, { type Test } from 'tap'
 import { STATIC_SERVER_TEXT } from '../src/deploy/static/server-texts.ts'
 import { createFolder, type Files } from './support/folders.ts'
 
-async function serve(t: Test, directory: string, files: Files) {
+async function serve(t: Test, directory: string, files: Files, prefixes: readonly string[] = []) {
   const cwd = createFolder(t, { ...files, '.waiter/serve.mjs': STATIC_SERVER_TEXT })
   const env = { PORT0: '0', HOST: '127.0.0.1', WAITER_SERVICE_ID: directory }
-  const child = spawn(process.execPath, ['.waiter/serve.mjs', directory], {
+  const child = spawn(process.execPath, ['.waiter/serve.mjs', directory, ...prefixes], {
     cwd,
     env,
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -99,4 +99,15 @@ t.test('a site with a 404 page uses it, and a site without an index does not sta
   t.match(await get('/orders/7', HTML), { status: 404, text: 'lost' })
   const ended = spawnSync(process.execPath, ['.waiter/serve.mjs', 'build'], { cwd, encoding: 'utf8' })
   t.match(ended, { status: 1, stderr: /has no build\/index.html.*static: DIRECTORY/s })
+})
+
+t.test('a site under path prefixes', async t => {
+  const files = { 'index.html': 'home', 'a.html': 'a', 'b.html': 'b', 'docs/b.html': 'inner b', 'c/index.html': 'c' }
+  const { get } = await serve(t, '.', { ...files, '.secret': '', 'v2/a.html': 'old a' }, ['/docs', '/docs/v2'])
+  const pages = { '/': 'home', '/docs/': 'home', '/docs/a': 'a', '/docs/b': 'inner b', '/docs/v2/a': 'a' }
+  for (const [path, body] of Object.entries(pages)) t.equal((await get(path)).text, body, path)
+  for (const [path, location] of Object.entries({ '/docs?x': './docs/?x', '/docs/c': './c/' }))
+    t.match(await get(path), { status: 301, headers: { location } }, path)
+  for (const path of ['/other/a', '/docsa', '/docs/docs/a', '/docs/.secret', '/docs/.waiter/serve.mjs'])
+    t.equal((await get(path)).status, 404, path)
 })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { chooseFormat, type ErrorContext, renderRequestError } from '../src/errors/error-response.ts'
+import { visibleDetails } from '../src/errors/visible-details.ts'
 
 const context: ErrorContext = {
   cid: 'cid-1',
@@ -134,4 +135,35 @@ t.test('includes the headers of the error', async t => {
   const other = renderRequestError({ status: 401, message: 'no' }, context)
   t.equal(headerOf(other, 'www-authenticate'), 'Waiter realm="waiter"', 'a 401 always names a scheme')
   t.equal(headerOf(renderRequestError({ status: 403, message: 'no' }, context), 'www-authenticate'), undefined)
+})
+
+t.test("the page of a failed start begins with the application's own error", async t => {
+  const stderr = [
+    '\u001b[32m[Nest] ready\u001b[39m',
+    '\u001b[31m[Nest] ERROR no <db>\u001b[39m',
+    '    at a.js:1\u001b[3',
+  ]
+  const details = { stderr, cause: 'It exited.', 'exit-code': 1, 'instance-message': null }
+  const failure = { status: 503, message: 'Deployment error', errorClass: 'waiter.DeploymentError', details }
+  const render = (accept: string, isInsider = true): string =>
+    String(renderRequestError({ ...failure, details: visibleDetails(details, isInsider) }, { ...context, accept }).body)
+  t.match(
+    render('text/html'),
+    /<\/h1>[^[]*\[Nest\] ERROR no &lt;db&gt;<.*Deployment error.*\[Nest\] ready\n.*at a.js:1<.*Exit Code/s,
+  )
+  t.match(
+    render('text/plain'),
+    /=\n\n {2}The application wrote: \[Nest\] ERROR no <db>\n\n {2}Deployment error.*Exit Code: +1\n/s,
+  )
+  for (const accept of ['text/html', 'text/plain']) {
+    t.notMatch(render(accept), /\u001b|u001b|Additional Info|"exit-code"|null/, `${accept} has no codes and no JSON`)
+    t.notMatch(render(accept, false), /Nest|application wrote/, `${accept} shows no output to others`)
+  }
+  t.strictSame(
+    JSON.parse(render('application/json'))['waiter-error'].details.stderr,
+    stderr,
+    'programs get it as it is',
+  )
+  const timeout = renderRequestError({ ...error, details: { 'start-output': 'Error: no db' } }, context)
+  t.match(String(timeout.body), /wrote: Error: no db\n\n {2}After 300 seconds/, 'a time-out while starts fail')
 })

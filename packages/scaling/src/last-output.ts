@@ -1,14 +1,10 @@
-import { excerptOutput, isErrorHeadline } from '@waiter/base'
+import { excerptOutput, findTellingLine } from '@waiter/base'
 import type { InstanceFacts } from './instance-facts.ts'
 
 /** The limit on output lines that are shown to users. It fits a typical stack trace and the message above it. */
 const LINES_MAX = 20
 /** Longer lines are truncated, so that an error response stays readable. */
 const LINE_CHARS_MAX = 300
-/** Matches a line that reports an error, in the wording of common languages and shells. */
-const ERROR_LINE = /error|exception|fatal|panic|cannot|can't|could not|denied|in use|not found|no such|failed/i
-/** Matches the lines of a stack trace, and the error properties that Node prints below one. */
-const TRACE_LINE = /^\s+(?:at\s|[\w$]+: |File ")|^\s*[{}[\]^]|^Emitted 'error' event|^Node\.js v\d/
 
 /** Returns the last lines of an instance's stderr, oldest first. */
 export function stderrLinesOf({ stderrTail }: InstanceFacts): readonly string[] {
@@ -20,15 +16,10 @@ export function stdoutLinesOf({ findings }: InstanceFacts): readonly string[] {
   return lastLines(findings?.stdoutTail ?? '')
 }
 
-/** Returns the most relevant output line: the last uncaught error, else the last complaint, else the last line. */
+/** Returns the most relevant line of an instance's output. */
 export function tellingLineOf(instance: InstanceFacts): string | undefined {
   const stderr = stderrLinesOf(instance)
-  const lines = stderr.length > 0 ? stderr : stdoutLinesOf(instance)
-  return (
-    lines.findLast(isErrorHeadline) ??
-    lines.findLast(line => ERROR_LINE.test(line) && !TRACE_LINE.test(line)) ??
-    lines.at(-1)
-  )
+  return findTellingLine(stderr.length > 0 ? stderr : stdoutLinesOf(instance))
 }
 
 function lastLines(text: string): readonly string[] {

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { excerptOutput } from '@waiter/base'
+import { excerptOutput, withoutTerminalCodes } from '@waiter/base'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { EXIT } from '../errors.ts'
 import { labelOf, readWaiterError } from '../http/problems.ts'
@@ -150,7 +150,7 @@ function explain(details: Json): readonly string[] {
   const written = [details['stderr'], details['stdout'], details['start-output']].flat().filter(isText)
   const sentences = ['cause', 'advice', 'start-progress', 'start-trouble'].map(name => textOf(details, name))
   const shown = excerptOutput(written.join('\n'), { linesMax: OUTPUT_LINES_SHOWN }).split('\n').filter(isText)
-  return [sentences.filter(isText).join(' '), ...shown.map(line => `  ${line}`)].map(printable)
+  return [sentences.filter(isText).join(' '), ...shown.map(line => `  ${withoutTerminalCodes(line)}`)].map(printable)
 }
 
 function isText(value: unknown): value is string {

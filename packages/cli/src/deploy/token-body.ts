@@ -83,7 +83,7 @@ export function composeBody({
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
   const base = withoutImagePort(kept, stored, (folderKeys['image'] ?? kept['image']) !== undefined)
-  return [base, folderKeys, flagKeys, record, commandOf(plan)].reduce(overlay, defaults)
+  return [base, folderKeys, flagKeys, record, commandOf(plan, wanted)].reduce(overlay, defaults)
 }
 
 export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user' | 'port'> {
@@ -140,8 +140,12 @@ function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolea
   return stored['image'] === undefined || hasImage ? kept : withoutKeys(kept, [PORT])
 }
 
-function commandOf({ start }: Pick<Plan, 'start'>): JsonObject {
-  if ('static' in start) return { cmd: `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${quoteWord(start.static)}` }
+function commandOf({ start }: Pick<Plan, 'start'>, wanted: JsonObject): JsonObject {
+  if ('static' in start) {
+    const prefixes = new Set(hostEntriesOf(wanted).flatMap(({ prefix }) => prefix || []))
+    const words = [start.static, ...[...prefixes].sort()].map(quoteWord)
+    return { cmd: `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${words.join(' ')}` }
+  }
   return 'cmd' in start ? { cmd: start.cmd } : {}
 }
 

@@ -1,4 +1,4 @@
-import { countOf } from '@waiter/base'
+import { countOf, withoutTerminalCodes } from '@waiter/base'
 import type {
   EventKind,
   ExplainedColdStart,
@@ -86,7 +86,7 @@ function renderSummary(
         [fix, remedy] as const,
         ['Run', command] as const,
       ]),
-    ...output.map((line, index) => [index === 0 ? 'Output' : '', line] as const),
+    ...output.map((line, index) => [index === 0 ? 'Output' : '', withoutTerminalCodes(line)] as const),
     ['Version', `${status['wanted-version'] ?? '-'}${outcome ? ` (${outcome})` : ''}${instead}`],
     ...(status.schedule ?? []).map(
       (one, index) => [index === 0 ? 'Schedule' : '', describeScheduleEntry(one, nowMs)] as const,

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { Backoff, type BackoffLimits, WaiterError } from '@waiter/base'
+import { Backoff, type BackoffLimits, WaiterError, withoutTerminalCodes } from '@waiter/base'
 import type { Deployment, DeploymentReport } from '@waiter/services/status'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -206,7 +206,7 @@ function describeFailure(
 ): string {
   return [
     `waiter: ${version ? `Version ${version}` : 'The new version'} of ${token} ${FAILURES[state as keyof typeof FAILURES]}. ${reason}`,
-    ...output.map(line => `  | ${line}`),
+    ...output.map(line => `  | ${withoutTerminalCodes(line)}`),
     output.length > 0 && `All its output: waiter logs ${token} --since 1h`,
     advice,
     instead ? `Version ${instead} serves instead.` : state === 'failed' && 'No other version serves.',

@@ -1,6 +1,7 @@
 import type { RequestError } from '@waiter/auth'
 import { escapeHtml, WaiterError } from '@waiter/base'
 import type { OwnResponse } from '@waiter/proxy'
+import { type FailedStart, readFailedStart } from './failed-start.ts'
 import { renderGrpcError } from './grpc.ts'
 import { type SupportInfo, type SupportLink, supportLinksFor } from './support-info.ts'
 import { contentTypeOf } from '../http/headers.ts'
@@ -165,7 +166,11 @@ function helpFor(error: RequestError, context: ErrorContext, title: string): rea
 }
 
 /** Returns the labelled values that the error page shows, in display order. */
-function factsOf(error: RequestError, context: ErrorContext): [label: string, value: string | null | undefined][] {
+function factsOf(
+  error: RequestError,
+  context: ErrorContext,
+  start: FailedStart | undefined,
+): (readonly [label: string, value: string | null | undefined])[] {
   return [
     ['Host', context.host],
     ['Path', context.path],
@@ -178,13 +183,14 @@ function factsOf(error: RequestError, context: ErrorContext): [label: string, va
     ['Service Owner', context.serviceOwner],
     ['Service Id', context.serviceId],
     ['Instance Id', context.instanceId],
-    ['Additional Info', JSON.stringify(error.details ?? {}, null, 2)],
+    ...(start?.facts ?? [['Additional Info', JSON.stringify(error.details ?? {}, null, 2)] as const]),
   ]
 }
 
 function renderText(error: RequestError, context: ErrorContext, title: string): string {
   const width = 16
-  const facts = factsOf(error, context)
+  const start = readFailedStart(error)
+  const facts = factsOf(error, context, start)
     .filter(([, value]) => value)
     .map(([label, value]) => `  ${`${label}:`.padEnd(width)} ${String(value).replaceAll('\n', '\n  ')}`)
   const help = helpFor(error, context, title).map(({ label, link }) => `  ${`${label}:`.padEnd(width)} ${link.value}`)
@@ -192,8 +198,10 @@ function renderText(error: RequestError, context: ErrorContext, title: string): 
     `${error.status} ${title}`,
     '='.repeat(title.length + 4),
     '',
+    ...(start?.headline ? [`  The application wrote: ${start.headline}`, ''] : []),
     `  ${error.message.replaceAll('\n', '\n  ')}`,
     ...(error.explanation === undefined ? [] : [`  ${error.explanation}`]),
+    ...(start?.output.length ? ['', 'Last Output', '', ...start.output.map(line => `  ${line}`)] : []),
     '',
     'Request Info',
     '',
@@ -204,7 +212,14 @@ function renderText(error: RequestError, context: ErrorContext, title: string): 
 }
 
 function renderHtml(error: RequestError, context: ErrorContext, title: string): string {
-  const rows = factsOf(error, context)
+  const start = readFailedStart(error)
+  const headline = start?.headline
+    ? `<p>The application wrote:</p><pre class="wrote"><b>${escapeHtml(start.headline)}</b></pre>\n`
+    : ''
+  const output = start?.output.length
+    ? `<h2>Last Output</h2><pre class="wrote">${escapeHtml(start.output.join('\n'))}</pre>\n`
+    : ''
+  const rows = factsOf(error, context, start)
     .filter(([, value]) => value)
     .map(([label, value]) => `<tr><th>${escapeHtml(label)}</th><td><pre>${escapeHtml(String(value))}</pre></td></tr>`)
   const help = helpFor(error, context, title).map(
@@ -214,8 +229,8 @@ function renderHtml(error: RequestError, context: ErrorContext, title: string): 
 <html lang="en"><head><meta charset="utf-8"><title>${escapeHtml(title)}</title><style>
 body{font:15px/1.5 system-ui,sans-serif;margin:3rem auto;max-width:56rem;padding:0 1rem;color:#222}
 th{text-align:left;vertical-align:top;padding-right:1.5rem;font-weight:600;white-space:nowrap}pre{margin:0;white-space:pre-wrap}
-</style></head><body><h1>${error.status} ${escapeHtml(title)}</h1><p>${linkUrls(escapeHtml(error.message)).replaceAll('\n', '<br>')}</p>
-${error.explanation === undefined ? '' : `<p>${escapeHtml(error.explanation)}</p>\n`}<table>${rows.join('\n')}</table>${help.length === 0 ? '' : `<h2>Getting Help</h2><ul>${help.join('')}</ul>`}</body></html>
+${headline && '.wrote{margin:1rem 0;padding:1rem;background:#f4f4f4;overflow-wrap:anywhere}'}</style></head><body><h1>${error.status} ${escapeHtml(title)}</h1>${headline}<p>${linkUrls(escapeHtml(error.message)).replaceAll('\n', '<br>')}</p>
+${error.explanation === undefined ? '' : `<p>${escapeHtml(error.explanation)}</p>\n`}${output}<table>${rows.join('\n')}</table>${help.length === 0 ? '' : `<h2>Getting Help</h2><ul>${help.join('')}</ul>`}</body></html>
 `
 }
 

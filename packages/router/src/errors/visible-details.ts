@@ -3,12 +3,12 @@ import type { ServiceSummary } from '@waiter/protocol'
 type Details = Readonly<Record<string, unknown>>
 
 /** The detail fields that hold a failed instance's output. They are as private as its log files. */
-const OUTPUT = new Set(['stderr', 'stdout', 'start-output'])
+export const OUTPUT_FIELDS: ReadonlySet<string> = new Set(['stderr', 'stdout', 'start-output'])
 
 /** Filters the details of a start failure. Only users who may inspect the service see the output of its instances. */
 export function visibleDetails(details: Details, isInsider: boolean): Details {
   if (isInsider) return details
-  return Object.fromEntries(Object.entries(details).filter(([name]) => !OUTPUT.has(name)))
+  return Object.fromEntries(Object.entries(details).filter(([name]) => !OUTPUT_FIELDS.has(name)))
 }
 
 /** Returns details about a service's unsuccessful starts and recently failed instances. */

@@ -1,6 +1,6 @@
 /**
- * Serves a directory as a static site: `node serve.mjs DIRECTORY`. `waiter deploy` copies this file into the release, so
- * it may import only Node's own modules.
+ * Serves a directory as a static site: `node serve.mjs DIRECTORY [PREFIX...]`. `waiter deploy` copies this file into the
+ * release, so it may import only Node's own modules.
  */
 import { createHash } from 'node:crypto'
 import { createReadStream, existsSync, realpathSync } from 'node:fs'
@@ -73,7 +73,8 @@ const HIDDEN = /(?!^\/\.well-known(?:\/|$))\/\./
 /** Longer than the time for which routers keep idle connections, so that the router closes them first. */
 const KEEP_ALIVE_MS = 620_000
 
-const directory = process.argv[2] ?? '.'
+/** The prefixes are those of the token's `hosts`. Routers leave them in the path. */
+const [directory = '.', ...prefixes] = process.argv.slice(2)
 if (!existsSync(join(directory, 'index.html'))) {
   console.error(`Error: the site has no ${join(directory, 'index.html')}.`)
   console.error('In waiter-app.yaml, name the directory of the site (static: DIRECTORY), or a server (cmd: COMMAND).')
@@ -99,12 +100,14 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const path = decodePath(rawPath)
   if (path === undefined) return refuse(response, 400)
   const isDirectory = path.endsWith('/')
-  const page = isDirectory ? await find(`${path}index.html`) : ((await find(path)) ?? (await find(`${path}.html`)))
-  if (page !== undefined) return await send(request, response, page)
-  if (!isDirectory && (await find(`${path}/index.html`)) !== undefined) {
-    // A relative location keeps the client on this host, and below a path prefix of the token.
-    const location = `./${rawPath.slice(rawPath.lastIndexOf('/') + 1)}/${query}`
-    return refuse(response, 301, { location })
+  for (const tried of listPaths(path)) {
+    const page = isDirectory ? await find(`${tried}index.html`) : ((await find(tried)) ?? (await find(`${tried}.html`)))
+    if (page !== undefined) return await send(request, response, page)
+    if (!isDirectory && (await find(`${tried}/index.html`)) !== undefined) {
+      // A relative location keeps the client on this host, and below a path prefix of the token.
+      const location = `./${rawPath.slice(rawPath.lastIndexOf('/') + 1)}/${query}`
+      return refuse(response, 301, { location })
+    }
   }
   const isNavigation = request.headers.accept?.includes('text/html') === true
   const isRoute = isSinglePage && isNavigation && !path.includes('/.') && extname(path) === ''
@@ -113,6 +116,12 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   if (isRoute) return await send(request, response, fallback)
   response.writeHead(404, { 'content-type': fallback.type, 'content-length': fallback.bytes })
   await pipeline(createReadStream(fallback.path), response)
+}
+
+/** Lists the places to look at: the full path, for a site that has its prefix as a directory, and then the path without it. */
+function listPaths(path: string): readonly string[] {
+  const matching = prefixes.filter(prefix => `${path}/`.startsWith(`${prefix}/`))
+  return [path, ...matching.sort((a, b) => b.length - a.length).map(prefix => path.slice(prefix.length))]
 }
 
 function decodePath(rawPath: string): string | undefined {
