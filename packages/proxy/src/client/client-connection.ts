@@ -483,7 +483,7 @@ export class ClientConnection implements SocketListener {
     const probe = this.#probe
     if (probe === null || (this.hasResponseStarted && this.chunks === null)) return
     const text = this.chunks === null ? probe.beforeResponse(this.#minorVersion) : probe.amidChunks(this.chunks)
-    if (text !== '') this.#socket.writeText(text)
+    if (text !== '') this.#socket.writeProbe(text)
     if (!this.#isClosed) this.#timer.arm(probe.nextDelayMs())
   }
 

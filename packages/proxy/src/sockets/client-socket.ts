@@ -103,6 +103,20 @@ export class ClientSocket {
   }
 
   /**
+   * Writes text at once to a client that has probably left. The error gets no stack trace, because those took an eighth
+   * of a router's CPU while the clients of an overloaded service gave up.
+   */
+  writeProbe(text: string): void {
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
+    try {
+      this.#writer.writeText(text)
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit
+    }
+  }
+
+  /**
    * Writes the text that is waiting for the end of the event loop iteration now, so that `writableLength` includes it.
    */
   flush(): void {

@@ -82,7 +82,7 @@ export class TextWriter {
 
   /**
    * Hands text to the kernel without Node's stream, which would create a native request object for each write. Returns
-   * the number of bytes sent. The descriptor is non-blocking, and the stream takes whatever the kernel does not.
+   * the number of bytes that are sent or lost. The descriptor is non-blocking, and the stream takes whatever the kernel does not.
    */
   #writeDirectly(text: string): number {
     const socket = this.#socket
@@ -95,8 +95,10 @@ export class TextWriter {
     } catch (thrown) {
       const error = thrown as NodeJS.ErrnoException
       // The kernel reports the cause of a failure only once. The stream's own write would see just EPIPE.
-      if (!BUSY_CODES.has(error.code) && this.#onFailed?.(error) !== true) socket.destroy(error)
-      return 0
+      if (BUSY_CODES.has(error.code) || this.#onFailed?.(error) === true) return 0
+      socket.destroy(error)
+      // The stream would only create a second error.
+      return text.length
     }
   }
 
