@@ -138,7 +138,7 @@ function overloaded(options: WorldOptions, serviceMs: number, isNewestFirst: boo
   const successOf = (requests: typeof judged): number =>
     requests.filter(one => one.endedAtMs >= 0 && one.endedAtMs - one.arrivedAtMs <= patienceMs).length / requests.length
   const byRouter = world.living.map(router => successOf(judged.filter(one => one.router === router)))
-  return { violations: world.violations, mean: successOf(judged), least: Math.min(...byRouter) }
+  return { violations: world.violations, mean: successOf(judged), least: Math.min(...byRouter), world }
 }
 
 t.test('P16 with the newest first, nearly every slot gives a timely answer, and no router starves', async t => {
@@ -156,6 +156,12 @@ t.test('P16 with the newest first, nearly every slot gives a timely answer, and 
     }
   const options: WorldOptions = { seed: 1, routers: 3, instances: 1, slotsPerInstance: 10, delayMs: [0.1, 0.3] }
   t.ok(overloaded(options, 1_000, false).mean < 0.1, 'in order of arrival, hardly any succeeds')
+})
+
+t.test('P17 routers whose own slots turn over quickly send hardly any messages in an overload', async t => {
+  const options: WorldOptions = { seed: 1, routers: 3, instances: 2, slotsPerInstance: 5, delayMs: [0.1, 0.3] }
+  const { world } = overloaded(options, 20, true)
+  t.ok(world.messages < world.requests.length / 5, `${world.messages} messages`)
 })
 
 /** Everything that can happen: streams break, routers crash, leaders go, instances are retired, orders differ, messages are slow. */

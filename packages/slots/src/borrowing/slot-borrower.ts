@@ -265,7 +265,8 @@ export class SlotBorrower {
     news: Map<RouterId, BorrowerNews>,
   ): void {
     const service = this.#options.find(serviceId)
-    const requests = service?.machine.nextRequests(NEED_REQUESTS_MAX) ?? []
+    const borrows = service !== undefined && !service.machine.isSelfSufficient(nowMs)
+    const requests = borrows ? service.machine.nextRequests(NEED_REQUESTS_MAX) : NO_REQUESTS
     const lenderIds = this.#lendersByService.get(serviceId) ?? NOBODY
     const tellAll = (wanted: Wanted): void => {
       for (const lender of this.#lenders.values())

@@ -22,6 +22,9 @@ export interface ReservationMachineOptions {
   readonly hasSessions?: boolean
 }
 
+/** A router whose own slots take a request from its queue at least this often serves its newest requests alone. */
+const SELF_SUFFICIENT_MS = 50
+
 /** The slot counts of one service, summed over all its instances. */
 export interface ReservationCounts {
   /** Slots of assigned instances. */
@@ -77,6 +80,8 @@ export class ReservationMachine {
   #waitingElsewhere = 0
   #failure: QueueFailure | undefined
   #isServing = false
+  /** When one of this router's slots last went to a request that had waited. */
+  #servedAtMs = Number.NEGATIVE_INFINITY
   /** The latest time that any caller has passed in. */
   #nowMs: number = Number.NEGATIVE_INFINITY
 
@@ -205,6 +210,14 @@ export class ReservationMachine {
   /** Returns the next local requests, at most `countMax`. This router asks lenders for slots for them. */
   nextRequests(countMax: number): readonly QueuedRequest[] {
     return this.#queue.first(countMax)
+  }
+
+  /**
+   * Returns true if this router should borrow no slots now (rule P17). With the newest first, every arrival would be news
+   * for the lenders, and those messages would take the CPU that an overloaded service needs.
+   */
+  isSelfSufficient(nowMs: number): boolean {
+    return this.isNewestFirst && nowMs < this.#servedAtMs + SELF_SUFFICIENT_MS
   }
 
   /**
@@ -507,6 +520,7 @@ export class ReservationMachine {
         if (this.#pool.slotsAvailable === 0) return
         const request = this.#queue.shift()
         if (request === undefined) return
+        this.#servedAtMs = this.#nowMs
         if (request.link.deadlineMs <= this.#nowMs) request.failed(QUEUE_TIMEOUT)
         else this.#grant(request, this.#pool.take()!)
       }
