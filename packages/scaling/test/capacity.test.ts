@@ -1,10 +1,12 @@
-/** The rules H1 to H12, in the simulator's world and on single observations. */
+/** The rules H1 to H13, in the simulator's world and on single observations. */
 import { type Observation, POLICIES, type ScaleSpec, ServiceCapacity, slotsOfInstance } from '@waiter/scaling'
 import { type Application, runScenario, type Scenario } from '@waiter/scaling/simulator'
 import fc from 'fast-check'
 import t from 'tap'
 import { Belief } from '../src/capacity/belief.ts'
 import { Estimate } from '../src/capacity/estimate.ts'
+import { Growth } from '../src/capacity/growth.ts'
+import { limitGrowth } from '../src/capacity/growth-limit.ts'
 import { Sampler } from '../src/capacity/sampler.ts'
 import { FIRST_CHANCES } from '../src/capacity/shapes.ts'
 import { SPEC } from './simulate.ts'
@@ -271,6 +273,27 @@ t.test('H12 a new leader keeps the number that it finds, and a new version begin
   t.equal(next.slots, old.slots)
 })
 
+t.test('H6 requests do not queue inside an instance while others are idle', async t => {
+  const { results } = run(ONE_WORKER)
+  const late = results.filter(({ at }) => at > 15).map(({ seconds }) => seconds)
+  t.ok(late.filter(seconds => seconds < 0.15).length > 0.9 * late.length)
+})
+
+t.test('H13 the instances that worked off the first queue stop with it', async t => {
+  const { states } = run({ ...ONE_WORKER, application: { ...ONE_WORKER.application, startWaitSeconds: 2 } })
+  const trimmed = states.find(({ cause }) => cause === 'queue-gone')
+  t.ok(trimmed.requested > 10, `${trimmed.requested} instances ran`)
+  t.ok(states.find(({ at }) => at > trimmed.at + 1).requested < trimmed.requested)
+})
+
+t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {
+  const seen = seenOf({ control: 'ceiling', concurrencyLevel: 1, pending: 1, waiting: 600 })
+  const arrivals = { steady: 0, lasting: 300, peak: 300 }
+  const times = { requestSeconds: 0.05, coldSeconds: 0.3, emptySeconds: 0, now: 1 }
+  const limit = limitGrowth({ seen, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 })
+  t.equal(limit.atMost, Math.ceil(1.3 * 300 * 0.05))
+})
+
 t.test('any observations leave a service at least one slot and one instance', async t => {
   const count = fc.oneof(fc.nat(3), fc.nat(300))
   const step = fc.record({
@@ -294,5 +317,5 @@ t.test('any observations leave a service at least one slot and one instance', as
       return capacity.slots >= 1 && capacity.level >= 1 && (capacity.growthLimit?.atMost ?? 1) >= 1
     })
   })
-  t.equal(fc.check(property, { seed: 1, numRuns: 500 }).counterexample, null)
+  t.equal(fc.check(property, { seed: 1, numRuns: process.env.TEST_LONG ? 500 : 150 }).counterexample, null)
 })

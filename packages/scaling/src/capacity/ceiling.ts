@@ -20,6 +20,8 @@ const SHORT_SECONDS = 0.25
 /** A short queue inside an instance does no harm, and shows if it has more workers than it seemed to have while cold. */
 const CHEAP_SLOTS_MAX = 4
 const CHEAP_SECONDS = 0.35
+/** At a shared bottleneck those queues add up, so only this many instances count. */
+const SHARED_INSTANCES_MAX = 3
 /** A slot is free for a moment between two requests, so the ceiling has this many for each useful one. */
 export const HEADROOM = 1.08
 /** Unless the service is likely to be full, a queue raises the ceiling by at least this factor with each sample. */
@@ -150,7 +152,8 @@ export class Ceiling {
    */
   update(seen: Observation, estimate: Estimate | undefined, hasAnswers: boolean, isShared: boolean): void {
     const { healthy, pending } = seen
-    const least = isShared ? 0 : healthy * Math.min(CHEAP_SLOTS_MAX, CHEAP_SECONDS / (estimate?.baseSeconds ?? NONE))
+    const cheapSlots = Math.min(CHEAP_SLOTS_MAX, CHEAP_SECONDS / (estimate?.baseSeconds ?? NONE))
+    const least = cheapSlots * (isShared ? Math.min(SHARED_INSTANCES_MAX, healthy) : healthy)
     const forInstances = this.#isRetreating || !hasAnswers ? 0 : Math.min(FIRST_SLOTS * healthy, 2 * this.#reach)
     this.limit = Math.min(Math.max(this.#reach, forInstances), Math.max(least, this.#limitBy(estimate, pending)))
   }

@@ -1,6 +1,7 @@
-/** Decides how many instances a service may have now, by what it has shown (rules H7 to H11). */
+/** Decides how many instances a service may have now, by what it has shown (rules H7 to H11, and H13). */
+import type { ArrivalRate } from './arrival-rate.ts'
 import type { Estimate } from './estimate.ts'
-import type { Growth } from './growth.ts'
+import { type Growth, STEP_FACTOR } from './growth.ts'
 import type { Observation } from './observation.ts'
 import type { Pulse, Stall } from './pulse.ts'
 
@@ -10,6 +11,7 @@ export const GROWTH_REASONS = {
   step: 'The service grows in steps, and each must add answers before the next begins.',
   'more-slots': 'The instances that run may be able to take more requests at once, so that is tried first.',
   'no-gain': 'More instances were seen to add no answers. That is tried again from time to time.',
+  'queue-gone': 'The instances that started for a queue are more than the arrivals need.',
   stall: 'The instances answer nothing before their clients leave, so more of them would not help.',
 } as const
 
@@ -28,11 +30,13 @@ export interface GrowthFacts {
   readonly level: number
   /** True if the ceiling, and not `concurrency-level`, keeps requests waiting. */
   readonly isHeldBack: boolean
-  /** The requests per second that go on arriving, and the least time that one takes. */
-  readonly arrivalRate: number
+  readonly arrivals: Pick<ArrivalRate, 'steady' | 'lasting' | 'peak'>
+  /** The least time that a request takes. */
   readonly requestSeconds: number
-  /** For how long requests have waited for a first instance. */
+  /** For how long requests have waited for the first of the present instances. */
   readonly coldSeconds: number
+  /** For how long no request has waited. */
+  readonly emptySeconds: number
   readonly now: number
 }
 
@@ -46,6 +50,11 @@ const BACKLOG_SECONDS = 4
 /** Where a slot is taken to be capacity, and nothing suggests a bottleneck, the plan is more generous. */
 const GENEROUS_FACTOR = 2.5
 const QUICK_BACKLOG_SECONDS = 2
+/** The instances that started for a queue may stop between these times after its end. */
+const SETTLED_SECONDS = 0.75
+const AFTER_QUEUE_SECONDS = 10
+/** Longer requests give too few answers by then. A wrong belief would stop instances that are needed. */
+const KNOWN_SECONDS_MAX = 0.3
 /** If the measured instances may be this full, one more is allowed. */
 const FULL_SHARE = 0.8
 
@@ -60,11 +69,26 @@ export function limitGrowth(facts: GrowthFacts): GrowthLimit | undefined {
   if (now < pulse.stalledAt + AFTER_STALL_SECONDS) return { atMost: Math.max(1, requested), cause: 'stall' }
   if (Number.isFinite(growth.cap)) return { atMost: growth.cap + forStreams, cause: 'no-gain' }
   if (waitsForSlots(facts)) return { atMost: Math.max(1, requested), cause: 'more-slots' }
+  const enough = countAfterQueue(facts) + forStreams
+  if (enough < requested) return { atMost: enough, cause: 'queue-gone' }
   // Starts that are under way end when the queue has gone, unless something else justifies them.
   const atMost = Math.max(waiting > 0 ? requested : healthy, Math.min(growth.target, countForStep(facts)) + forStreams)
   if (healthy > 0) return { atMost, cause: 'step' }
-  const first = Math.min(FIRST_INSTANCES_MAX, Math.floor(2 ** (1 + facts.coldSeconds)))
-  return { atMost: Math.max(atMost, first), cause: 'first-start' }
+  return { atMost: Math.max(atMost, countForStart(facts)), cause: 'first-start' }
+}
+
+/** Soon after a queue, a service keeps what its highest arrivals need. The policy would take the queue for a habit. */
+function countAfterQueue({ seen, estimate, arrivals, level, emptySeconds }: GrowthFacts): number {
+  const isDue = emptySeconds > SETTLED_SECONDS && emptySeconds < AFTER_QUEUE_SECONDS
+  const isKnown = seen.control === 'level' && estimate !== undefined && estimate.baseSeconds <= KNOWN_SECONDS_MAX
+  if (!isDue || !isKnown) return Number.POSITIVE_INFINITY
+  const busy = Math.max(estimate.instancesFor(arrivals.peak).high, seen.pending / level)
+  return Math.ceil(busy + Math.sqrt(busy))
+}
+
+/** The longer a start takes, the more waiting a step costs that is too small. */
+function countForStart({ coldSeconds }: GrowthFacts): number {
+  return Math.min(FIRST_INSTANCES_MAX, Math.floor(2 ** (1 + coldSeconds)))
 }
 
 /** Slots come first while an instance may take as many as it is allowed, and while a silence may be a stall. */
@@ -82,22 +106,33 @@ function limitStalled(seen: Observation, { instances, retries }: Stall, now: num
 }
 
 /** A service gets the instances that it very likely needs, and one step towards those that it may need. */
-function countForStep({ seen, estimate, growth, arrivalRate, requestSeconds }: GrowthFacts): number {
-  const { waiting, concurrencyLevel, control } = seen
+function countForStep(facts: GrowthFacts): number {
+  const { seen, estimate, growth, arrivals } = facts
+  const { waiting, control } = seen
   const { proven } = growth
-  if (control !== 'level' || estimate === undefined) {
-    const isSuspect = estimate !== undefined && estimate.usefulInstances.middle <= 2 * seen.healthy
-    const rate = isSuspect
-      ? 0
-      : Math.max(GENEROUS_FACTOR * arrivalRate, SPARE_FACTOR * arrivalRate + waiting / QUICK_BACKLOG_SECONDS)
-    return Math.max(2 * proven, Math.ceil((rate * requestSeconds) / concurrencyLevel))
-  }
+  if (control !== 'level' || estimate === undefined) return countBySlots(facts)
   if (waiting === 0 && seen.requested < 2 * proven) return 2 * proven
-  const { low, high } = estimate.instancesFor(SPARE_FACTOR * arrivalRate + waiting / BACKLOG_SECONDS)
+  const { low, high } = estimate.instancesFor(SPARE_FACTOR * arrivals.lasting + waiting / BACKLOG_SECONDS)
   const step = Math.min(
     growth.sizeOfStep(estimate),
     Math.max(Math.ceil(high), high > FULL_SHARE * proven ? proven + 1 : 1),
   )
   const isSaturated = Number.isFinite(estimate.room.high)
   return Math.max(step, isSaturated ? 1 : Math.ceil(low), waiting > 0 ? 1 : 2 * proven)
+}
+
+/** Without `auto-tune`, a slot is taken to be capacity until a bottleneck is likely. */
+function countBySlots(facts: GrowthFacts): number {
+  const { seen, estimate, growth, arrivals, requestSeconds } = facts
+  const { waiting, healthy, concurrencyLevel, control } = seen
+  if (estimate !== undefined && estimate.usefulInstances.middle <= 2 * healthy) return 2 * growth.proven
+  // The backlog is what is left of a burst, so the two do not add up.
+  const backlog = waiting / QUICK_BACKLOG_SECONDS
+  const rate = Math.max(
+    GENEROUS_FACTOR * Math.max(arrivals.steady, arrivals.lasting - backlog),
+    SPARE_FACTOR * arrivals.lasting,
+    SPARE_FACTOR * arrivals.steady + backlog,
+  )
+  const least = control === 'level' ? 2 * growth.proven : Math.max(countForStart(facts), STEP_FACTOR * growth.proven)
+  return Math.max(least, Math.ceil((rate * requestSeconds) / concurrencyLevel))
 }

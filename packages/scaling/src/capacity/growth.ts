@@ -17,13 +17,19 @@ const USELESS_SHARE = 0.2
 const COMPLETE_SHARE = 0.7
 const STEP_FACTOR_MIN = 1.4
 /** A step multiplies the instances by the first factor at most, or by the second where it is unlikely to help. */
-const STEP_FACTOR = 3
+export const STEP_FACTOR = 3
 const TRIAL_FACTOR = 1.5
 /** The first step may have this many instances. */
 const FIRST_STEP_INSTANCES = 4
 /** Instances stop only after they have been of no use for this long, and a trial has at least the other time. */
 const VERDICT_SECONDS = 1.5
 const TRIAL_SECONDS = 0.5
+/**
+ * Long requests that become longer look like a bottleneck for a while. Without `auto-tune`, a verdict waits for this
+ * multiple of what they take beyond a second.
+ */
+const LONG_ROUNDS = 4
+const LONG_SECONDS = 1
 /** Fewer answers prove nothing, because quick requests end first. */
 const VERDICT_ANSWERS = 100
 /** An instance is not worth keeping for this share of its answers. */
@@ -46,6 +52,7 @@ export class Growth {
   #coldAnswers = 0
   #warmAt = 0
   #uselessSince: number = NONE
+  #usefulSince: number = NONE
   #triedAt: number = Number.NEGATIVE_INFINITY
 
   constructor(proven: number) {
@@ -95,8 +102,8 @@ export class Growth {
   }
 
   /** Allows more instances than the cap, to see whether the bottleneck is still there. */
-  retry(now: number): void {
-    this.cap = Math.ceil(TRIAL_FACTOR * this.cap)
+  retry(healthy: number, now: number): void {
+    this.cap = Math.max(this.cap, Math.ceil(TRIAL_FACTOR * healthy))
     this.#uselessSince = NONE
     this.#triedAt = now
   }
@@ -132,9 +139,14 @@ export class Growth {
     this.target = NONE
   }
 
-  #reviewCap({ isDisturbed }: Sample, estimate: Estimate, { healthy, requested }: Observation, now: number): void {
+  #reviewCap({ isDisturbed, time }: Sample, estimate: Estimate, seen: Observation, now: number): void {
+    const { healthy, requested } = seen
     const { middle, high } = estimate.usefulInstances
-    if (roundUp(middle) > this.cap) this.cap = middle > 2 * this.cap ? NONE : roundUp(middle)
+    this.#usefulSince = roundUp(middle) > this.cap ? Math.min(this.#usefulSince, now) : NONE
+    // Starts slow the others down, so one sample must not begin many of them.
+    if (middle > 2 * this.cap && now >= this.#usefulSince + VERDICT_SECONDS) this.cap = NONE
+    else if (now > this.#usefulSince && healthy >= this.cap)
+      this.cap = Math.min(roundUp(middle), Math.ceil(TRIAL_FACTOR * this.cap))
     // If most instances are probably of no use, half of them stop, and the next samples show whether that was right.
     const halved = healthy > 2 * middle ? Math.max(healthy / 2, TRIAL_FACTOR * middle) : NONE
     const useful = roundUp(Math.min(high, halved, high <= TRIAL_FACTOR * middle ? Math.sqrt(middle * high) : NONE))
@@ -142,6 +154,8 @@ export class Growth {
     else if (now > this.#triedAt + TRIAL_SECONDS && healthy > 1 && this.#answers >= VERDICT_ANSWERS) {
       if (healthy < COMPLETE_SHARE * requested && healthy <= useful) return
       if (!isDisturbed) this.#uselessSince = Math.min(this.#uselessSince, now)
+      const doubtSeconds = seen.control !== 'level' && this.cap === NONE ? LONG_ROUNDS * (time - LONG_SECONDS) : 0
+      if (doubtSeconds > 0 && now < this.#uselessSince + doubtSeconds) return
       this.cap = Math.min(this.cap, now >= this.#uselessSince + VERDICT_SECONDS ? useful : Math.max(useful, healthy))
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Learns what the instances of one service achieve, and limits its slots and instances to those that add answers (rules
- * H1 to H12). It has no clock and no side effects, so the leader and the simulator run the same code.
+ * H1 to H13). It has no clock and no side effects, so the leader and the simulator run the same code.
  */
 import type { CapacityFinding } from '@waiter/services'
 import type { ScaleSpec } from '../scaling-policy.ts'
@@ -28,6 +28,8 @@ const SHORT_SECONDS = 0.3
 const CATCH_UP_SECONDS = 2
 /** A calm service with one instance is left alone, unless its requests wait this long inside that instance. */
 const INSIDE_WAIT_SECONDS = 0.5
+/** Nobody notices that a request waits inside an instance for one that is shorter than this. */
+const BRIEF_SECONDS = 0.06
 /** Pending requests beyond this multiple of the slots are left over from a higher ceiling. */
 const DRAINING_FACTOR = 1.15
 /** The shares of the belief that a routine test, clients that leave, and a long silence take back. */
@@ -36,6 +38,8 @@ const LOSS_DOUBT = 0.3
 const SILENCE_DOUBT = 0.5
 /** A queue is not about to end by itself while this share of its answers is replaced by arrivals. */
 const LASTING_SHARE = 0.9
+/** A verdict on the instances is unsure if this many more may be of use. */
+const UNSURE_INSTANCES = 0.5
 /** A slot is given if this share of it is wanted. */
 const SLOT_SHARE_MIN = 0.3
 const NONE = Number.POSITIVE_INFINITY
@@ -129,9 +133,10 @@ export class ServiceCapacity {
       pulse: this.#pulse,
       level: Math.min(seen.concurrencyLevel, this.level),
       isHeldBack: this.#isHeldBack(seen),
-      arrivalRate: this.#arrivals.lasting,
+      arrivals: this.#arrivals,
       requestSeconds,
       coldSeconds: this.#coldSeconds,
+      emptySeconds: this.#now - this.#queuedAt,
       now: this.#now,
     })
     this.#healthy = seen.healthy
@@ -156,7 +161,7 @@ export class ServiceCapacity {
     if (waiting > 0) this.#queuedAt = now
     if ((waiting > 0 && this.#healthy > 0) || work.dropped > 0) this.#pressedAt = now
     if (waiting === 0 || healthy === 0) this.#emptyAt = now
-    this.#coldSeconds = healthy === 0 && waiting > 0 ? this.#coldSeconds + seconds : 0
+    if (healthy === 0) this.#coldSeconds = waiting > 0 && this.#healthy === 0 ? this.#coldSeconds + seconds : 0
     if (healthy === 0 && model.hasAnswers) model.sleep()
     this.#isTakeover &&= healthy > 0
     this.#unansweredSeconds = model.hasAnswers || healthy === 0 ? 0 : this.#unansweredSeconds + work.pendingSeconds
@@ -223,11 +228,11 @@ export class ServiceCapacity {
     if (doubts.count === 0) doubts.postpone(now)
     if (now < doubts.dueAt || this.#arrivals.lasting < LASTING_SHARE * rateOf(sample)) return false
     doubts.postpone(now)
-    const isUnsure = (this.#estimate?.usefulInstances.high ?? 0) > this.#growth.cap
+    const isUnsure = (this.#estimate?.usefulInstances.high ?? 0) > this.#growth.cap + UNSURE_INSTANCES
     this.#model.doubt(ROUTINE_DOUBT, 'shared')
     this.#estimate = this.#model.estimate(seen)
     // Starts cost more than slots, so the first test has none unless the verdict on them is unsure.
-    if (doubts.count > 2 || isUnsure) this.#growth.retry(now)
+    if (doubts.count > 2 || isUnsure) this.#growth.retry(seen.healthy, now)
     return true
   }
 
@@ -262,9 +267,12 @@ export class ServiceCapacity {
     const rise = waiting > 0 ? Math.max(0, streams - this.#streams) : 0
     if (streams > this.#streams || streams < this.#streams / 2 - 2) this.#streams = streams
     const instances = Math.max(1, healthy)
-    const slots = Math.max(instances, Math.ceil(ceiling.limit - SLOT_SHARE_MIN)) + this.#streams + rise
+    const most = Math.max(instances, Math.ceil(ceiling.limit - SLOT_SHARE_MIN)) + this.#streams + rise
+    if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, most / instances)
+    // Without a queue, a spare slot would only make a request wait inside a busy instance while another one is idle.
+    const isSpread = healthy > 1 && waiting === 0 && model.baseSeconds > BRIEF_SECONDS
+    const slots = Math.min(most, isSpread ? instances * this.level + this.#streams : NONE)
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
-    if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, slots / instances)
   }
 
   /** No second instance may start for requests that do not wait, because it would split the application's state. */
