@@ -9,6 +9,7 @@
  * `history/` has this host's files of the services' history, and finds the other hosts that keep them.
  */
 export { DataRecords } from './data/data-records.ts'
+export { TemporaryFileRecords } from './data/temporary-file-records.ts'
 export { HostData } from './data/host-data.ts'
 export { stampAddress } from './decide/address-book.ts'
 export { Announcer } from './group/announcer.ts'

@@ -87,6 +87,12 @@ const KINDS = {
     writers: ['routers', 'leader', 'hosts'],
     restore: 'add',
   },
+  /** Hash of token name and `run-as-user` → `TemporaryFilesRecord`. */
+  temporaryFiles: {
+    prefix: 'temporary-files/',
+    content: 'names of files that applications would lose',
+    writers: ['routers', 'hosts'],
+  },
   /** Host name → `CertificateRecord` of `@waiter/acme`. */
   certificates: {
     prefix: 'certificates/',

@@ -129,9 +129,11 @@ function chooseExposedPort(port: number | undefined, bodies: readonly JsonObject
 }
 
 function chooseCommonDefaults(wanted: JsonObject, user: string): JsonObject {
+  const keepsPaths = Array.isArray(wanted['keep']) && wanted['keep'].length > 0
   return {
     'run-as-user': typeof wanted['owner'] === 'string' ? wanted['owner'] : user,
-    ...(wanted['data-directory'] === true && { 'single-instance': true }),
+    ...(keepsPaths && { 'data-directory': true }),
+    ...((keepsPaths || wanted['data-directory'] === true) && { 'single-instance': true }),
   }
 }
 

@@ -13,6 +13,7 @@ import {
   STORE_PREFIXES,
   type TokenRecord,
 } from '@waiter/services'
+import { type TemporaryFilesRecord, temporaryFilesKeyOf } from '@waiter/services/data'
 import { type KeyValueStore, StoreMirror, updateRecord } from '@waiter/store/port'
 
 const PREFIX = STORE_PREFIXES.dataDirectories
@@ -105,15 +106,24 @@ export class DataRecords {
     const entry = await this.#store.get(STORE_PREFIXES.tokens + claim.token)
     const token = entry && (JSON.parse(entry.value) as TokenRecord)
     const countDirectories = (): number => this.all().filter(({ owner }) => owner === claim.owner).length
+    const hostWithFiles = token?.keep === undefined ? undefined : await this.#findHostWithFiles(claim)
     let problem: DataProblem | undefined
     await this.update(claim, record => {
-      const decision = decideDataClaim({ claim, record, token, countDirectories, chooseHost })
+      const choose = (planned: string | undefined): string => chooseHost(planned ?? hostWithFiles)
+      const decision = decideDataClaim({ claim, record, token, countDirectories, chooseHost: choose })
       problem = decision.kind === 'refused' ? decision.problem : undefined
       if (decision.kind !== 'plan') return record
       const name = nameDataDirectory(claim.token, randomBytes(UNIQUE_BYTES).toString('hex'))
       return { ...claim, state: 'planned', host: decision.host, name, 'created-at': Date.now() }
     })
     return problem
+  }
+
+  /** The first copy of a kept path stays on one host, so a new directory belongs where the files were last seen. */
+  async #findHostWithFiles(claim: DataClaim): Promise<string | undefined> {
+    if (this.find(claim)?.state === 'created') return undefined
+    const entry = await this.#store.get(temporaryFilesKeyOf(claim))
+    return entry && (JSON.parse(entry.value) as TemporaryFilesRecord).places?.at(-1)?.host
   }
 }
 

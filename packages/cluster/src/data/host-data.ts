@@ -9,6 +9,7 @@ import {
   findDataProblem,
   type ServiceDefinition,
 } from '@waiter/services'
+import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
 import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
 import type { DataRecords } from './data-records.ts'
 
@@ -55,6 +56,7 @@ export class HostData {
   async prepare(start: {
     readonly definition: ServiceDefinition
     readonly identity: Account | null
+    readonly earlier?: { readonly environment?: Readonly<Record<string, string>> }
   }): Promise<{ readonly environment: Readonly<Record<string, string>>; readonly dataDirectory: string }> {
     const { definition, identity: account } = start
     const claim = dataClaimOf(definition)
@@ -70,7 +72,11 @@ export class HostData {
       throw schedulerError('WTR_START_FAILED', `${problem} Check the free space and permissions of that disk.`, error)
     }
     if (record.state === 'planned' || record.path !== path) await this.#confirm(record, claim, path)
-    return { environment: { WAITER_DATA: path }, dataDirectory: path }
+    const { env, image } = definition.effective
+    // An earlier step may have added to a value, such as PATH.
+    const own = Object.entries(env).map(([name, value]) => [name, start.earlier?.environment?.[name] ?? value])
+    const expanded = expandDataVariable(Object.fromEntries(own), image === undefined ? path : CONTAINER_DATA_PATH)
+    return { environment: { ...expanded, WAITER_DATA: path }, dataDirectory: path }
   }
 
   /** Falls back to the cache without a quorum, so that a crashed instance restarts while the cluster has no leader. */

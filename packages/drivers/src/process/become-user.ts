@@ -42,3 +42,11 @@ export function becomeUser(start: Start, identity: UserIdentity | null): Start {
   const args = ['--reuid', String(uid), '--regid', String(gid), '--groups', groups.ids.join(','), '--']
   return { program: groups.setpriv, args: [...args, start.program, ...start.args], environment }
 }
+
+/** Makes this process run as the user for good. A null identity leaves it unchanged. */
+export function dropRights(identity: UserIdentity | null): void {
+  if (identity === null) return
+  process.setgroups!([...(identity.groups?.ids ?? [identity.gid])])
+  process.setgid!(identity.gid)
+  process.setuid!(identity.uid)
+}

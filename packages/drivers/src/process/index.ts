@@ -1,5 +1,6 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
 export { findAccount, type UserIdentity } from './accounts.ts'
+export { KeepStep } from './kept/keep-step.ts'
 export { readMachineSize } from './machine-size.ts'
 export type { InstanceNetwork, OpenContainers } from './process-options.ts'
 export { createProcessScheduler } from './process-scheduler.ts'

@@ -11,6 +11,8 @@ export interface PendingStart {
   readonly isInstance?: boolean
   /** True if the release step itself starts, so that there are no files of it to look for. */
   readonly isReleaseStep?: boolean
+  /** The merged result of the steps before this one. */
+  readonly earlier?: StartAdditions
 }
 
 /** The result of a start step. It is used for one batch of starts, and is never stored or reported. */
@@ -49,7 +51,7 @@ export interface StartStep {
 export async function runStartSteps(steps: readonly StartStep[], start: PendingStart): Promise<StartAdditions> {
   let merged: StartAdditions = {}
   for (const step of steps) {
-    const added = await step.prepare(start)
+    const added = await step.prepare({ ...start, earlier: merged })
     const [environment, extra] = [
       { ...merged.environment, ...added.environment },
       { ...merged.extra, ...added.extra },

@@ -7,6 +7,7 @@ import {
   createHostSchedulerHandlers,
   DataRecords,
   HostData,
+  TemporaryFileRecords,
   HostDeparture,
   HostKeeper,
   keepMembers,
@@ -16,7 +17,7 @@ import {
   type Releases,
   watchRecordFormat,
 } from '@waiter/cluster'
-import { readMachineSize } from '@waiter/drivers/process'
+import { KeepStep, readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import {
   type ClusterCalls,
@@ -119,6 +120,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   const folder = join(dirname(message.schedulerDirectory), DATA_FOLDER)
   const hostData = new HostData({ hostId, folder, records: dataRecords, clock: epochClock, log })
   const peek = (key: string) => member.store.peek(key)
+  const fileRecords = new TemporaryFileRecords(store, peek, log)
   const runner = openHostRunner(message, releases.store, { store: member.store, peek }, log)
   const secrets = new SecretsReader({
     store,
@@ -137,7 +139,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
           { ...engineSettings, socket: engineSettings.socket },
           imageParts,
         )
-  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, secrets.startStep]
+  const keepStep = new KeepStep(runner.host, message.schedulerDirectory, fileRecords)
+  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, keepStep, secrets.startStep]
   const hostParts: HostParts = { forwarder, startSteps, containers }
   const ownTasks = openHostTasks(message, runner.host, hostParts)
   const hostTasks = new TaskClients(auth, () => member.places())
@@ -252,6 +255,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       await (session?.leader ?? lastLeader)?.saveHistory()
       history.close()
       dataRecords.stop()
+      fileRecords.stop()
       await tokenStore?.close()
       await member.close()
       await buildsEnded

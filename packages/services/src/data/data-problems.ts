@@ -63,6 +63,16 @@ export const DATA_PROBLEMS = {
       `This version of ${token} gets no data directory, because the token is deleted, does not belong to ${owner}, or asks for none.`,
       'Use the current version of the token.',
     ),
+  noRelease: (token: string, path: string): DataProblem =>
+    problem(
+      `${token} has no uploaded code, so it cannot keep the path ${path} beside it.`,
+      'Write HOME in keep. Without a release, the command starts there.',
+    ),
+  overlap: (token: string, path: string, earlier: string, place: string): DataProblem =>
+    problem(
+      `${token} has kept ${earlier} before, so ${path} would begin without those files.`,
+      `Write ${earlier} in keep again. If you no longer need its files, move ${place} elsewhere.`,
+    ),
   tooMany: ({ owner }: PrivateIdentity): DataProblem =>
     problem(
       `${owner} has ${DATA_DIRECTORIES_PER_OWNER_MAX} data directories, which is the limit.`,

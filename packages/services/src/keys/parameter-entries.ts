@@ -1,3 +1,4 @@
+import { checkKeep } from '../data/kept-paths.ts'
 import { checkAffinity } from '../description/affinity.ts'
 import {
   checkCommandType,
@@ -208,6 +209,13 @@ export const PARAMETER_ENTRIES = {
     check: numberWhere(value => value >= 0 && value < 1, 'a number from 0 to less than 1'),
     default: 0.5,
     about: 'The number of instances changes only if the wanted number differs from it by this or more.',
+  },
+  keep: {
+    since: '0.4.0',
+    isTokenOnly: true,
+    platforms: ownHosts('The files live in a data directory, which pods and tasks cannot reach.'),
+    check: checkKeep,
+    about: '[Paths that live in the data directory](kept-paths.md): `HOME`, beside the code, or in an image.',
   },
   ...KPA_ENTRIES,
   ...LIVENESS_CHECK_ENTRIES,

@@ -1,6 +1,7 @@
 import { err, ok, type Result } from '@waiter/base'
 import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
+import { findKeepProblems } from '../data/kept-paths.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { findPlatformProblems } from '../description/own-hosts.ts'
@@ -54,6 +55,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
     ...(feature === undefined ? [] : findPrivateProblems(feature, token, config)),
     ...findSingleInstanceProblems(token, config),
     ...findPlatformProblems(description, config),
+    ...findKeepProblems(mergeDefaults(description, config)),
   ]
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)

@@ -9,6 +9,7 @@ import { createReadStream, createWriteStream, lstatSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
 import { type ArchiveLimits, listFiles, packFiles, unpackArchive } from '@waiter/releases'
 import type { UserIdentity } from '../accounts.ts'
+import { dropRights } from '../become-user.ts'
 import { dependsOnPath } from './path-dependence.ts'
 
 export type ArchiveTask = { readonly identity: UserIdentity | null; readonly limits: ArchiveLimits } & (
@@ -25,11 +26,7 @@ const ARCHIVE = { fd: 3 }
 async function run(task: ArchiveTask): Promise<ArchiveOutcome> {
   const { identity, limits } = task
   const directory = process.cwd()
-  if (identity !== null) {
-    process.setgroups!([...(identity.groups?.ids ?? [identity.gid])])
-    process.setgid!(identity.gid)
-    process.setuid!(identity.uid)
-  }
+  dropRights(identity)
   if (task.kind === 'unpack') {
     await unpackArchive(createReadStream('', ARCHIVE), '.', limits)
     return { kind: 'done', dependsOnPath: false }

@@ -73,6 +73,11 @@ export class ReleaseDirectories {
     return join(this.root, name)
   }
 
+  /** Lists the names of a tenant's complete directories. */
+  listOf(tenant: string): readonly string[] {
+    return readdirSync(this.#markersDir).filter(name => name.startsWith(`${tenant}-`) && this.#readMarker(name))
+  }
+
   /** Finds a tenant's directory of a release without the store, so that instances can restart without a quorum. */
   find(tenant: string, release: ReleaseId): string | undefined {
     return readdirSync(this.#markersDir).find(

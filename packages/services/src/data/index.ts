@@ -1,0 +1,23 @@
+/** The paths that a token keeps, and the files that it would lose. */
+export { type Copy, chooseCopy } from './choose-copy.ts'
+export {
+  CONTAINER_DATA_PATH,
+  expandDataVariable,
+  isKeepable,
+  KEPT_HOME,
+  KEPT_PATHS_MAX,
+  liesIn,
+  nameKept,
+  overlaps,
+  withoutSlash,
+} from './kept-paths.ts'
+export {
+  addPlaces,
+  describeTemporaryFiles,
+  type TemporaryFilesNotice,
+  type TemporaryFilesRecord,
+  type Tenant,
+  temporaryFilesKeyOf,
+  type WrittenPlace,
+} from './temporary-files.ts'
+export { isCacheDirectory, isScratchFile, placeBesideCode, placeInImage } from './written-files.ts'
