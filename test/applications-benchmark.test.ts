@@ -5,7 +5,7 @@ import { type Result, runTrial, type Stage, summarize } from '../benchmarks/appl
 import { type Answer, type Request, Visitor } from '../benchmarks/applications/visitor.ts'
 
 const SITE = 'http://notes.localhost:9091/'
-const WARNING = 'To keep them: waiter update notes --keep data'
+const WARNING = "Run: waiter data keep notes 'my notes'"
 const NOTES: Application = {
   name: 'notes',
   kind: 'Node',
@@ -90,7 +90,7 @@ function createStage({ losesAt, warnsAt, isAdviceWrong = false, needsCmd = false
     },
     sleep: async () => pass('sleep'),
     run: async args => {
-      isKept = !isAdviceWrong && args.join(' ') === 'update notes --keep data'
+      isKept = !isAdviceWrong && args.join() === 'data,keep,notes,my notes'
     },
     send: async ({ body }) => {
       note = body?.toString() ?? note

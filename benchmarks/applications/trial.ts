@@ -60,8 +60,9 @@ export function summarize(results: readonly Result[]) {
 }
 
 /** Finds the command that keeps an application's files in Waiter's output. @returns its arguments */
-export function findKeepCommand(output: string): readonly string[] | undefined {
-  return /\bwaiter (\S+ .*\bkeep\b.*)$/m.exec(output)?.[1]?.split(' ')
+function findKeepCommand(output: string): readonly string[] | undefined {
+  const words = /\bwaiter (data keep .*)$/m.exec(output)?.[1]?.match(/'[^']*'|\S+/g)
+  return words?.map(word => word.replaceAll("'", ''))
 }
 
 class Trial {
