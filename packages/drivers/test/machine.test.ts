@@ -68,6 +68,7 @@ t.test('missing requirements of the machine are named', async t => {
     throw Object.assign(new Error('no'), { code: 'ENOENT' })
   }
   t.throws(() => requireMachine('/bin/bash', hidden), { code: 'WTR_MACHINE', message: /\(ENOENT\).*ProcSubset=pid/ })
+  t.throws(() => requireMachine('/bin/bash', hidden, 'darwin'), { message: /need Linux, and this is darwin/ })
 })
 
 t.test('Bash is searched for at its usual path, then in the PATH', async t => {

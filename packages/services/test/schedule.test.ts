@@ -8,7 +8,9 @@ import {
   type ScheduleRecord,
   validateTokenBody,
 } from '../src/index.ts'
+import { timesOf } from '../src/schedule/cron-times.ts'
 import { findCronProblems, planSchedule } from '../src/schedule/index.ts'
+import { listLaterCronParts } from '../src/schedule/schedule-entry.ts'
 
 const at = (time: string): number => Date.parse(`${time}Z`)
 const short = (atMs: number | undefined) => (atMs === undefined ? undefined : new Date(atMs).toISOString().slice(5, 16))
@@ -155,6 +157,17 @@ t.test('a bad entry is refused with its place', async t => {
   t.match(validateTokenBody({ cmd: 'serve', schedule: [HOURLY] }, createServicesConfig()), {
     error: { message: /with schedule must specify a concrete run-as-user.*\n.*all required parameters/ },
   })
+})
+
+t.test('a step may follow a single value, once all hosts know that', async t => {
+  for (const [cron, next, laterParts] of [
+    ['5/15 * * * *', '2027-01-01T00:35', 1],
+    ['0 0 1 feb/3 *', '2027-02-01T00:00', 1],
+    ['0-40/20 */2 * * *', '2027-01-01T00:40', 0],
+  ] as const) {
+    t.equal(timesOf({ ...HOURLY, cron })(at('2027-01-01T00:21')), at(next), cron)
+    t.equal(listLaterCronParts([{ cron }]).length, laterParts)
+  }
 })
 
 t.test("a window keeps no more instances than the operator's limit on min-instances", async t => {

@@ -17,7 +17,15 @@ export function findShell(path: string = process.env.PATH ?? '', usual: string =
  *
  * @throws WaiterError `WTR_MACHINE` naming the missing requirement
  */
-export function requireMachine(shell: string | null = findShell(), bootId: () => string = readBootId): void {
+export function requireMachine(
+  shell: string | null = findShell(),
+  bootId: () => string = readBootId,
+  platform: string = process.platform,
+): void {
+  if (platform !== 'linux')
+    throw unfit(
+      `Waiter's hosts need Linux, and this is ${platform}: start Waiter in a virtual machine or on a server, and name it with --url`,
+    )
   if (shell === null) {
     throw unfit(
       `services are started by Bash, which is neither ${USUAL_SHELL} nor in the PATH: install the package bash`,

@@ -1,6 +1,6 @@
 import { checkDeployCommit } from '../deployments/deploy-commit.ts'
 import { checkNoWake } from '../request/no-wake.ts'
-import { checkSchedule } from '../schedule/schedule-entry.ts'
+import { checkSchedule, listLaterCronParts } from '../schedule/schedule-entry.ts'
 import { checkHosts } from '../tokens/host-entry.ts'
 import { checkCorsRules, checkDeployKeys, checkMaintenance } from '../tokens/metadata-checks.ts'
 import { booleanValue, integerBetween, nameText, oneOf } from '../values/value-checks.ts'
@@ -113,6 +113,7 @@ export const METADATA_ENTRIES = {
     since: '0.3.0',
     mayBeIgnored: 'off',
     isTokenOnly: true,
+    listLaterParts: listLaterCronParts,
     check: checkSchedule,
     about: 'The [times](schedules.md) at which instances are kept, or a path is called.',
   },

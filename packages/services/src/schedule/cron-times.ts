@@ -3,6 +3,9 @@ import { Cron } from 'croner'
 import { formatIsoTime } from '../values/iso-time.ts'
 import { type ScheduleEntry, zoneOf } from './schedule-entry.ts'
 
+/** The last minute, hour, day of month, month and day of week. */
+const LAST_VALUES = [59, 23, 31, 12, 6]
+
 /** Returns the first time of an entry after a moment, or `Infinity` if there is none. */
 export type NextTime = (afterMs: Millis) => Millis
 
@@ -15,7 +18,7 @@ export function timesOf(entry: ScheduleEntry): NextTime {
   // `croner` caches a formatter for each spelling of a zone without a limit, so it gets only one spelling.
   const timezone = zoneOf(entry).toLowerCase()
   // With this rule, daylight saving time treats a list of hours like a single hour, as Vixie cron does.
-  const cron = new Cron(entry.cron, { timezone, mode: '5-part', fixedTimeRule: 'no-wildcard' })
+  const cron = new Cron(closeRanges(entry.cron), { timezone, mode: '5-part', fixedTimeRule: 'no-wildcard' })
   return afterMs => cron.nextRun(formatIsoTime(Math.floor(afterMs)))?.getTime() ?? Number.POSITIVE_INFINITY
 }
 
@@ -34,6 +37,12 @@ export function findCronProblems(schedule: readonly ScheduleEntry[], nowMs: Mill
       return `${where}.cron: "${entry.cron}" is invalid: ${cause}. The fields are minute, hour, day of month, month and day of week.`
     }
   })
+}
+
+/** Reads `5/15` as `5-59/15`, as Kubernetes does. */
+function closeRanges(cron: string): string {
+  const close = (field: string, at: number): string => field.replaceAll(/(?<=^|,)(\w+)\//g, `$1-${LAST_VALUES[at]}/`)
+  return cron.split(/ +/).map(close).join(' ')
 }
 
 function isZone(timeZone: string): boolean {
