@@ -14,7 +14,11 @@ import {
 } from '../../packages/drivers/src/process/releases/builds.ts'
 import { FETCH_MS_MAX } from '../../packages/drivers/src/process/releases/fetch-attempts.ts'
 import { UNUSED_DIRECTORY_KEPT_MS } from '../../packages/drivers/src/process/releases/release-directories.ts'
-import { BASE_IMAGES_MAX, DOCKERFILE_CHARS_MAX } from '../../packages/services/src/builds/dockerfile.ts'
+import {
+  BASE_IMAGES_MAX,
+  DOCKERFILE_CHARS_MAX,
+  STAGES_MAX,
+} from '../../packages/services/src/builds/dockerfile/read.ts'
 import { RELEASE_STEP_SECS_MAX } from '../../packages/services/src/release-step/release-step.ts'
 import { bytes, count, duration, FIXED, type LimitSection, linkTo, numberOf } from './limit-cells.ts'
 
@@ -26,7 +30,12 @@ export const BUILD_SECTION: LimitSection = {
   title: 'Builds',
   rows: [
     ['command of a build', `${count(BUILD_COMMAND_CHARS_MAX)} characters`, '400', FIXED],
-    ['Dockerfile', `${count(DOCKERFILE_CHARS_MAX)} characters; ${BASE_IMAGES_MAX} images`, '400', FIXED],
+    [
+      'Dockerfile',
+      `${count(DOCKERFILE_CHARS_MAX)} characters; ${BASE_IMAGES_MAX} images; ${STAGES_MAX} stages`,
+      '400',
+      FIXED,
+    ],
     ['time that the layers of a Dockerfile stay cached', duration(BUILD_CACHE_KEPT_MS), 'they are built again', FIXED],
     ['time of a build', duration(numberOf(TIMEOUT) * 1000), FAILS, linkTo(TIMEOUT)],
     ['output of a build', bytes(BUILD_OUTPUT_BYTES_MAX), FAILS, FIXED],

@@ -13,6 +13,18 @@ const CONTROL_FILES = [
   '.containerignore',
 ]
 
+/** Lists the paths of an uploaded archive that a Dockerfile can copy. */
+export async function listContextPaths(archive: Bytes): Promise<readonly string[]> {
+  const paths: string[] = []
+  for await (const part of readParts(archive, UPLOAD_LIMITS))
+    if (!Buffer.isBuffer(part) && isInContext(part.path)) paths.push(part.path)
+  return paths
+}
+
+function isInContext(path: string): boolean {
+  return path !== '' && !CONTROL_FILES.includes(path.split('/', 1)[0]!)
+}
+
 /**
  * Converts an uploaded archive to the tar archive from which a container engine builds. All headers are written anew,
  * so the engine sees only what Waiter has checked.
@@ -31,7 +43,7 @@ export async function* writeBuildContext(archive: Bytes, dockerfile: string): As
       if (isKept) yield part
       continue
     }
-    isKept = part.path !== '' && !CONTROL_FILES.includes(part.path.split('/', 1)[0]!)
+    isKept = isInContext(part.path)
     if (!isKept) continue
     yield Buffer.concat([padding, ...writeHeader(part)])
     padding = padContent(part.bytes)

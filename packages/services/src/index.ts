@@ -85,7 +85,9 @@ export type {
 } from './builds/build-order.ts'
 export { BUILT_IMAGE } from './builds/built-image.ts'
 export { findDeployProblem } from './builds/deploy-problem.ts'
-export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile, renderDockerfile } from './builds/dockerfile.ts'
+export { DOCKERFILE_CHARS_MAX, type Dockerfile, readDockerfile } from './builds/dockerfile/read.ts'
+export { checkDockerfile, describeDockerfileProblem, renderDockerfile } from './builds/dockerfile/render.ts'
+export type { BaseImage } from './builds/dockerfile/scope.ts'
 export { type BuildContext, planBuild, planDockerfileBuild, planPull } from './builds/plan-build.ts'
 export {
   createServicesConfig,

@@ -1,5 +1,6 @@
 import {
   BUILT_IMAGE,
+  checkDockerfile,
   createServicesConfig,
   createSimpleEntitlements,
   type JsonObject,
@@ -12,13 +13,22 @@ import {
 import t from 'tap'
 import { findPlatformProblems } from '../src/description/own-hosts.ts'
 
-/** Returns the lines for the engine. The id of an image is its name in angle brackets. */
-function rewrite(text: string, env: Record<string, string> = {}): readonly string[] {
-  const read = readDockerfile(text, env)
+const PATHS = ['package.json', 'package-lock.json', 'app.jar', 'src/a.js', 'link']
+
+/** Returns the lines for the engine. The id of an image is its name in angle brackets, and its user is in its name. */
+function rewrite(text: string, env: Record<string, string> = {}, engine: 'docker' | 'podman' = 'podman'): string[] {
+  const read = readDockerfile(text, env, 'amd64')
   if (!read.ok) return [`${read.error.line}: ${read.error.message}`]
-  const ids = new Map(read.value.images.map(name => [name, `<${name}>`]))
-  return renderDockerfile(read.value, { ids, mark: 'MARK', end: 'END' }).trimEnd().split('\n')
+  const users: Record<string, string> = { 'as-app': 'app', 'as-odd': 'a\nRUN b' }
+  const images = new Map(
+    read.value.images.map(name => [name, { id: `<${name}>`, user: users[name], env: ['BIN=/bin'] }]),
+  )
+  const rendered = renderDockerfile(read.value, { engine, images, paths: PATHS, mark: 'MARK', end: 'END' })
+  return rendered.ok ? rendered.value.trimEnd().split('\n') : [`${rendered.error.line}: ${rendered.error.message}`]
 }
+
+/** Returns what instructions after `FROM a` become. */
+const stepsOf = (text: string, env: Record<string, string> = {}) => rewrite(`FROM a\n${text}`, env).slice(3, -1)
 
 t.test('images become ids, and stages get names of their own', async t => {
   const text = `\uFEFF# syntax=docker/dockerfile:1\r
@@ -36,11 +46,9 @@ COPY --link --from=BUILD --chown=1:1 /app /app
 COPY --from=1 ["a b", "/"]
 COPY --from=tools:1 /x /x
 ADD app.tar $HOME/
-HEALTHCHECK --interval=5s CMD true`
+HEALTHCHECK --interval=5s --start-interval=1s CMD true`
   t.strictSame(rewrite(text, { NODE: '24' }), [
     '# escape=\\',
-    'ARG NODE=22 FLAVOUR',
-    `ARG BASE="node:\${NODE}-\${FLAVOUR:-slim}"`,
     'FROM <node:24-slim> AS waiter-stage-0',
     'MARK',
     'RUN npm ci   && npm run build',
@@ -50,25 +58,36 @@ HEALTHCHECK --interval=5s CMD true`
     'MARK',
     'FROM scratch AS waiter-stage-2',
     'MARK',
-    'COPY --from=waiter-stage-0 --chown=1:1 /app /app',
-    'COPY --from=waiter-stage-1 ["a b", "/"]',
-    'COPY --from=<tools:1> /x /x',
+    'COPY --from=waiter-stage-0 --chown=1:1 ["/app","/app"]',
+    'COPY --from=waiter-stage-1 ["a b","/"]',
+    'COPY --from=<tools:1> ["/x","/x"]',
     'ADD ["app.tar","$HOME/"]',
     'HEALTHCHECK --interval=5s CMD true',
     'END',
   ])
   t.strictSame(rewrite('# escape=`\nFROM a\nRUN b `\nc\\').slice(3), ['RUN b c\\', 'END'])
-  t.equal(rewrite('FROM later\nFROM a AS later')[1], 'FROM <later> AS waiter-stage-0', 'a later stage is no stage yet')
+  t.equal(
+    rewrite('FROM later\nFROM a AS later\nCOPY --from=0 / /')[1],
+    'FROM <later> AS waiter-stage-0',
+    'a later stage is no stage yet',
+  )
 })
 
 t.test('an instruction that the engine must not get is refused with its line', async t => {
   for (const [line, message] of [
     ['ADD https://example.com/a /', /plain paths/],
     ['ADD ["a", "http\\u003a//example.com/a", "/"]', /plain paths/],
-    ['ADD $URL /', /plain paths/],
+    [`ADD \${URL:-http://example.com/a} /`, /plain paths/],
     ['ADD git@example.com:a/b.git /', /plain paths/],
     ['RUN --network=host true', /--network=host" is not supported/],
-    ['RUN --mount=type=bind,from=other true', /--mount.* is not supported/],
+    ['RUN --security=insecure true', /--security=insecure" is not supported/],
+    ['RUN --mount=type=cache,target=/a --network=host true', /is not supported/],
+    ['RUN --mount=type=cache true', /needs a target/],
+    ['RUN --mount=type=secret,id=npm,required true', /gets no secrets/],
+    ['RUN --mount=type=volume,target=/a true', /not a type of mount/],
+    ['RUN --mount=target=/a/.. true', /cannot be \//],
+    ['COPY --chmod=rwx a /', /not a mode/],
+    [`ARG A=\${B%*.*.*}`, /pattern/],
     ['COPY --"from"=other / /', /is not supported/],
     ['COPY --chown=1\u00a0--FROM=other / /', /is not supported/],
     ['COPY \x85--from=other / /', /control character/],
@@ -76,7 +95,7 @@ t.test('an instruction that the engine must not get is refused with its line', a
     ['COPY --from=0 / /', /earlier stage/],
     ['COPY --from= / /', /earlier stage/],
     ['ONBUILD COPY --from=other / /', /ONBUILD/],
-    ['RUN <<EOF', /Here-documents/],
+    ['RUN <<EOF', /no line that ends it/],
     ['RUN echo \\\\', /ends with \\/],
     ['FROM --platform=linux/arm64 a', /Remove --platform/],
     ['FROM $UNSET', /needs an ARG/],
@@ -87,7 +106,86 @@ t.test('an instruction that the engine must not get is refused with its line', a
     t.match(rewrite(`FROM a\n\n${line}`)[0], new RegExp(`^3: .*${message.source}`), line.slice(0, 60))
   t.match(rewrite('RUN a')[0], /^1: Only ARG/)
   t.match(rewrite('# nothing')[0], /no FROM/)
-  t.match(rewrite(Array.from({ length: 17 }, (_, at) => `FROM image${at}`).join('\n'))[0], /^17: .*at most 16 images/)
+  t.match(
+    rewrite(['FROM a', ...Array.from({ length: 16 }, (_, at) => `COPY --from=i${at} / /`)].join('\n'))[0],
+    /^17: .*at most 16 images/,
+  )
+})
+
+t.test('no value becomes an instruction, and none grows without a limit', async t => {
+  const env = { A: 'x\nFROM other' }
+  t.strictSame(stepsOf('ARG A', env), ['ARG A'])
+  t.match(rewrite('FROM a\nARG A\nARG B=$A', env)[0], /^3: .*line break/)
+  t.match(rewrite('FROM as-odd\nRUN --mount=type=cache,target=/a b')[0], /^2: .*not the name of a user/)
+  t.match(rewrite(`FROM a\nARG A=aa\n${'ARG A=$A$A\n'.repeat(60)}`)[0], /too long/)
+  t.match(rewrite('FROM a\n'.repeat(257))[0], /^257: .*256 stages/)
+})
+
+t.test('variables have the values that BuildKit gives them', async t => {
+  for (const [word, value] of [
+    ['$TARGETARCH', ''],
+    ['"$BIN/a b"', '/bin/a b'],
+    [`'$V'\\$V`, '\\$V\\$V'],
+    ['@{NONE:-@{V}}@{V:+!}@{EMPTY-x}', 'v1.2.3!'],
+    ['@{V#v} ', '1.2.3'],
+    ['@{V%.*}@{V%%.*}@{V##*.}', 'v1.2v13'],
+    ['@{V/./-}@{V//./}', 'v1-2.3v123'],
+  ] as const)
+    t.equal(stepsOf(`ENV V v1.2.3\nARG EMPTY= A=${word.replaceAll('@', '$')}`).at(-1), `ARG A="${value}"`, word)
+  const stages = 'FROM a AS on-amd64\nARG TARGETARCH\nFROM b AS on-arm64\nADD http://example.com /\nFROM on-$TARGETARCH'
+  t.strictSame(
+    rewrite(stages).filter(line => /^(?:FROM|ARG)/.test(line)),
+    [
+      'FROM <a> AS waiter-stage-0',
+      'ARG TARGETARCH="amd64"',
+      'FROM waiter-stage-0 AS waiter-stage-2',
+      'ARG TARGETARCH="amd64"',
+    ],
+    'a stage inherits arguments, and one that is not needed is skipped',
+  )
+  t.equal(rewrite('FROM --platform=linux/amd64/v2 a')[1], 'FROM <a> AS waiter-stage-0')
+  t.ok(checkDockerfile('FROM --platform=linux/arm64 a', {}).ok, 'only the host knows its architecture')
+  t.strictSame(stepsOf('ARG A=0 # <<B'), ['ARG A="0"'])
+  t.match(checkDockerfile('FROM a:$TAG', {}), { error: { needsValue: true } })
+})
+
+t.test('the engine gets no mount and no here-document', async t => {
+  const shell = (script: string) => [`RUN ${JSON.stringify(['/bin/sh', '-c', script]).replaceAll('<', '\\u003c')}`]
+  t.strictSame(stepsOf('RUN <<-EOF\n\t# one\n\n\tFROM $b \\\n\tEOF'), shell('# one\n\nFROM $b \\\n'))
+  t.strictSame(stepsOf('RUN a <<A && b << "B"\n1\nA\n2\nB'), shell('a <<A && b << "B"\n1\nA\n2\nB'))
+  t.strictSame(stepsOf('RUN echo " <<A" $((1<<2))'), shell('echo " <<A" $((1<<2))'))
+  t.equal(stepsOf('SHELL ["bash", "-ec"]\nRUN <<A\nb\nA')[1], 'RUN ["bash","-ec","b\\n"]')
+  t.strictSame(stepsOf('RUN --mount=type=secret,id=a --mount=type=ssh b'), ['RUN b'])
+  const mounted = rewrite('FROM as-app\nRUN --mount=from=tools,src=/x,dst=$BIN/x b').slice(3, -1)
+  t.strictSame(
+    mounted.map(line => line.replace(/^RUN \[.*/, 'SCRIPT')),
+    [
+      'USER 0:0',
+      'SCRIPT',
+      'COPY --from=<tools> ["/x","/bin/x"]',
+      'USER app',
+      'RUN b',
+      'USER 0:0',
+      'SCRIPT',
+      'USER app',
+    ],
+  )
+})
+
+t.test('COPY treats patterns and modes as BuildKit does', async t => {
+  for (const [line, ...written] of [
+    ['COPY package*.json /app', 'COPY ["package*.json","/app/"]'],
+    ['COPY *.jar /a.jar', 'COPY ["*.jar","/a.jar"]'],
+    ['COPY ./.npmrc* a .', 'COPY ["a","./"]'],
+    ['COPY .npmrc* *.js other/* ./'],
+    ['COPY sr* link/* ./', 'COPY ["sr*","link/*","./"]'],
+    ['COPY --chmod=755 a /a', 'COPY --chmod=755 ["a","/a"]'],
+  ] as const)
+    t.strictSame(stepsOf(line), written, line)
+  t.match(rewrite('FROM scratch\nCOPY --chmod=755 a /a', {}, 'docker')[0], /^2: .*Podman 4/)
+  const lines = rewrite('FROM as-app\nWORKDIR /a\nCOPY --chmod=755 a /a\nCOPY <<A /b\nA', {}, 'docker')
+  const afterFrom = lines.filter((_, at) => lines[at - 1]?.startsWith('FROM'))
+  t.strictSame(afterFrom, ['MARK', 'MARK', 'MARK', 'MARK'], "helper stages are in the user's own cache, too")
 })
 
 t.test("orders need the engine of Waiter's hosts", async t => {

@@ -100,6 +100,60 @@ t.test('a Dockerfile is built once, in a network of its own, without the ignored
   })
 })
 
+t.test("a Dockerfile in BuildKit's dialect builds with BuildKit's meaning", async t => {
+  const text = `# syntax=example.invalid/frontend
+FROM --platform=$BUILDPLATFORM ${IMAGES.shell} AS base
+ARG TARGETOS
+ARG QUOTED="it's \\$5 \\"a\\""
+COPY <<-EOF /etc/passwd
+\troot:x:0:0::/:/bin/sh
+\tapp:x:1000:2000::/:/bin/sh
+\tEOF
+FROM base AS unused
+RUN false
+FROM base
+USER app
+WORKDIR /tmp
+WORKDIR /app
+VOLUME /app
+COPY package*.json .
+COPY .npmrc* ./
+COPY --chmod=750 --chown=1000:0 tool /bin/tool
+COPY --from=base --chmod=go=,u+x /etc/passwd .
+COPY <<A <<"B" ./
+"$TARGETOS" \\$1
+A
+$TARGETOS
+B
+RUN --mount=type=cache,target=/cache,uid=1000 --mount=source=tool,target=A --mount=type=secret,id=a cat A > /cache/seen
+RUN --mount=source=. --mount=type=tmpfs,target=/app/tmp touch tmp/gone && echo * >> /cache/seen
+RUN <<EOF
+#!/usr/bin/perl
+open my $file, '>', 'script'; print $file "perl as $<\\n";
+EOF
+RUN <<EOF
+echo $TARGETOS $QUOTED * > /tmp/report
+cat A B script /cache/seen >> /tmp/report
+stat -c '%a %u' . /bin/tool passwd /tmp >> /tmp/report
+EOF`
+  const files = { tool: 'mounted\n', 'package.json': '{}', 'package-lock.json': '{}', '.dockerignore': '*.yaml' }
+  const { code, stderr } = await build('alice', 'modern', [text], files)
+  t.equal(code, 0, 'it is deployed', { stderr })
+  t.strictSame((await call('modern', '/read?/tmp/report')).split('\n'), [
+    `linux it's $5 "a" A B package-lock.json package.json passwd script`,
+    '"linux" $1',
+    '$TARGETOS',
+    'perl as 1000',
+    'mounted',
+    'Dockerfile package-lock.json package.json tmp tool',
+    '755 1000',
+    '750 1000',
+    '700 0',
+    '1777 0',
+  ])
+  await run('alice', 'delete modern')
+})
+
 t.test("a user cannot use another user's built image, cache or private base image", async t => {
   const [id] = await listBuilt()
   const { release } = await deploy('alice', 'shop')
@@ -108,6 +162,8 @@ t.test("a user cannot use another user's built image, cache or private base imag
   const failing = [`FROM ${IMAGES.shell}`, `COPY --from=${IMAGES.private} /server.pl /`, 'RUN exit 3']
   t.match(await build('alice', 'closed', failing), { code: 1, stderr: /(code:|status) 3.*closed is unchanged/s })
   t.match(await build('bob', 'his', failing), { code: 1, stderr: /needs a login/ })
+  const mounting = [`FROM ${IMAGES.shell}`, `RUN --mount=from=${IMAGES.private},target=/other true`]
+  t.match(await build('bob', 'his', mounting), { code: 1, stderr: /needs a login/ })
   t.match(await build('bob', 'his', [`FROM ${id}`]), { code: 1, stderr: /not the name of an image/ })
   const repeated = await build('bob', 'his', [...SHOP.slice(0, 3), 'RUN false'])
   t.match(repeated.stderr, /\| hello net:/, 'the same step runs again')
@@ -138,7 +194,7 @@ t.test('a build cannot leave its limits', async t => {
   const from = `FROM ${IMAGES.shell}`
   t.match(await build('bob', 'his', [from, 'ADD http://registry.test:5000/v2/ /']), {
     code: 1,
-    stderr: /Line 2 of the Dockerfile/,
+    stderr: /^(?!.*Packed).*Line 2 of the Dockerfile/s,
   })
   t.match(await build('bob', 'his', [from, `RUN perl -e '$x = "a" x (200 << 20)'`]), {
     code: 1,

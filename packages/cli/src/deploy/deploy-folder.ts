@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { quoteWord } from '@waiter/base'
 import { shortReleaseId } from '@waiter/releases'
-import type { Symptom } from '@waiter/services'
+import { checkDockerfile, describeDockerfileProblem, type Symptom } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
-import type { JsonObject } from '../documents/json-document.ts'
+import { isMap, type JsonObject } from '../documents/json-document.ts'
 import { cliError, EXIT } from '../errors.ts'
 import { printable, printableLine } from '../output/printable.ts'
 import { saveFile } from '../output/save-file.ts'
@@ -51,6 +51,7 @@ export async function deployFolder(
     return EXIT.ok
   }
   if (options.dryRun === true) {
+    requireBuildable(project, project.file.keys, flagKeys)
     const files = [...project.chosen.files].sort()
     report['files'] = files
     for (const path of files) io.out(printableLine(path))
@@ -65,6 +66,7 @@ export async function deployFolder(
   Object.assign(report, { [RELEASE_CMD]: undefined }, target.plan.start)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)
+  requireBuildable(project, description)
   const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)
   if (warning !== undefined) target.tell(warning)
   const prepare = async (): Promise<NewVersion> => {
@@ -80,6 +82,18 @@ export async function deployFolder(
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
+}
+
+/** Refuses a Dockerfile before the upload. A missing value is left to the cluster, whose profiles may have it. */
+function requireBuildable({ dockerfile }: ReadProject, ...descriptions: readonly JsonObject[]): void {
+  if (dockerfile === undefined) return
+  const env = descriptions.flatMap(({ env }) => (isMap(env) ? Object.entries(env) : []))
+  const checked = checkDockerfile(
+    dockerfile.text,
+    Object.fromEntries(env.map(([name, value]) => [name, String(value)])),
+  )
+  if (!checked.ok && checked.error.needsValue !== true)
+    throw cliError('refused', describeDockerfileProblem(checked.error))
 }
 
 function describePlan(

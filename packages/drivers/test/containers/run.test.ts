@@ -2,6 +2,7 @@ import { createPrng } from '@waiter/base'
 import type { ServiceDescription } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { guardEngineDisk } from '../../src/containers/images/engine-disk.ts'
 import { ContainerAddresses } from '../../src/containers/run/container-addresses.ts'
 import { type ExitFacts, explainContainerExit } from '../../src/containers/run/container-exit.ts'
 import { type ContainerSpecInput, createContainerSpec } from '../../src/containers/run/container-spec.ts'
@@ -90,6 +91,29 @@ t.test('an engine gets only the limits that it can enforce, and the operator is 
   t.match(listEngineWarnings(rootless('1'), true).join('\n'), /^the container engine cannot enforce mem.*cgroup v2.*$/)
   t.match(listEngineWarnings(ROOT, true).join('\n'), /^services without an image can open .*allow-commands.*$/)
   t.strictSame([listEngineWarnings(rootless('2'), true), listEngineWarnings(ROOT, false)], [[], []])
+})
+
+t.test('the engines of other systems are told apart', async t => {
+  const modest = { ...ABLE, SwapLimit: false, CPUShares: false, CgroupVersion: '2' }
+  const configOf = (facts: typeof ROOT) => specOf({}, { facts, directories: [DATA] }).HostConfig
+  t.has(configOf(judgeEngine(modest, LIMITS, { isPodman: true })), { MemorySwap: 100 * 2 ** 20, CpuShares: 256 })
+  t.equal(configOf(judgeEngine(modest, LIMITS)).MemorySwap, undefined, 'Docker is believed')
+  const { Binds, Mounts } = configOf(judgeEngine({ SecurityOptions: ['name=selinux'] }, LIMITS))
+  t.strictSame([Binds, Mounts], [['/d/shop:/waiter/data:rw,z'], undefined])
+  t.ok(judgeEngine({ OperatingSystem: 'Docker Desktop' }, LIMITS).isInVirtualMachine)
+  const confined = { ...ABLE, SecurityOptions: ['name=apparmor'], DefaultRuntime: 'crun' }
+  const warn = (hasCrunProfile: boolean) =>
+    listEngineWarnings(judgeEngine(confined, LIMITS, { isPodman: true, hasCrunProfile }), false)
+  t.match(warn(true), [/AppArmor.*runc/])
+  t.strictSame(warn(false), [])
+})
+
+t.test("containerd's disk is guarded if it has the images", async t => {
+  const measure = async (path: string) => ({ bsize: 4096, blocks: 1e7, bavail: path === '/large' ? 1e7 : 0 })
+  const check = (DriverStatus: string[][]) =>
+    guardEngineDisk({ DockerRootDir: '/large', DriverStatus }, measure).requireRoom({ unpackedBytes: 0, entries: 0 })
+  await t.resolves(check([['Backing Filesystem', 'extfs']]))
+  await t.rejects(check([['driver-type', 'io.containerd.snapshotter.v1']]), /free/)
 })
 
 t.test('each end of a container has its own reason', async t => {

@@ -14,7 +14,7 @@ import type { JsonObject } from '../values/json.ts'
 import type { BuildEvent, BuildOrder, DockerfileOrder, PullOrder } from './build-order.ts'
 import { explainNoDockerfile, findEnginePlatform, findImagePlatform } from './built-image.ts'
 import { explainNoCommandBuild } from './deploy-problem.ts'
-import { readDockerfile } from './dockerfile.ts'
+import { checkDockerfile, describeDockerfileProblem } from './dockerfile/render.ts'
 
 /** The keys of a token that affect its build. */
 const BUILD_KEYS = ['cpus', 'env', 'mem', 'owner', 'profile', 'run-as-user', 'scheduler']
@@ -67,8 +67,8 @@ export function planDockerfileBuild(
   const { description, ...order } = planned.value
   const problem = explainNoDockerfile(description, context.config)
   if (problem !== undefined) return refuse(token, problem)
-  const read = readDockerfile(dockerfile, order.env)
-  if (!read.ok) return refuse(token, `Line ${read.error.line} of the Dockerfile: ${read.error.message}`)
+  const read = checkDockerfile(dockerfile, order.env)
+  if (!read.ok) return refuse(token, describeDockerfileProblem(read.error))
   return ok({ ...order, source, dockerfile, env: read.value.args })
 }
 

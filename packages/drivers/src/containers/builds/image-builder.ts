@@ -2,11 +2,13 @@ import { hash } from 'node:crypto'
 import { pipeline } from 'node:stream'
 import { createGzip } from 'node:zlib'
 import { WaiterError } from '@waiter/base'
-import { BUILD_LIMITS, formatBytes, type ReleaseId, writeBuildContext } from '@waiter/releases'
+import { BUILD_LIMITS, formatBytes, listContextPaths, type ReleaseId, writeBuildContext } from '@waiter/releases'
 import {
+  type BaseImage,
   type BuildResult,
   type Dockerfile,
   type DockerfileOrder,
+  describeDockerfileProblem,
   type EngineOrder,
   type PullOrder,
   readDockerfile,
@@ -14,10 +16,10 @@ import {
 } from '@waiter/services'
 import { buildFailed, describeTimeout } from '../../process/releases/build-errors.ts'
 import { type Build, type EngineBuilder, readLazily } from '../../process/releases/builds.ts'
-import { DiskGuard } from '../../process/releases/disk-guard.ts'
 import type { ReleaseHost } from '../../process/releases/release-host.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import type { HostEngine } from '../host-engine.ts'
+import { guardEngineDisk, type StorageInfo } from '../images/engine-disk.ts'
 import type { HostImages } from '../images/host-images.ts'
 import type { BuildLabels } from './build-labels.ts'
 import type { BuiltImages } from './built-images.ts'
@@ -43,7 +45,7 @@ export interface ImageBuilderParts {
 /** A Dockerfile whose base images are in the engine. */
 interface Prepared {
   readonly dockerfile: Dockerfile
-  readonly ids: ReadonlyMap<string, string>
+  readonly bases: ReadonlyMap<string, BaseImage>
   readonly architecture: string
   readonly inputsHash: string
 }
@@ -101,16 +103,39 @@ export class ImageBuilder implements EngineBuilder {
   /** Pulls the base images. Their ids are inputs, so a tag that has moved leads to a new build. */
   async #prepare(order: DockerfileOrder, build: Build): Promise<Prepared> {
     const { token, user, source } = order
-    const read = readDockerfile(order.dockerfile, order.env)
-    if (!read.ok) throw buildFailed(`Line ${read.error.line} of the Dockerfile: ${read.error.message}`)
-    const dockerfile = read.value
-    const ids = new Map<string, string>()
-    for (const reference of dockerfile.images) {
-      ids.set(reference, (await this.#pull(user, reference, build)).id)
-    }
     const { architecture } = await this.#parts.client.version()
-    const inputs = [token, user, source, dockerfile.steps, dockerfile.args, [...ids], architecture]
-    return { dockerfile, ids, architecture, inputsHash: hash('sha256', JSON.stringify(inputs)) }
+    const read = readDockerfile(order.dockerfile, order.env, architecture)
+    if (!read.ok) throw buildFailed(describeDockerfileProblem(read.error))
+    const dockerfile = read.value
+    const bases = new Map<string, BaseImage>()
+    for (const reference of dockerfile.images) {
+      const { id, facts } = await this.#pull(user, reference, build)
+      const { User, Env, Shell } = facts.Config ?? {}
+      bases.set(reference, { id, user: User, env: Env ?? undefined, shell: Shell ?? undefined })
+    }
+    const ids = [...bases].map(([reference, { id }]) => [reference, id])
+    const inputs = [token, user, source, order.dockerfile, dockerfile.args, ids, architecture]
+    return { dockerfile, bases, architecture, inputsHash: hash('sha256', JSON.stringify(inputs)) }
+  }
+
+  /** Writes the Dockerfile that the engine gets. */
+  async #render(order: DockerfileOrder, prepared: Prepared, archive: string, signal: AbortSignal): Promise<string> {
+    const { client, labels } = this.#parts
+    const { dockerfile, bases, inputsHash } = prepared
+    for (const { base } of dockerfile.stages)
+      if (typeof base === 'string' && (await this.#triggers.areIn(bases.get(base)!.id, signal)))
+        throw buildFailed(
+          `The image ${base} has ONBUILD instructions, which are not supported. Use another base image.`,
+        )
+    const rendered = renderDockerfile(dockerfile, {
+      engine: (await client.version()).kind,
+      images: bases,
+      paths: await listContextPaths(readLazily(archive)),
+      mark: labels.renderMark(order),
+      end: labels.renderEnd(inputsHash),
+    })
+    if (!rendered.ok) throw buildFailed(describeDockerfileProblem(rendered.error))
+    return rendered.value
   }
 
   async #buildInTime(order: DockerfileOrder, prepared: Prepared, build: Build): Promise<BuildResult> {
@@ -118,13 +143,9 @@ export class ImageBuilder implements EngineBuilder {
     const late = new AbortController()
     const cancelTimer = clock.schedule(buildMsMax, () => late.abort(describeTimeout(buildMsMax)))
     try {
-      const { DockerRootDir = directories.root } = await this.#parts.client.json<{ DockerRootDir?: string }>({
-        method: 'GET',
-        path: '/info',
-        signal: build.signal,
-      })
+      const info = await this.#parts.client.json<StorageInfo>({ method: 'GET', path: '/info', signal: build.signal })
       return await directories.disk.watch(AbortSignal.any([build.signal, late.signal]), signal =>
-        new DiskGuard(DockerRootDir).watch(signal, signal => this.#build(order, prepared, { ...build, signal })),
+        guardEngineDisk(info).watch(signal, signal => this.#build(order, prepared, { ...build, signal })),
       )
     } finally {
       cancelTimer()
@@ -133,23 +154,13 @@ export class ImageBuilder implements EngineBuilder {
 
   async #build(order: DockerfileOrder, prepared: Prepared, { progress, signal }: Build): Promise<BuildResult> {
     const { engine, client, host, images, labels, pidsMax } = this.#parts
-    const { dockerfile, ids, inputsHash } = prepared
+    const { dockerfile, inputsHash } = prepared
     const { token, source, user, memMb } = order
     host.log.info({ token, source, user }, 'starting a build')
     progress.start(host.hostId)
-    for (const { keyword, image } of dockerfile.steps)
-      if (keyword === 'FROM' && image !== undefined && (await this.#triggers.areIn(ids.get(image)!, signal)))
-        throw buildFailed(
-          `The image ${image} has ONBUILD instructions, which are not supported. Use another base image.`,
-        )
-    const text = renderDockerfile(dockerfile, {
-      ids,
-      mark: labels.renderMark(order),
-      end: labels.renderEnd(inputsHash),
-    })
     const { path } = await host.releases.get(source, signal)
     const built = await runEngineBuild(engine, {
-      context: writeBuildContext(readLazily(path), text),
+      context: writeBuildContext(readLazily(path), await this.#render(order, prepared, path, signal)),
       args: dockerfile.args,
       memMb,
       pidsMax,

@@ -7,6 +7,9 @@ export interface ImageFacts {
   readonly RepoTags?: readonly string[] | null
   readonly Config?: {
     readonly ExposedPorts?: Readonly<Record<string, unknown>> | null
+    readonly User?: string
+    readonly Env?: readonly string[] | null
+    readonly Shell?: readonly string[] | null
     readonly OnBuild?: readonly string[] | null
   } | null
 }

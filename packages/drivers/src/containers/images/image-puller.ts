@@ -2,10 +2,11 @@ import { BoundedMap, type Clock, type Logger } from '@waiter/base'
 import { formatBytes, type MeasureDisk } from '@waiter/releases'
 import { KeyedLock } from '@waiter/schedulers/driver'
 import { type ImageReference, parseImageReference, type RegistryLogin } from '@waiter/services/images'
-import { DiskGuard, DiskShortage } from '../../process/releases/disk-guard.ts'
+import { type DiskGuard, DiskShortage } from '../../process/releases/disk-guard.ts'
 import { Lanes } from '../../process/releases/lanes.ts'
 import type { EngineClient } from '../api/engine-client.ts'
 import { EngineError, unlessGone } from '../api/engine-error.ts'
+import { guardEngineDisk, type StorageInfo } from './engine-disk.ts'
 import type { ImageCache } from './image-cache.ts'
 import {
   belongsToOthers,
@@ -145,10 +146,7 @@ export class ImagePuller {
   ): Promise<string | undefined> {
     const { client, clock, pullMsMax, measureDisk } = this.#options
     const image = order.reference
-    this.#disk ??= new DiskGuard(
-      (await client.json<{ DockerRootDir?: string }>({ method: 'GET', path: '/info' })).DockerRootDir ?? '',
-      measureDisk,
-    )
+    this.#disk ??= guardEngineDisk(await client.json<StorageInfo>({ method: 'GET', path: '/info' }), measureDisk)
     const late = new AbortController()
     const cancelTimer = clock.schedule(pullMsMax, () =>
       late.abort(

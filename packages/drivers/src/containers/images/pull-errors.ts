@@ -49,7 +49,7 @@ export function explainPull({ image, registry, owner, login }: FailedPull, reaso
         )
       : pullFailed(
           `${registry} refused the login of ${owner} for ${image} ${words}.`,
-          `Check the password, and that the account may pull this image. To replace the login: ${command}`,
+          `Check the password, and that the account may pull this image. A login can expire; one of Amazon ECR lasts 12 hours. To replace the login: ${command}`,
         )
   if (MISSING.test(cause))
     return pullFailed(

@@ -187,9 +187,10 @@ class ContainerHost implements ContainerRuntime {
     })
   }
 
-  /** Other hosts cannot reach a bridge, and the bridge of a rootless engine is in a network namespace of its own. */
-  #isDirect({ isRootless }: EngineFacts): boolean {
-    return !isRootless && !this.#parts.settings.publishesPorts && this.#parts.context.advertise === undefined
+  /** Other hosts cannot reach a bridge, and this host cannot reach that of a rootless engine or of a virtual machine. */
+  #isDirect({ isRootless, isInVirtualMachine }: EngineFacts): boolean {
+    if (isRootless || isInVirtualMachine) return false
+    return !this.#parts.settings.publishesPorts && this.#parts.context.advertise === undefined
   }
 
   #add(setup: ContainerSetup): Workload {

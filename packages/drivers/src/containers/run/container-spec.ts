@@ -109,15 +109,27 @@ function renderCommon(input: CommonInput, cmd: string, label: object) {
       RestartPolicy: { Name: 'no' },
       SecurityOpt: ['no-new-privileges'],
       CapDrop: ['NET_RAW'],
-      Mounts: directories.map(({ kind, path }) => ({
-        Type: 'bind',
-        Source: path,
-        Target: TARGETS[kind],
-        ReadOnly: kind === 'release',
-      })),
+      ...renderMounts(
+        facts,
+        directories.map(({ kind, path }) => ({
+          Type: 'bind',
+          Source: path,
+          Target: TARGETS[kind],
+          ReadOnly: kind === 'release',
+        })),
+      ),
       ...renderLimits(input),
     },
   }
+}
+
+/** With SELinux, a container may open only directories with its label, and only `Binds` can ask for that label. */
+function renderMounts(
+  { hasSelinux }: EngineFacts,
+  mounts: readonly { readonly Source: string; readonly Target: string; readonly ReadOnly: boolean }[],
+): object {
+  if (!hasSelinux) return { Mounts: mounts }
+  return { Binds: mounts.map(({ Source, Target, ReadOnly }) => `${Source}:${Target}:${ReadOnly ? 'ro' : 'rw'},z`) }
 }
 
 export function computeCpuShares(cpus: number): number {
