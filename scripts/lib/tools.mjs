@@ -9,6 +9,7 @@ export const TOOLS = {
     dashboard: ['benchmarks/dashboard/main.ts', 'what 100 viewers cost with 10,000 tokens'],
     deploy: ['benchmarks/deploy/main.ts', "how long waiter deploy takes, and a router's memory in a large upload"],
     differential: ['benchmarks/differential/main.ts', 'how odd requests fare in Waiter, nginx and HAProxy'],
+    dockerfiles: ['benchmarks/dockerfiles/main.ts', 'how many Dockerfiles of a folder are accepted'],
     footprint: ['benchmarks/footprint/main.ts', 'the CPU time of a start, and the memory of an idle Waiter'],
     growth: ['benchmarks/growth/main.ts', 'whether a write costs more when ten times as much is stored'],
     h2: ['benchmarks/h2/main.ts', 'CPU per HTTP/2 request beside HAProxy and nginx'],
