@@ -5,6 +5,12 @@ import {
   DOWNLOAD_ATTEMPTS_MAX,
   DOWNLOAD_SILENCE_SECS,
 } from '../../packages/drivers/src/kubernetes/spec/download-script.ts'
+import {
+  BUILD_CACHE_BYTES_MAX,
+  BUILD_CACHES_BYTES_MAX,
+  BUILD_CACHES_MAX,
+  UNUSED_CACHE_KEPT_MS,
+} from '../../packages/drivers/src/process/releases/build-cache-rules.ts'
 import { BUILD_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/process/releases/build-errors.ts'
 import { UNFOLLOWED_MS_MAX } from '../../packages/drivers/src/process/releases/build-progress.ts'
 import {
@@ -42,6 +48,14 @@ export const BUILD_SECTION: LimitSection = {
     ['time of a build without a client', duration(UNFOLLOWED_MS_MAX), 'it is stopped', FIXED],
     ['running builds on a host', count(BUILDS_RUNNING_MAX), 'the others wait', FIXED],
     ['running and waiting builds on a host', `${BUILDS_MAX}; ${BUILDS_PER_OWNER_MAX} per owner`, BUSY, FIXED],
+    ['one [build cache](builds.md#the-build-cache)', bytes(BUILD_CACHE_BYTES_MAX), 'it is removed', FIXED],
+    [
+      'build caches on a host',
+      `${BUILD_CACHES_MAX}; ${bytes(BUILD_CACHES_BYTES_MAX)}; a quarter of the free disk`,
+      'those used longest ago are removed',
+      FIXED,
+    ],
+    ['time that an unused build cache stays', duration(UNUSED_CACHE_KEPT_MS), 'it is removed', FIXED],
     ['time to download and unpack a release', duration(FETCH_MS_MAX), 'the host tries again', FIXED],
     ['downloads by pods and tasks, per router process', count(DOWNLOADS_MAX), '503 `WTR_TOO_MANY_DOWNLOADS`', FIXED],
     ["silence in a pod's download", duration(DOWNLOAD_SILENCE_SECS * 1000), 'the pod tries again', FIXED],

@@ -7,6 +7,7 @@ import { schedulerClock } from '@waiter/schedulers'
 import type { BuildEvent } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
+import { UNUSED_CACHE_KEPT_MS } from '../../src/process/releases/build-cache-rules.ts'
 import { BuildProgress, UNFOLLOWED_MS_MAX } from '../../src/process/releases/build-progress.ts'
 import { BUILDS_PER_OWNER_MAX } from '../../src/process/releases/builds.ts'
 import { selectDownloadSettings } from '../../src/process/releases/download-settings.ts'
@@ -143,6 +144,89 @@ t.test("a build's output arrives whole and in order, and its task leaves no reco
   const { output, message } = await host.build({ source: await upload('ordered'), command })
   t.strictSame([output, message], ['1\n2\n3\nä', 'The build was killed by SIGTERM.'])
   t.strictSame(readdirSync(join(host.dataDir, 'tasks')), [])
+})
+
+/** Prints the marks that earlier builds have left, and leaves its own. */
+const MARK = `for place in ~/.cache ~/.npm/_cacache ~/.ssh web/.next/cache web/.next/cache/fetch-cache; do
+  [ -e $place/mark ] && basename $place; mkdir -p $place; touch $place/mark; done`
+const WARM = '.cache\n_cacache\ncache\n'
+const listCaches = (dataDir: string) => readdirSync(join(dataDir, 'releases/caches'))
+
+t.test('a build gets the caches of the last one of its token, owner and user, and nothing else', async t => {
+  const identity = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null
+  const host = openHost(t, releases, { findIdentity: async () => identity })
+  const order = { source: await releases.upload({ 'web/page': '' }), command: `echo ~; ${MARK}` }
+  const { output: home } = await host.build(order)
+  const { output, release } = await host.build({ ...order, env: { A: '2' } })
+  t.equal(output, home + WARM)
+  t.notOk(existsSync(home.trim()), 'instances cannot come to depend on the cache')
+  const { workingDirectory } = await host.prepare(release, 'shop', identity)
+  t.strictSame(readdirSync(join(workingDirectory!, 'web/.next/cache')), ['fetch-cache'])
+  const others = [{ token: 'other' }, { owner: 'bob' }, { user: 'bob' }]
+  for (const other of others)
+    t.match(await host.build({ ...order, command: MARK, ...other }), { kind: 'built', output: /^$/ })
+})
+
+t.test('a cache outlasts one failed build but not two, and serves one build at a time', async t => {
+  const host = openHost(t, releases)
+  const order = { source: await releases.upload({ 'web/fails': '' }), command: `${MARK}; exit 1` }
+  await host.build(order)
+  t.match((await host.build(order)).output, new RegExp(`^${WARM}Two builds in a row`))
+  const running = host.follow({ ...order, command: `echo $(${MARK}; echo cold); exec sleep 1000` })
+  t.equal(await untilOutput(running), 'cold\n')
+  t.match(await host.build({ ...order, command: MARK }), { kind: 'built', output: /^Another build .* without it.\n$/ })
+})
+
+t.test('a cache is removed with the release of its last build, and when it is unused', async t => {
+  const own = new FakeReleases(t)
+  const host = openHost(t, own)
+  const source = await own.upload({ a: '' })
+  const [{ release }] = await Promise.all([host.build({ source }), host.build({ source, token: 'other' })])
+  const sweepUntil = (count: number) =>
+    eventually(() => {
+      own.announce()
+      return listCaches(host.dataDir).length === count || undefined
+    }, 'the removal')
+  t.equal(listCaches(host.dataDir).length, 2)
+  own.records.delete(release)
+  await sweepUntil(1)
+  host.clock.advance(UNUSED_CACHE_KEPT_MS + 1)
+  await sweepUntil(0)
+})
+
+t.test("a build's secrets are inputs, and are masked before anything keeps its output", async t => {
+  const secretSealer = { seal: String, renew: String, open: (sealed: string) => atob(sealed) || undefined }
+  const host = openHost(t, releases, { secretSealer })
+  const withKey = (value: string, time: number) => {
+    const secret = { name: 'KEY', sealed: btoa(value), 'last-update-time': time, 'last-update-user': 'ann' }
+    return { secrets: { id: 'id', revision: time, secrets: [secret] }, env: { KEY: 'from env' } }
+  }
+  // The second name of the task's directory shows what the keeper has stored, after the build has removed the first.
+  const stored = join(host.dataDir, 'stored')
+  const command = `echo \${#KEY} $KEY; printf corr; mv ${host.dataDir}/tasks/* ${stored}; ln -s ${stored} ${host.dataDir}/tasks/$(basename $WAITER_SANDBOX)`
+  const source = await upload('secret')
+  const order = { source, command: 'echo $KEY' }
+  t.match(await host.build({ ...order, ...withKey('one', 1) }), { output: '***\n', cached: false })
+  t.match(await host.build({ ...order, ...withKey('one', 1) }), { cached: true })
+  t.match(await host.build({ ...order, ...withKey('two', 2) }), { cached: false })
+  t.match(await host.build({ ...order, ...withKey('', 3) }), { message: /cluster secret .* does not have: KEY/ })
+  t.equal((await host.build({ source, command, ...withKey('correct-horse', 4) })).output, '13 ***\ncorr')
+  const { log } = JSON.parse(readFileSync(join(stored, 'result.json'), 'utf8'))
+  t.notMatch(log.output.map(({ base64 }: { base64: string }) => atob(base64)).join(''), /horse/)
+})
+
+t.test('a host builds without mkfifo, and if its keepers cannot listen on a socket', async t => {
+  const host = openHost(t, releases)
+  // The keeper runs Waiter's PATH. This `mkfifo` fails, and removes the socket, so that nobody can call the keeper by it.
+  const programs = makeDirectory(t)
+  writeFileSync(join(programs, 'mkfifo'), '#!/bin/sh\n[ "$3" = stdout ] && rm keeper; exit 1', { mode: 0o755 })
+  const { PATH } = process.env
+  process.env['PATH'] = `${programs}:${PATH}`
+  t.teardown(() => Object.assign(process.env, { PATH }))
+  const command = '[ -S /dev/stdout ] && echo socket; echo 2 >&2; head -c 3000000 /dev/zero | tr "\\0" x; echo end'
+  const events = host.follow({ source: await upload('plain host'), command })
+  t.match(await untilOutput(events), /^socket\n/)
+  t.match(summarize(await Array.fromAsync(events)), { kind: 'built', output: /xend\n$/ })
 })
 
 t.test('a build whose keeper was killed is interrupted, and nothing of it runs', async t => {

@@ -1,3 +1,5 @@
+import type { SecretsRecord } from '../secrets/secrets-record.ts'
+
 /** A build that a router has checked and authorized. A host runs it. */
 export interface BuildOrder {
   readonly token: string
@@ -9,6 +11,8 @@ export interface BuildOrder {
   readonly source: string
   readonly command: string
   readonly env: Readonly<Record<string, string>>
+  /** The secrets that the user has named for the build. They travel encrypted, and the host decrypts them. */
+  readonly secrets?: SecretsRecord
   readonly memMb: number
 }
 

@@ -1,6 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import { StringDecoder } from 'node:string_decoder'
-import { type BuildOrder, isTaskOver, TASK_WAIT_MS_MAX, type TaskState } from '@waiter/services'
+import {
+  type BuildOrder,
+  describeUnreadable,
+  isTaskOver,
+  openSecrets,
+  TASK_WAIT_MS_MAX,
+  type TaskState,
+} from '@waiter/services'
 import { findBarrier } from '../sandboxes.ts'
 import { type ProcessCommand, ProcessTasks } from '../tasks/process-tasks.ts'
 import { TaskKeepers } from '../tasks/task-keepers.ts'
@@ -22,8 +29,10 @@ const KEEPER_PATIENCE_MS = 60_000
 export interface BuildCommand {
   readonly order: BuildOrder
   readonly held: HeldDirectory
+  /** The HOME with the build's cache. Without it, the command gets an empty one. */
+  readonly home: string | undefined
   readonly signal: AbortSignal
-  /** Gets all output, in order and without gaps. */
+  /** Gets all output, in order and without gaps. The secrets are masked. */
   onOutput(text: string): void
 }
 
@@ -88,10 +97,13 @@ export class BuildTasks {
   }
 }
 
-/** Says what a build's command gets. Its variables include no secret, and no password of Waiter. */
-async function describeCommand(host: ReleaseHost, { order, held, signal }: BuildCommand): Promise<ProcessCommand> {
+/** Says what a build's command gets. Its variables include only the secrets that the order names, and no password of Waiter. */
+async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<ProcessCommand> {
+  const { order, held, home, signal } = build
   const { identity } = held
-  const path = order.env['PATH'] ?? host.starterEnvironment['PATH']
+  const secrets = openBuildSecrets(host, order)
+  const own = { ...order.env, ...secrets }
+  const path = own['PATH'] ?? host.starterEnvironment['PATH']
   return {
     command: order.command,
     directory: host.directories.pathOf(held.name),
@@ -100,11 +112,13 @@ async function describeCommand(host: ReleaseHost, { order, held, signal }: Build
     memMb: order.memMb,
     hasLowPriority: true,
     joinsOutputs: true,
+    masked: Object.values(secrets),
     environment: {
       ...host.readDownloadSettings(),
       CI: 'true',
       PYTHONUNBUFFERED: '1',
-      ...order.env,
+      ...(home !== undefined && { HOME: home }),
+      ...own,
       ...(await offerNode(host.directories, { identity, path, signal })),
       LOGNAME: order.user,
       USER: order.user,
@@ -112,6 +126,15 @@ async function describeCommand(host: ReleaseHost, { order, held, signal }: Build
       WAITER_TOKEN: order.token,
     },
   }
+}
+
+function openBuildSecrets({ secretSealer }: ReleaseHost, { token, secrets }: BuildOrder): Record<string, string> {
+  if (secrets === undefined) return {}
+  if (secretSealer === undefined) throw new Error('it has no key for secrets')
+  const { values, unreadable } = openSecrets(token, secrets, secretSealer)
+  if (unreadable.length === 0) return values
+  const { message, advice } = describeUnreadable(token, unreadable)
+  throw buildFailed(`${message} ${advice}`)
 }
 
 function describeFailure(host: ReleaseHost, { order, held }: BuildCommand, state: TaskState): Error {

@@ -5,6 +5,7 @@ import { WaiterError } from '@waiter/base'
 import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
 import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder } from '@waiter/services'
 import { runArchiveJob } from './archive-worker.ts'
+import type { BuildCaches } from './build-caches.ts'
 import { buildFailed, buildInterrupted } from './build-errors.ts'
 import { BuildProgress } from './build-progress.ts'
 import type { BuildTasks } from './build-tasks.ts'
@@ -52,10 +53,12 @@ export class Builds {
   readonly #builds = new Map<string, Build>()
   readonly #runs = new Set<Promise<void>>()
   readonly #tasks: BuildTasks
+  readonly #caches: BuildCaches
 
-  constructor(host: ReleaseHost, tasks: BuildTasks) {
+  constructor(host: ReleaseHost, tasks: BuildTasks, caches: BuildCaches) {
     this.#host = host
     this.#tasks = tasks
+    this.#caches = caches
   }
 
   /**
@@ -146,6 +149,8 @@ export class Builds {
         } catch (error) {
           directories.discard(name, claim)
           throw error
+        } finally {
+          this.#host.sweep()
         }
       }),
     )
@@ -179,21 +184,27 @@ export class Builds {
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const
     const { dependsOnPath } = await directories.disk.watch(signal, async signal => {
-      await this.#tasks.run({ order, held, signal, onOutput })
+      const cached = { order, held, signal, tell: (line: string) => progress.print(`${line}\n`) }
+      await this.#caches.use(cached, home => this.#tasks.run({ order, held, home, signal, onOutput }))
       return await runArchiveJob({ task, archive, directory, claim, signal })
     })
     const facts = { source, directoryName: inputsHash, architecture, ...(dependsOnPath && { path: directory }) }
     const release = await releases.addBuilt(readLazily(archive), order.owner, facts)
     directories.markReady(held, release)
     log.info({ token, source, release }, 'built a release')
-    this.#host.sweep()
+    await this.#caches.noteRelease(order, release)
     return release
   }
 
-  /** The memory limit is no input, because it does not change the result of a build that succeeds. */
-  #hashInputs({ token, user, source, command, env }: BuildOrder, root = ''): string {
+  /**
+   * The memory limit is no input, because it does not change the result of a build that succeeds. A secret counts by the
+   * time of its last change, because the hash is public, and would let anybody test guesses of the value.
+   */
+  #hashInputs({ token, user, source, command, env, secrets }: BuildOrder, root = ''): string {
     const variables = Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1))
-    return hash('sha256', JSON.stringify([token, user, source, command, variables, this.#host.architecture, root]))
+    const changes = secrets?.secrets.map(secret => [secrets.id, secret.name, secret['last-update-time']]) ?? []
+    const inputs = [token, user, source, command, variables, this.#host.architecture, root, ...changes]
+    return hash('sha256', JSON.stringify(inputs))
   }
 }
 

@@ -24,6 +24,11 @@ export class DiskGuard {
     if (shortage !== undefined) throw new DiskShortage(shortage)
   }
 
+  async measureFree(): Promise<number> {
+    const { bavail, bsize } = await this.#measure(this.#path)
+    return bavail * bsize
+  }
+
   /** Runs `work` with a signal that also aborts, with a `DiskShortage`, as soon as the reserve is touched. */
   async watch<T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const full = new AbortController()

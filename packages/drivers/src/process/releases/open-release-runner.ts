@@ -5,6 +5,7 @@ import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
 import { findShell } from '../machine-needs.ts'
 import type { StartStep } from '../start-steps.ts'
 import { selectStarterEnvironment } from '../starter-environment.ts'
+import { BuildCaches } from './build-caches.ts'
 import { buildInterrupted } from './build-errors.ts'
 import { BuildTasks } from './build-tasks.ts'
 import { Builds } from './builds.ts'
@@ -52,6 +53,7 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
       .then(async () => {
         isSweepQueued = false
         if (!closing.signal.aborted) await directories.sweep(isDeleted)
+        if (!closing.signal.aborted) await caches.sweep(isDeleted)
       })
       .catch(err => log.warn({ err }, 'cannot remove unused release directories'))
   }
@@ -69,12 +71,13 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
     signal: closing.signal,
     sweep,
   }
+  const caches = new BuildCaches(host)
   sweep()
   const unsubscribe = releases.onCollect(records => {
     recorded = records
     sweep()
   })
-  const builds = new Builds(host, new BuildTasks(host, dataDir))
+  const builds = new Builds(host, new BuildTasks(host, dataDir), caches)
   return {
     host,
     startStep: new ReleaseStep(host),

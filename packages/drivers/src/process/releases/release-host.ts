@@ -1,6 +1,6 @@
 import { type Clock, type Logger, WaiterError } from '@waiter/base'
 import type { HostReleases, ReleaseId, ReleaseRecord } from '@waiter/releases'
-import type { ServiceDefinition } from '@waiter/services'
+import type { SecretSealer, ServiceDefinition } from '@waiter/services'
 import type { CgroupPlace } from '../cgroup-place.ts'
 import type { FindIdentity } from '../run-as-user.ts'
 import { DiskShortage } from './disk-guard.ts'
@@ -17,6 +17,8 @@ export interface ReleaseHost {
   findStepFiles?(definition: ServiceDefinition): Promise<ReleaseId | undefined>
   /** Returns true while a release step of the service's token is unfinished. */
   isStepRunning?(definition: ServiceDefinition): Promise<boolean>
+  /** Decrypts the secrets of builds. */
+  readonly secretSealer?: SecretSealer
   readonly directories: ReleaseDirectories
   readonly findIdentity: FindIdentity
   /** The variables that instances and builds inherit. */

@@ -1,25 +1,20 @@
 /** The keeper of a task that runs as a process. */
-import { execFile, execFileSync } from 'node:child_process'
-import { once } from 'node:events'
-import { chownSync, closeSync, constants as files, openSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
-import { Socket } from 'node:net'
+import { execFile } from 'node:child_process'
+import { readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
-import { systemClock } from '@waiter/base/node'
-import { waitAtMost } from '@waiter/schedulers/driver'
-import { TASK_ENDS, type TaskEnd, type TaskOutput, type TerminalSize } from '@waiter/services'
+import { TASK_ENDS, type TaskEnd, type TerminalSize } from '@waiter/services'
 import type { UserIdentity } from '../accounts.ts'
 import { Cgroup } from '../cgroup.ts'
 import { removeTree } from '../clean-up.ts'
+import { OutputPipe } from './output-pipe.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
 import { runToEnd } from './run-to-end.ts'
 import type { TaskKeeping } from './task-driver.ts'
 import { keepTask } from './task-keeper.ts'
 
 const SIGNAL_EXIT_BASE = 128
-/** How long the last output may take to arrive. The pipe stays open only if a process has escaped. */
-const LAST_OUTPUT_MS_MAX = 1_000
 /** Both values give a task about a tenth of the CPU time of an instance that competes with it. */
 const NICENESS = 10
 const CPU_WEIGHT = 10
@@ -28,21 +23,22 @@ await keepTask(runProcess)
 
 async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<TaskEnd | undefined> {
   const { identity, sandbox, terminal } = launch
-  const pipes: Pipe[] = []
+  const pipes: OutputPipe[] = []
   let isSpawned = false
   try {
-    pipes.push(openPipe('stdout', identity, keeper))
-    if (!launch.joinsOutputs) pipes.push(openPipe('stderr', identity, keeper))
+    pipes.push(new OutputPipe('stdout', launch, keeper))
+    if (!launch.joinsOutputs) pipes.push(new OutputPipe('stderr', launch, keeper))
     const cgroup = launch.cgroup === null ? null : Cgroup.find(launch.cgroup)
     const outcome = await runToEnd({
       ...launch,
       command: terminal === undefined ? launch.command : wrapInTerminal(launch, terminal),
       cgroup,
-      outputs: [pipes[0]!.writer, pipes.at(-1)!.writer],
+      outputs: [pipes[0]!.writer, pipes[1]?.writer ?? 'ignore'],
       signal: keeper.stop,
       graceMs: keeper.graceMs,
-      onSpawn: ({ pid, stdin }) => {
+      onSpawn: ({ pid, stdin, outputs }) => {
         isSpawned = true
+        for (const [index, pipe] of pipes.entries()) pipe.read(outputs[index] ?? null)
         if (launch.hasLowPriority) lowerPriority(pid, cgroup)
         keeper.attach({ stdin, signal: name => signalGroup(pid, name), resize: size => resize(pid, identity, size) })
       },
@@ -58,28 +54,6 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
     keeper.flush()
     await Promise.all(pipes.map(pipe => pipe.close()))
     removeTree(sandbox, silentLogger)
-  }
-}
-
-interface Pipe {
-  readonly writer: number
-  close(): Promise<void>
-}
-
-/** Opens a named pipe. Node would give the command a socket, which it could not open as `/dev/stdout`. */
-function openPipe(stream: TaskOutput['stream'], owner: UserIdentity | null, keeper: TaskKeeping): Pipe {
-  execFileSync('mkfifo', ['-m', '600', stream])
-  const reader = new Socket({ fd: openSync(stream, files.O_RDONLY | files.O_NONBLOCK), writable: false })
-  const writer = openSync(stream, files.O_WRONLY)
-  if (owner !== null) chownSync(stream, owner.uid, owner.gid)
-  reader.on('data', (bytes: Buffer) => keeper.print(stream, bytes, reader))
-  return {
-    writer,
-    close: async () => {
-      closeSync(writer)
-      await waitAtMost(systemClock, LAST_OUTPUT_MS_MAX, once(reader, 'close'))
-      reader.destroy()
-    },
   }
 }
 

@@ -26,6 +26,8 @@ export interface ProcessCommand {
   readonly hasInput?: boolean
   /** Whether stderr goes to stdout, which keeps the order of their lines. */
   readonly joinsOutputs?: boolean
+  /** The values that are masked in the output, before anything keeps it. */
+  readonly masked?: readonly string[]
   readonly terminal?: TerminalSize | undefined
 }
 

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Writable } from 'node:stream'
+import type { Readable, Writable } from 'node:stream'
 import { silentLogger } from '@waiter/base'
 import { systemClock as clock } from '@waiter/base/node'
 import { waitAtMost } from '@waiter/schedulers/driver'
@@ -19,13 +19,17 @@ const MEMORY_CHECK_MS = 1_000
 /** The command of a task, in its keeper. Its `WAITER_SANDBOX` is `sandbox`. */
 interface Command extends Omit<ProcessLaunch, 'cgroup'> {
   readonly cgroup: Cgroup | null
-  /** The descriptors of stdout and stderr. */
-  readonly outputs: readonly [number, number]
+  /** Stdout and stderr, as `spawn` takes them. The caller reads and closes a `pipe`. */
+  readonly outputs: readonly [number | 'pipe', number | 'pipe' | 'ignore']
   /** Stops the command, which has `graceMs` from SIGTERM to SIGKILL. */
   readonly signal: AbortSignal
   readonly graceMs: number
   /** Called when the process exists, and before the command begins. */
-  onSpawn(child: { readonly pid: number; readonly stdin: Writable }): void
+  onSpawn(child: {
+    readonly pid: number
+    readonly stdin: Writable
+    readonly outputs: readonly (Readable | null)[]
+  }): void
 }
 
 type Outcome =
@@ -51,7 +55,7 @@ export async function runToEnd(run: Command): Promise<Outcome> {
     return await supervise(run, { child, tree, members })
   } finally {
     await endTree(tree, members, silentLogger, run.signal.aborted ? run.graceMs : 0)
-    for (const stream of child?.stdio ?? []) stream?.destroy()
+    for (const stream of [child?.stdin, child?.stdio[3]]) stream?.destroy()
   }
 }
 
@@ -61,9 +65,9 @@ export async function runToEnd(run: Command): Promise<Outcome> {
  * Node gives a child a socket, which cannot be opened as `/dev/stdin`. Neither helper is a child of the command, which may
  * wait for all its children.
  */
-function renderWrapper({ openFiles, hasInput }: Command): string {
+function renderWrapper({ openFiles, hasInput, joinsOutputs }: Command): string {
   const ignoreSignals = "trap '' HUP INT QUIT USR1 USR2"
-  return `read -r -u 3 _ || exit 1
+  return `${joinsOutputs ? 'exec 2>&1; ' : ''}read -r -u 3 _ || exit 1
 ( { ${ignoreSignals}; read -r -u 3 _; kill -KILL 0; } >/dev/null 2>&1 & )
 exec 3<&- ${hasInput ? `< <(${ignoreSignals}; command -p cat <&0 2>/dev/null &)` : '</dev/null'}
 ${UNVEIL}${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null`}
@@ -94,7 +98,7 @@ async function supervise(run: Command, started: Started): Promise<Outcome> {
   const onAbort = (): void => end({ kind: 'aborted' })
   signal.addEventListener('abort', onAbort)
   try {
-    run.onSpawn({ pid: tree.pid!, stdin: child.stdin! })
+    run.onSpawn({ pid: tree.pid!, stdin: child.stdin!, outputs: [child.stdout, child.stderr] })
     // Outside its cgroup, the command is held to its limit by the measurement below.
     if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(() => undefined)
     gate.write('\n')

@@ -16,7 +16,7 @@ import {
   type TaskState,
 } from '@waiter/services'
 import { parseJson } from '../state-files.ts'
-import { type KeeperCall, type KeeperPlan, LIFELINE_FD, listenAsKeeper } from './keeper-link.ts'
+import { answerStarter, type KeeperCall, type KeeperPlan, LIFELINE_FD, listenAsKeeper } from './keeper-link.ts'
 import type { RunTask, TaskControls, TaskKeeping } from './task-driver.ts'
 import { TaskLog } from './task-log.ts'
 import { TaskRecords, type TaskResult } from './task-records.ts'
@@ -41,12 +41,14 @@ export async function keepTask<Launch>(run: RunTask<Launch>): Promise<void> {
   }
   process.chdir(records.pathOf(id))
   const keeper = new TaskKeeper(plan, systemClock)
-  const server = listenAsKeeper(call => keeper.answer(call))
+  const answer = (call: KeeperCall): Promise<object> => keeper.answer(call)
+  const server = listenAsKeeper(answer)
   const stop = (why: string) => (): void => void keeper.answer({ kind: 'stop', why })
   process.on('SIGTERM', stop('its host is stopping'))
   if (plan.follower === 'starter') {
+    server.on('error', () => undefined) // The disk may have no sockets. The starter needs none.
     const onGone = stop('its client has gone')
-    new Socket({ fd: LIFELINE_FD }).on('error', onGone).on('end', onGone).resume().unref()
+    answerStarter(new Socket({ fd: LIFELINE_FD }).on('error', onGone).on('end', onGone).unref(), answer)
   }
   await keeper.run(run, result => records.finish(id, result))
   server.close()

@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join, resolve } from 'node:path'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, type Duplex } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { schedulerError } from '@waiter/schedulers'
 import { TASK_ENDS, type TaskQuery, type TaskReport } from '@waiter/services'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
-import { callKeeper, type KeeperCall, type KeeperPlan, LIFELINE_FD } from './keeper-link.ts'
+import { callKeeper, type KeeperCall, type KeeperPlan, LIFELINE_FD, Lifeline } from './keeper-link.ts'
 import type { TaskDriver } from './task-driver.ts'
 import { TaskLog } from './task-log.ts'
 import { type TaskClaim, TaskRecords } from './task-records.ts'
@@ -39,6 +39,8 @@ export class TaskKeepers {
   readonly records: TaskRecords
   readonly #options: KeeperOptions
   readonly #patienceMs: number
+  /** The open lifelines, by task. */
+  readonly #lifelines = new Map<string, Lifeline>()
   readonly #bootId = readBootId()
 
   /** @param patienceMs how long a keeper that lives but does not answer is called */
@@ -58,7 +60,10 @@ export class TaskKeepers {
     if (child.pid === undefined) throw (await once(child, 'error'))[0]
     child.unref()
     for (const stream of child.stdio) stream?.on('error', () => undefined) // The task's record says how it has ended.
-    if (lifeline !== undefined) addAbortSignal(lifeline, child.stdio[LIFELINE_FD]!)
+    if (lifeline !== undefined) {
+      const stream = addAbortSignal(lifeline, child.stdio[LIFELINE_FD] as Duplex)
+      this.#lifelines.set(id, new Lifeline(stream.on('close', () => this.#lifelines.delete(id))))
+    }
     let plan: KeeperPlan<object> | undefined
     try {
       const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
@@ -85,7 +90,8 @@ export class TaskKeepers {
     while (!this.records.isFinished(id) && this.#isKept(claim)) {
       if (clock.nowMs() > untilMs)
         throw schedulerError('WTR_HOST_UNREACHABLE', `The task ${id} on the host ${hostId} does not answer.`)
-      const answer = await callKeeper<Answer>(this.records.pathOf(id), call)
+      const answer = await (this.#lifelines.get(id)?.call<Answer>(call, this.#patienceMs) ??
+        callKeeper<Answer>(this.records.pathOf(id), call))
       if (answer !== undefined) return answer
       await pause(CALL_EVERY_MS)
     }
