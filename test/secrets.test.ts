@@ -1,6 +1,6 @@
 /** Secrets as a user sees them: with the command, real instances and traffic. The tests build on each other. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually, type StartedWaiter, startWaiter } from '@waiter/testkit'
@@ -67,6 +67,29 @@ t.test('changes reach the instances without a failed request, and a rollback kee
 t.test('a value in the arguments is refused, and not repeated', async t => {
   for (const words of ['KEY=plain-text', 'KEY plain-text'])
     t.match(await run(`secrets set shop ${words}`), { code: 2, stderr: /standard input.*secrets set shop KEY\n$/ })
+})
+
+t.test('secrets come before the first deployment, and the named ones are inputs of its build', async t => {
+  const folder = join(root, 'early')
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'code'), '')
+  const deploy = (cmd: string) => {
+    const settings = { cmd, build: 'echo "key=$KEY other=$OTHER"', 'build-secrets': ['KEY'], mem: 128, cpus: 0.1 }
+    writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify(settings))
+    return run(`deploy ${folder} --watch-secs 0`)
+  }
+  t.match(await deploy(SERVE), { code: 1, stderr: /not have: KEY. Set each with: waiter secrets set early KEY/ })
+  t.match(await run('secrets set early PORT', '1'), { code: 1, stderr: /cannot be secrets: PORT/ })
+  t.match(await run('secrets list early'), { stdout: /there is no token/ })
+  t.match(await succeed(t, 'secrets import early', 'KEY=plain-text-3\nOTHER=other'), /There was no token early/)
+  t.match(await deploy(SERVE), { code: 0, stderr: /key=\*\*\* other=\n.*Created the token.*auto-tune: true/s })
+  t.has(await envOf('early'), { KEY: 'plain-text-3', OTHER: 'other' })
+  t.match(await run('rollback early'), { code: 1 }, 'the token without code is no version to return to')
+  await succeed(t, 'secrets set early OTHER --no-wait', 'changed')
+  t.match(await deploy(`true; ${SERVE}`), { code: 0, stderr: /built already/ }, 'neither cmd nor OTHER is an input')
+  await succeed(t, 'secrets set early KEY --no-wait', 'plain-text-4')
+  t.match(await deploy(SERVE), { code: 0, stderr: /The build succeeded/ })
+  await succeed(t, 'delete early --in-use')
 })
 
 t.test('no response, file or log has a value', async t => {

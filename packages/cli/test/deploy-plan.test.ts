@@ -111,8 +111,8 @@ t.test('a folder that cannot be deployed gets an error that says what to write',
     [{ 'waiter-app.yaml': 'cmd: a\nstatic: b' }, /:2: static: write either static or cmd/],
     [{ 'waiter-app.yaml': 'static: a/../..' }, /static: name a directory inside the folder/],
     [
-      { 'waiter-app.yaml': 'build: [a, b]\nbuild-mem: x\nrelease: a\ntoken: 1a' },
-      /:1: build.*:2: build-mem.*:3: release.*:4: token/s,
+      { 'waiter-app.yaml': 'build: [a, b]\nbuild-mem: x\nrelease: a\ntoken: 1a\nbuild-secrets: [A=b]' },
+      /:1: build.*:2: build-mem.*:3: release.*:4: token.*:5: build-secrets/s,
     ],
     [{ 'waiter-app.yaml': 'cmd: a\n---\ncmd: b' }, /:3: write one map/],
   ]

@@ -6,11 +6,13 @@ import {
   DOCKERFILE_CHARS_MAX,
   dataKeyOf,
   type HostOrder,
+  isEnvName,
   type JsonObject,
   parseDataRecord,
   planBuild,
   planDockerfileBuild,
   planPull,
+  SECRETS_PER_TOKEN_MAX,
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
@@ -22,6 +24,7 @@ import { requireOwnRelease, requireReleases } from './release-access.ts'
 
 export const BUILD_COMMAND_CHARS_MAX = 8192
 const IMAGE_CHARS_MAX = 1024
+const SECRETS_RULE = `secrets must list at most ${SECRETS_PER_TOKEN_MAX} names of the token's secrets.`
 const LINES = 'application/x-ndjson'
 
 const buildRequest = z.strictObject({
@@ -40,6 +43,10 @@ const buildRequest = z.strictObject({
     .optional(),
   description: z.looseObject({}, { error: 'description must be the token that will name the result.' }),
   mem: z.number({ error: 'mem must be a number of MiB.' }).optional(),
+  secrets: z
+    .array(z.string({ error: SECRETS_RULE }).refine(isEnvName, SECRETS_RULE), { error: SECRETS_RULE })
+    .max(SECRETS_PER_TOKEN_MAX, SECRETS_RULE)
+    .optional(),
 })
 
 const imageRequest = buildRequest.pick({ token: true, description: true }).extend({
@@ -54,7 +61,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       path: '/builds',
       summary: 'Build an uploaded release for a token, or join the build that has the same inputs',
       description:
-        'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user`, `env` and `mem` of `description`; the key `mem` replaces that limit. It does not change the token.',
+        'Give either a `command` or the text of a `dockerfile`. The build has the `run-as-user`, `env` and `mem` of `description`; the key `mem` replaces that limit. A `command` also gets the `secrets` of the token that the request names. It does not change the token.',
       tag: 'tokens',
       access: 'change-token',
       body: buildRequest,
@@ -67,8 +74,9 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       },
     },
     async ({ call, body }) => {
-      const { command, dockerfile } = body
+      const { command, dockerfile, secrets = [] } = body
       if ((command === undefined) === (dockerfile === undefined)) throw badRequest('Give either command or dockerfile.')
+      if (dockerfile !== undefined && secrets.length > 0) throw badRequest('The build of a Dockerfile gets no secrets.')
       const request = { ...body, description: body.description as JsonObject }
       const context = await readContext(call, parts, body.token)
       const order =
@@ -79,7 +87,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       await requireReleases(parts)
       const source = await requireOwnRelease(call, parts, body.token, body.source)
       if (source.build !== undefined) throw badRequest('source must be an uploaded release, not the result of a build.')
-      await streamBuild(call, parts, order.value)
+      await streamBuild(call, parts, await addSecrets(call, parts, order.value, secrets))
       return takenOver()
     },
   )
@@ -109,6 +117,18 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return takenOver()
     },
   )
+}
+
+async function addSecrets(
+  call: ApiCall,
+  parts: ApiParts,
+  order: HostOrder,
+  names: readonly string[],
+): Promise<HostOrder> {
+  if (names.length === 0) return order
+  const { TokenSecrets } = await import('../secrets/token-secrets.ts')
+  const stored = new TokenSecrets(parts, { token: order.token, requester: call.env.requester })
+  return { ...order, secrets: await stored.selectForBuild(names) }
 }
 
 async function readContext(call: ApiCall, parts: ApiParts, token: string): Promise<BuildContext> {

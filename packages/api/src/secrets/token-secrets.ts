@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { WaiterError } from '@waiter/base'
+import { quoteWord, WaiterError } from '@waiter/base'
 import {
   addSecretsId,
   changeSecrets,
@@ -61,6 +61,23 @@ export class TokenSecrets {
       'last-update-user': user,
       readable: !unreadable.includes(name),
     }))
+  }
+
+  /** Returns the named secrets for a build, still encrypted. @throws WaiterError 400 if one is not set */
+  async selectForBuild(names: readonly string[]): Promise<SecretsRecord> {
+    const token = this.#token
+    await requireFeature(this.#parts, token, 'build-secrets')
+    const stored = await this.#read({ isChange: false }).catch(error => {
+      if (!(error instanceof WaiterError && error.status === 404)) throw error
+    })
+    const record = stored?.record?.id === stored?.live['secrets-id'] ? stored?.record : undefined
+    const secrets = record?.secrets.filter(({ name }) => names.includes(name)) ?? []
+    const missing = [...new Set(names)].filter(name => !secrets.some(secret => secret.name === name))
+    if (record !== undefined && missing.length === 0) return { ...record, secrets }
+    throw this.#refusal(
+      400,
+      `The build needs secrets that ${token} does not have: ${missing.join(', ')}. Set each with: waiter secrets set ${quoteWord(token)} ${missing[0]}`,
+    )
   }
 
   /** Applies a change with optimistic concurrency, as `TokenService` does for tokens. */

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { checkTokenName, createServicesConfig } from '@waiter/services'
+import { checkTokenName, createServicesConfig, isEnvName } from '@waiter/services'
 import { checkDocument } from '../documents/check-document.ts'
 import { explainName } from '../documents/explain-name.ts'
 import type { JsonObject } from '../documents/json-document.ts'
@@ -20,6 +20,8 @@ export interface AppFile {
   readonly build?: string | false | undefined
   /** The build's memory limit in MiB, if it is not `mem`. */
   readonly buildMem?: number | undefined
+  /** The names of the secrets that the build gets. */
+  readonly buildSecrets?: readonly string[] | undefined
   /** The directory to serve as a static site, relative to the folder. */
   readonly static?: string | undefined
   /** The path of the Dockerfile, relative to the folder. False means that the folder's Dockerfile is not used. */
@@ -49,6 +51,7 @@ export function parseAppFile(file: DocumentFile): AppFile {
     cmd,
     build,
     'build-mem': buildMem,
+    'build-secrets': buildSecrets,
     static: directory,
     dockerfile,
     ...keys
@@ -58,6 +61,7 @@ export function parseAppFile(file: DocumentFile): AppFile {
     cmd: cmd as string | undefined,
     build: typeof build === 'string' && build.trim() !== '' ? build : build === undefined ? undefined : false,
     buildMem: buildMem as number | undefined,
+    buildSecrets: buildSecrets as readonly string[] | undefined,
     static: typeof directory === 'string' ? posix.normalize(`${directory}/`).slice(0, -1) : undefined,
     dockerfile: dockerfile as string | false | undefined,
     keys,
@@ -65,7 +69,16 @@ export function parseAppFile(file: DocumentFile): AppFile {
 }
 
 function findProblems(map: WrittenMap): readonly DocumentProblem[] {
-  const { token, build, 'build-mem': buildMem, static: directory, dockerfile, release, ...body } = map.value
+  const {
+    token,
+    build,
+    'build-mem': buildMem,
+    'build-secrets': secrets,
+    static: directory,
+    dockerfile,
+    release,
+    ...body
+  } = map.value
   const problems = [...checkDocument({ ...map, token: '', body })]
   const refuse = (key: string, message: string): void =>
     void problems.push({ ...map.placeOf([key]), message: `${key}: ${message}` })
@@ -77,6 +90,7 @@ function findProblems(map: WrittenMap): readonly DocumentProblem[] {
     refuse('build', 'write one shell command, or false for no build; join several commands with &&')
   if (buildMem !== undefined && !(typeof buildMem === 'number' && buildMem > 0))
     refuse('build-mem', 'write a number of MiB, such as 2048')
+  if (!isNameList(secrets)) refuse('build-secrets', 'list names of secrets without their values, such as [NPM_TOKEN]')
   if (release !== undefined) refuse('release', 'waiter deploy writes this itself; leave it out')
   if (dockerfile !== undefined && dockerfile !== false) {
     if (!isInnerPath(dockerfile))
@@ -89,6 +103,10 @@ function findProblems(map: WrittenMap): readonly DocumentProblem[] {
     refuse('static', 'name a directory inside the folder, such as dist, or . for the folder itself')
   if (body['cmd'] !== undefined) refuse('static', 'write either static or cmd, not both')
   return problems
+}
+
+function isNameList(names: unknown = []): boolean {
+  return Array.isArray(names) && names.every(name => typeof name === 'string' && isEnvName(name))
 }
 
 function isInnerPath(path: unknown): boolean {

@@ -18,6 +18,8 @@ export interface BuildRequest {
   readonly description: Json
   /** The memory limit in MiB, if it is not the token's `mem`. */
   readonly mem: number | undefined
+  /** The names of the token's secrets that the build gets. */
+  readonly secrets?: readonly string[] | undefined
 }
 
 export interface Built {

@@ -45,7 +45,10 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
   if (recipe === undefined) return { release: archive.id, uploaded, built: false }
-  const request = { token, source: archive.id, ...recipe, description, mem: project.file.buildMem }
+  const { buildMem: mem, buildSecrets } = project.file
+  // A router of 0.3.0 refuses the key, even with an empty list.
+  const secrets = buildSecrets?.length ? buildSecrets : undefined
+  const request = { token, source: archive.id, ...recipe, description, mem, secrets }
   const { release, isCached, port } = await runBuild(api, request, {
     tell,
     show: line => io.err(`  | ${line}`.trimEnd()),

@@ -8,6 +8,7 @@ import { withoutSystemKeys } from '../documents/system-keys.ts'
 import type { StoredToken, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
+import { isPlaceholder } from '../secrets/placeholder.ts'
 import { mayPass } from '../status/status-api.ts'
 import { progressOf } from '../status/wait.ts'
 import { readClusterSettings, withAutoTune, withTunedLevel } from './auto-tune.ts'
@@ -72,7 +73,7 @@ export async function openTarget(
     }
     return origin.isStatic === true ? body : withTunedLevel(body, chosen, settings)
   }
-  return { io, api, token, user, members, tell, fitToCluster, stored: bodyOf(stored) }
+  return { io, api, token, user, members, tell, fitToCluster, stored: bodyOf(stored, user) ?? {} }
 }
 
 /**
@@ -84,14 +85,15 @@ export async function writeVersion(
   turn: Turn,
   { compose, commit }: { readonly compose: Compose; readonly commit?: GitCommit | undefined },
 ): Promise<WrittenVersion> {
-  const { io, api, token, tell } = target
+  const { io, api, token, user, tell } = target
   const isConflict = (error: unknown): boolean =>
     error instanceof WaiterError && (error.status === PRECONDITION_FAILED || error.code === 'WTR_DEPLOYMENT_WAITS')
   const write = async (): Promise<WrittenVersion> => {
     const stored = await api.readToken(token)
-    const composed = compose(bodyOf(stored))
-    turn.check(stored && bodyOf(stored), composed)
-    const changes = computeChanges(withoutSystemKeys(stored?.body ?? {}), composed)
+    const before = bodyOf(stored, user)
+    const composed = compose(before ?? {})
+    turn.check(before, composed)
+    const changes = computeChanges(withoutSystemKeys(before ?? {}), composed)
     if (stored !== undefined && changes.length === 0) {
       // The cluster must learn of this deployment too, so that an earlier one cannot replace its code.
       const { etag } =
@@ -107,14 +109,14 @@ export async function writeVersion(
       if (!(error instanceof WaiterError && error.status === BAD_REQUEST && error.message.includes(COMMIT))) throw error
       return send(withCommit(body, undefined))
     })
-    tell(`${stored === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
+    tell(`${before === undefined ? 'Created' : 'Updated'} the token in ${api.cluster.name}.`)
     const shown = changes.filter(({ path }) => !UNSHOWN.includes(path[0]))
     for (const change of shown)
-      if (stored !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
+      if (before !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
     for (const warning of warnings) tell(warning)
     if (changes.some(({ path, to }) => path[0] === 'data-directory' && to === true))
       tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
-    return { result: stored === undefined ? 'created' : 'updated', etag, body, clusterUrl }
+    return { result: before === undefined ? 'created' : 'updated', etag, body, clusterUrl }
   }
   const writeInTurn = async (): Promise<WrittenVersion> => {
     await turn.wait()
@@ -128,6 +130,8 @@ function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | un
   return commit === undefined || release === undefined ? body : { ...body, [COMMIT]: { ...commit, release } }
 }
 
-function bodyOf(stored: StoredToken | undefined): JsonObject {
-  return (stored?.body ?? {}) as JsonObject
+/** Returns undefined for a new token. One that only holds secrets for its first deployment counts as new. */
+function bodyOf(stored: StoredToken | undefined, user: string): JsonObject | undefined {
+  const body = stored?.body as JsonObject | undefined
+  return body === undefined || isPlaceholder(body, user) ? undefined : body
 }

@@ -1,7 +1,7 @@
 import { countOf } from '@waiter/base'
 import { ENV_VALUE_BYTES_MAX, isEnvName } from '@waiter/services'
 import { chooseTokenAndNames } from '../commands/choose-token.ts'
-import { findToken } from '../commands/find.ts'
+import { chooseTarget, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
 import { cliError, EXIT } from '../errors.ts'
@@ -14,6 +14,7 @@ import { renderTime } from '../status/text.ts'
 import { waitForReplacement } from '../status/versions.ts'
 import { type WaitOptions, waitIfWanted } from '../status/wait.ts'
 import { parseEnvFile } from './env-file.ts'
+import { composePlaceholder } from './placeholder.ts'
 import { readHidden } from './read-hidden.ts'
 
 /** The body of `POST /token-secrets`. */
@@ -25,6 +26,8 @@ interface Change {
 interface Target {
   readonly api: WaiterApi
   readonly token: string
+  /** True if the token does not exist yet. */
+  readonly isNew?: boolean
 }
 
 /** `waiter secrets set`: sets one secret to the value on standard input. */
@@ -43,10 +46,10 @@ export async function setSecret(
         `Type it after: waiter secrets set ${token} ${isEnvName(bare) ? bare : 'NAME'}`,
     )
   }
-  const { api } = await findToken(context, token)
+  const target = await openTarget(context, token)
   const value = await readHidden(context.io, `value of ${name}`, ENV_VALUE_BYTES_MAX)
   if (value === '') context.io.err(`The value of ${name} is empty.`)
-  return await change(context.io, { api, token }, { set: [{ name, value }] }, options)
+  return await change(context.io, target, { set: [{ name, value }] }, options)
 }
 
 /** `waiter secrets unset`: removes secrets. */
@@ -67,10 +70,10 @@ export async function importSecrets(
   options: WaitOptions,
 ): Promise<number> {
   const { io } = context
-  const { api } = await findToken(context, token)
+  const target = await openTarget(context, token)
   const { variables, warnings } = parseEnvFile(await readText(io, file), nameOf(file))
   for (const warning of warnings) io.err(warning)
-  return await change(io, { api, token }, { set: variables }, options)
+  return await change(io, target, { set: variables }, options)
 }
 
 /** `waiter secrets list`: lists the names, and says who set each one when. */
@@ -96,8 +99,27 @@ export async function listSecrets(context: CommandContext, token: string, option
   return EXIT.ok
 }
 
-async function change(io: Io, { api, token }: Target, body: Change, options: WaitOptions): Promise<number> {
-  const { set, unset, etag, effect, 'instance-ids': oldIds } = await ask(api, 'POST /token-secrets', { token }, body)
+async function openTarget(context: CommandContext, token: string): Promise<Target> {
+  const { api, stored } = await chooseTarget(context, token)
+  return { api, token, isNew: stored === undefined }
+}
+
+/** Sends a change. A new token is created for it, and removed again if the change is refused. */
+async function send(io: Io, { api, token, isNew }: Target, body: Change) {
+  const post = () => ask(api, 'POST /token-secrets', { token }, body)
+  if (isNew !== true) return await post()
+  const { etag } = await api.writeToken(token, composePlaceholder(await api.whoAmI()), '')
+  const changed = await post().catch(async error => {
+    await api.deleteToken(token, etag).catch(() => undefined)
+    throw error
+  })
+  io.err(`There was no token ${token} in ${api.cluster.name}. It now holds these secrets until waiter deploy fills it.`)
+  return changed
+}
+
+async function change(io: Io, target: Target, body: Change, options: WaitOptions): Promise<number> {
+  const { api, token } = target
+  const { set, unset, etag, effect, 'instance-ids': oldIds } = await send(io, target, body)
   const absent = body.unset?.filter(name => !unset.includes(name)) ?? []
   if (absent.length > 0) io.err(`${token} has no secret named ${absent.join(', ')}.`)
   if (set.length > 0) io.out(printable(`Set ${countOf(set.length, 'secret')} of ${token}: ${set.join(', ')}.`))

@@ -13,6 +13,7 @@ import {
   STORE_PREFIXES,
 } from '@waiter/services'
 import type { ControlStart } from '../process/messages.ts'
+import { openSecretSealer } from '../secret-sealer.ts'
 import { createFindIdentity } from './open-host-scheduler.ts'
 import { readConfirmed, type StoreWithCopy } from './read-confirmed.ts'
 
@@ -34,6 +35,7 @@ export function openHostRunner(
     },
     findStepFiles: definition => readStepFiles(records, definition, message.host.hostId),
     isStepRunning: async definition => findUnfinishedRun((await readSteps(records, definition))?.record) !== undefined,
+    secretSealer: openSecretSealer(message),
     findIdentity: createFindIdentity(message),
     buildMsMax: settings['build-timeout-secs'] * 1000,
     openFiles: message.openFiles,

@@ -4,6 +4,7 @@ export type WaiterRelease = (typeof WAITER_RELEASES)[number]
 
 /** The features of the API that work only if all members of the cluster have them, and the release of each. */
 export const FEATURES_SINCE = {
+  'build-secrets': '0.4.0',
   deployments: '0.4.0',
   objects: '0.3.0',
   release: '0.3.0',

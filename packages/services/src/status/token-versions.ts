@@ -128,7 +128,11 @@ function findLastGood(
   // A rollback keeps the secrets, so versions that differ only in having them count as the same.
   const withdrawn = (rollout?.withdrawn ?? []).map(({ key, write }) => (write ? keyWithoutSecrets(write) : key))
   const unwanted = new Set([keyWithoutSecrets(latest), ...withdrawn, ...(rollout?.failedStarts ?? [])])
-  return earlier.find(record => !unwanted.has(descriptionKey(record)) && !unwanted.has(keyWithoutSecrets(record)))
+  // A token that has only held secrets until its first deployment was no version.
+  const versions = earlier.filter(record =>
+    Object.keys(editableOf(record)).some(key => key !== 'owner' && key !== 'run-as-user'),
+  )
+  return versions.find(record => !unwanted.has(descriptionKey(record)) && !unwanted.has(keyWithoutSecrets(record)))
 }
 
 function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {
