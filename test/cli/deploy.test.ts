@@ -1,6 +1,6 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, readdirSync, symlinkSync } from 'node:fs'
+import { chmodSync, cpSync, readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
@@ -88,6 +88,40 @@ t.test('a Django project runs the release and web lines of its Procfile', { skip
   execFileSync('sed', ['-i', 's/^ALLOWED_HOSTS.*/ALLOWED_HOSTS = ["localhost"]/', join(folder, 'mysite/settings.py')])
   write('my_site', { Procfile: 'web: /usr/bin/gunicorn mysite.wsgi', 'waiter-app.yaml': 'grace-period-secs: 3' })
   t.match(await deploy('my_site', '--name', 'strict'), { code: 1, stderr: /Add "strict.localhost" to ALLOWED_HOSTS/ })
+})
+
+t.test('a Procfile whose packages cannot be installed runs with those of the host, as with 0.3.0', async t => {
+  // A script stands for Python, because a virtual environment takes seconds to make.
+  const programs = write('programs', { python3: '#!/bin/sh\necho No index. >&2; exit 1' })
+  chmodSync(join(programs, 'python3'), 0o755)
+  const files = (web: string): Files => ({
+    Procfile: `web: ${web}`,
+    'requirements.txt': 'flask',
+    'server.js': "require('http').createServer((q, s) => s.end()).listen(process.env.PORT)",
+    'waiter-app.yaml': { env: { PATH: `${programs}:/usr/bin:/bin` } },
+  })
+  const [offline, absent] = await Promise.all([
+    deploy(write('offline', files('node server.js'))),
+    deploy(write('absent', files('no-such-server'))),
+  ])
+  t.match(offline, { code: 0, build: null, cmd: /^node server.js$/, stderr: /No index.*plan of Waiter 0\.3\.0/s })
+  t.equal((await waiter.api('/token?token=offline'))['deploy-plan'], '0.3.0')
+  t.match(absent, { code: 1, error: { code: 'WTR_BUILD_FAILED' } })
+  t.equal((await waiter.request({ path: '/token?token=absent' })).status, 404)
+})
+
+t.test('a missing runtime and a site without its index.html fail before the token is written', async t => {
+  const go = { 'go.mod': 'module a', 'a.go': 'package main\nfunc main() {}', 'waiter-app.yaml': 'env: { PATH: /none }' }
+  const results = await Promise.all([
+    deploy(write('no-go', go)),
+    deploy(write('no-site', { 'waiter-app.yaml': 'static: dist\nbuild: mkdir out && touch out/index.html' })),
+  ])
+  t.match(results, [
+    { code: 1, error: { message: /needs Go \(Debian: apt install golang-go\)/ } },
+    { code: 1, stderr: /no dist\/index\.html.*\| +static: out/s },
+  ])
+  for (const token of ['no-go', 'no-site'])
+    t.equal((await waiter.request({ path: `/token?token=${token}` })).status, 404)
 })
 
 t.test(

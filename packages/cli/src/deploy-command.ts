@@ -10,7 +10,11 @@ export function addDeploy(add: AddCommand): void {
     return await deploy(context, dir, options)
   })
     .addOption(
-      new Option('--image <name>', 'run this container image instead of a folder').conflicts(['init', 'dryRun']),
+      new Option('--image <name>', 'run this container image instead of a folder').conflicts([
+        'init',
+        'dryRun',
+        'detect',
+      ]),
     )
     .option('--name <token>', 'the token (default: from waiter-app.yaml, else the folder or image)')
     .option('--port <port>', 'the port on which the image listens', wholeNumber(1, PORT_MAX))
@@ -26,6 +30,7 @@ export function addDeploy(add: AddCommand): void {
         'public',
       ]),
     )
+    .option('--detect', 'let a token of Waiter 0.3.0 be planned as a new one')
     .option('-n, --dry-run', 'only print the settings and the files to upload')
     .option('--wait-timeout <seconds>', 'how long the start may take after the build (default: 300)', seconds())
     .option('--watch-secs <seconds>', 'how long to watch for a withdrawal (default: 5 with traffic)', seconds(0))

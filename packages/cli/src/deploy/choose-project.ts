@@ -4,8 +4,10 @@ import { BUILT_IMAGE } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { cliError } from '../errors.ts'
 import { APP_FILE } from './app-file.ts'
+import { choosePlan, dependsOnToken, type KnownToken, makePlans } from './detect/choose-plan.ts'
+import { openSource } from './detect/open-source.ts'
 import { describeLeftOut } from './left-out.ts'
-import { type Plan, planDeployment } from './plan.ts'
+import type { Plan } from './plan.ts'
 import { findPlatformRefusal } from './publish.ts'
 import { type MayUseDockerfile, type ReadProject, readProject } from './read-project.ts'
 import type { DeployOptions } from './serve.ts'
@@ -16,7 +18,11 @@ export interface ChosenProject {
   readonly token: string
   readonly project: ReadProject
   readonly plan: Plan
+  /** Returns the plan with all that the user does not see, and that depends on the token. */
+  planFor(known: KnownToken): Plan
 }
+
+const NEW_TOKEN: KnownToken = { stored: {}, members: [] }
 
 /**
  * Reads a folder, and chooses how to run it. A Dockerfile that the settings do not ask for is used only if the cluster
@@ -30,13 +36,15 @@ export async function chooseProject(
   const { workingDirectory, environment } = context.io
   const named = ({ file, folderName }: Pick<ReadProject, 'file' | 'folderName'>): string =>
     options.name ?? file.token ?? deriveTokenName(folderName)
+  // `--init` and `--dry-run` also work without a cluster.
+  const withoutCluster = <Value>(error: unknown, assumed: Value): Value => {
+    if (error instanceof WaiterError && (options.init === true || options.dryRun === true)) return assumed
+    throw error
+  }
   let refusal: string | undefined
   const mayUse: MayUseDockerfile = async found => {
-    refusal = await askCluster(context, named(found), found.file).catch(error => {
-      // `--init` and `--dry-run` also work without a cluster.
-      if (!(error instanceof WaiterError && (options.init === true || options.dryRun === true))) throw error
-      return `The cluster did not say whether it can build one. To use it anyway, write the key dockerfile in ${APP_FILE}.`
-    })
+    const unknown = `The cluster did not say whether it can build one. To use it anyway, write the key dockerfile in ${APP_FILE}.`
+    refusal = await askCluster(context, named(found), found.file).catch(error => withoutCluster(error, unknown))
     return refusal === undefined
   }
   const project = await readProject(workingDirectory, folder, mayUse, environment)
@@ -48,11 +56,15 @@ export async function chooseProject(
       'notDone',
       `There is already a file ${join(folder, project.appFileName)}. Edit it, or delete it first.`,
     )
-  if (refusal === undefined) return { token, project, plan: planDeployment(project) }
+  const plans = makePlans(project, openSource(project))
+  const planFor = (known: KnownToken): Plan => choosePlan(plans, known, options.detect === true)
+  const mustAsk = options.detect !== true && dependsOnToken(plans)
+  const known = mustAsk ? await openTarget(context, token).catch(error => withoutCluster(error, NEW_TOKEN)) : NEW_TOKEN
+  if (refusal === undefined) return { token, project, plan: planFor(known), planFor }
   const note = `The Dockerfile is not used. ${refusal}`
   try {
-    const plan = planDeployment(project)
-    return { token, project, plan: { ...plan, notes: [note, ...plan.notes] } }
+    const plan = planFor(known)
+    return { token, project, plan: { ...plan, notes: [note, ...plan.notes] }, planFor }
   } catch (error) {
     if (!(error instanceof WaiterError)) throw error
     const advice = 'You can build the image yourself, and deploy it with waiter deploy --image.'

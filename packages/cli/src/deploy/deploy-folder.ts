@@ -10,17 +10,19 @@ import { saveFile } from '../output/save-file.ts'
 import { APP_FILE, renderAppFile } from './app-file.ts'
 import { chooseProject } from './choose-project.ts'
 import { listImageHints } from './deploy-image.ts'
+import { makeReleaseOrFallBack, settlePlan } from './fall-back.ts'
 import { readFlagKeys } from './flag-keys.ts'
 import { readGitCommit } from './git-commit.ts'
 import { type Plan, RELEASE_CMD } from './plan.ts'
-import { composeFor, makeRelease } from './publish.ts'
+import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
-import { settleReleaseLine } from './release-line.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { warnOfSplitSessions } from './session-packages.ts'
 import { openTarget } from './write-version.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
+/** The names of these providers say no more than the file that was found. */
+const UNNAMED = ['Node', 'Site', 'Command', 'Dockerfile']
 
 /** Uploads, builds and runs a folder. Returns the exit code. */
 export async function deployFolder(
@@ -31,14 +33,15 @@ export async function deployFolder(
 ): Promise<number> {
   const { io } = context
   const flagKeys = readFlagKeys(options)
-  const { token, project, plan } = await chooseProject(context, folder, options)
+  const { token, project, plan, planFor } = await chooseProject(context, folder, options)
   const isImage = 'dockerfile' in plan.start
   if (options.port !== undefined && !isImage)
     throw cliError(
       'usage',
       '--port is for images. This folder runs as a process, which must listen on the port in $PORT.',
     )
-  Object.assign(report, { token, source: plan.source, build: plan.build ?? null, ...plan.start })
+  report['token'] = token
+  reportPlan(report, plan)
   io.err(describePlan(token, folder, project, plan))
   if (options.init === true) {
     const file = join(folder, APP_FILE)
@@ -61,16 +64,17 @@ export async function deployFolder(
     openTarget(context, token),
     readGitCommit(project.directory, io.environment),
   ])
-  const planned = { ...opened, project, plan, flagKeys }
-  const target = { ...planned, plan: await settleReleaseLine(planned, opened.stored) }
-  Object.assign(report, { [RELEASE_CMD]: undefined }, target.plan.start)
+  let target = await settlePlan({ ...opened, project, plan: planFor(opened), flagKeys })
+  reportPlan(report, target.plan)
   Object.assign(report, { cluster: target.api.cluster.name }, commit && { commit })
   const description = composeFor(target, target.stored)
   requireBuildable(project, description)
   const warning = 'static' in plan.start ? undefined : warnOfSplitSessions(project, description)
   if (warning !== undefined) target.tell(warning)
   const prepare = async (): Promise<NewVersion> => {
-    const made = await makeRelease(target, target.stored)
+    const [made, used] = await makeReleaseOrFallBack(target)
+    target = used
+    reportPlan(report, target.plan)
     Object.assign(report, made)
     return {
       compose: body => ({
@@ -96,15 +100,20 @@ function requireBuildable({ dockerfile }: ReadProject, ...descriptions: readonly
     throw cliError('refused', describeDockerfileProblem(checked.error))
 }
 
+function reportPlan(report: Report, { source, build, start }: Plan): void {
+  for (const key of ['cmd', 'static', RELEASE_CMD]) delete report[key]
+  Object.assign(report, { source, build: build ?? null }, start)
+}
+
 function describePlan(
   token: string,
   folder: string,
   { chosen }: ReadProject,
-  { source, start, build, notes }: Plan,
+  { source, start, build, notes, provider }: Plan,
 ): string {
   const envFiles = chosen.envFiles.slice(0, ENV_FILES_SHOWN_MAX).map(path => quoteWord(join(folder, path)))
   return [
-    `${token}: Found ${source}.`,
+    `${token}: Found ${source}${provider === undefined || UNNAMED.includes(provider) ? '' : ` (${provider})`}.`,
     ...(build === undefined ? [] : [`  build: ${build}`]),
     ...Object.entries(start).map(([key, value]) => `  ${key}: ${value}`),
     ...notes.map(note => `${token}: ${note}`),

@@ -1,3 +1,4 @@
+import { quoteWord } from '@waiter/base'
 import { isMap, type JsonObject } from '../documents/json-document.ts'
 
 /** The uploaded files of a folder, as detection sees them. */
@@ -8,9 +9,11 @@ export interface Folder {
 }
 
 interface PackageManager {
-  readonly program: string
-  /** The command that installs the dependencies. */
-  readonly install: string
+  readonly name: string
+  /** The package that has the program, unless it is npm. */
+  readonly fetched?: string
+  /** Returns the command that installs the dependencies. */
+  install(program: string): string
 }
 
 const YARN_REGISTRY = 'https://registry.yarnpkg.com'
@@ -49,30 +52,42 @@ export function needsInstall(manifest: JsonObject): boolean {
 
 /** Returns the command that installs the dependencies and runs the `build` script, or undefined if neither is needed. */
 export function chooseNodeBuild(manifest: JsonObject, folder: Folder): string | undefined {
-  const { program, install } = choosePackageManager(manifest, folder)
-  const build = scriptOf(manifest, 'build')
-  // Builds have `CI=true`, with which Create React App treats every warning as an error.
-  const variables = CREATE_REACT_APP.test(build ?? '') ? 'CI=false ' : ''
-  const steps = [needsInstall(manifest) && install, build && `${variables}${program} run build`]
+  const { name, fetched, install } = choosePackageManager(manifest, folder)
+  const program =
+    fetched === undefined ? name : `npx --yes ${fetched.startsWith(name) ? fetched : `--package ${fetched} ${name}`}`
+  const steps = [needsInstall(manifest) && install(program), composeBuildScript(manifest, program, 'build')]
   return steps.filter(Boolean).join(' && ') || undefined
+}
+
+/** Returns the command that runs a script of the build, if the package has it. */
+export function composeBuildScript(manifest: JsonObject, program: string, name: string): string | undefined {
+  const script = scriptOf(manifest, name)
+  // Builds have `CI=true`, with which Create React App treats every warning as an error.
+  return script && `${CREATE_REACT_APP.test(script) ? 'CI=false ' : ''}${program} run ${quoteWord(name)}`
 }
 
 /**
  * Chooses the package manager by the lock file. Hosts need only npm, which fetches the others. Each installs the
  * development dependencies also with `NODE_ENV=production`, because builds need them.
  */
-function choosePackageManager({ packageManager }: JsonObject, folder: Folder): PackageManager {
+export function choosePackageManager(
+  { packageManager }: { readonly packageManager?: unknown },
+  folder: Folder,
+): PackageManager {
   const [, named, version] = /^(npm|pnpm|yarn)@(\d+\.\d+\.\d+)/.exec(String(packageManager)) ?? []
   const hasNpmLock = folder.has('package-lock.json') || folder.has('npm-shrinkwrap.json')
   const uses = (name: string, lock: string): boolean => (named ? named === name : !hasNpmLock && folder.has(lock))
   if (uses('pnpm', 'pnpm-lock.yaml')) {
-    const program = `npx --yes pnpm@${version ?? choosePnpmMajor(folder)}`
-    return { program, install: `${program} install --prod=false` }
+    const fetched = `pnpm@${version ?? choosePnpmMajor(folder)}`
+    return { name: 'pnpm', fetched, install: program => `${program} install --prod=false` }
   }
   if (uses('yarn', 'yarn.lock')) return chooseYarn(version, folder)
   const install = 'npm install --include=dev --no-audit --no-fund'
   // `npm ci` refuses a lock file that lacks a package. `npm install` adds the package and keeps all locked versions.
-  return { program: 'npm', install: hasNpmLock ? `npm ci --include=dev --no-audit --no-fund || ${install}` : install }
+  return {
+    name: 'npm',
+    install: () => (hasNpmLock ? `npm ci --include=dev --no-audit --no-fund || ${install}` : install),
+  }
 }
 
 /** Points Yarn to npm's registry, which may be a mirror. Yarn's own default is another name for the public registry. */
@@ -80,16 +95,19 @@ function chooseYarn(version: string | undefined, folder: Folder): PackageManager
   const read = (path: string): string => (folder.has(path) ? folder.read(path) : '')
   const lock = read('yarn.lock')
   if (version?.startsWith('1.') ?? !/^__metadata:/m.test(lock)) {
-    const program = 'npx --yes yarn@1'
     const relocate = `sed -i "s#${YARN_REGISTRY}#${NPM_REGISTRY}#" yarn.lock && `
-    return { program, install: `${lock.includes(YARN_REGISTRY) ? relocate : ''}${program} install --production=false` }
+    return {
+      name: 'yarn',
+      fetched: 'yarn@1',
+      install: program => `${lock.includes(YARN_REGISTRY) ? relocate : ''}${program} install --production=false`,
+    }
   }
-  const program = `npx --yes --package @yarnpkg/cli-dist@${version ?? 4} yarn`
   const registry = /^npmRegistryServer:/m.test(read('.yarnrc.yml')) ? '' : ` YARN_NPM_REGISTRY_SERVER="${NPM_REGISTRY}"`
   // Without `node_modules`, only commands that Yarn starts would find the dependencies.
   return {
-    program,
-    install: `export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules${registry} && ${program} install`,
+    name: 'yarn',
+    fetched: `@yarnpkg/cli-dist@${version ?? 4}`,
+    install: program => `export YARN_ENABLE_TELEMETRY=0 YARN_NODE_LINKER=node-modules${registry} && ${program} install`,
   }
 }
 
@@ -100,8 +118,8 @@ function choosePnpmMajor(folder: Folder): number {
 }
 
 /** Returns the command that starts the package's server, or undefined if the package has none for production. */
-export function chooseNodeStart(manifest: JsonObject, folder: Folder): string | undefined {
-  const hasBuild = scriptOf(manifest, 'build') !== undefined
+export function chooseNodeStart(manifest: JsonObject, folder: Folder, isBuilt = false): string | undefined {
+  const hasBuild = isBuilt || scriptOf(manifest, 'build') !== undefined
   // Without a `start` script, `npm start` runs `server.js`. A package with only `build` is a static site all the same.
   const start = scriptOf(manifest, 'start') ?? (!hasBuild && folder.has('server.js') ? 'node server.js' : undefined)
   if (start === undefined) return undefined

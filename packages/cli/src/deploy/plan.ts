@@ -13,6 +13,8 @@ import {
 import { composeProcfileCommand, parseProcfile } from './procfile.ts'
 
 export const RELEASE_CMD = 'release-cmd'
+/** The token key which records that the providers plan its deployments. */
+export const PLAN_RECORD = 'deploy-plan'
 
 /** The commands of a server, the directory of a static site, or the path of a Dockerfile. */
 export type Start =
@@ -34,6 +36,29 @@ export interface Plan {
   readonly checksHostName: boolean
   /** Hints about parts of the folder that have no effect. */
   readonly notes: readonly string[]
+  /** The language or framework, unless this is a plan of 0.3.0. */
+  readonly provider?: string
+  /** The value of the token's `deploy-plan`. */
+  readonly record?: string | undefined
+  /** What the host runs, if that is more than `build`: its `PATH` comes before, and a check of its result after it. */
+  readonly script?: string | undefined
+  /** The least memory for the build in MiB, unless the settings name a limit. */
+  readonly buildMem?: number | undefined
+  /** Further files of the upload, by path. */
+  readonly files?: Readonly<Record<string, string>>
+  /** What the build needs on the hosts. */
+  readonly runtimes?: readonly string[]
+  /** The plan of 0.3.0, if that applies when this build fails or is refused. */
+  readonly fallback?: Plan | undefined
+}
+
+/** What the providers have chosen. The settings and a Procfile win over it. */
+export interface Found {
+  readonly source: string | undefined
+  readonly start: Start | undefined
+  readonly build: string | undefined
+  /** What goes before the `PATH`. */
+  readonly path: readonly string[]
 }
 
 export interface Project {
@@ -64,14 +89,15 @@ const SUGGESTIONS: readonly (readonly [file: string, ...lines: string[]])[] = [
 /**
  * Chooses how to build and run a folder. Each setting of `waiter-app.yaml` replaces the detected one.
  *
+ * @param found without it, the result is the plan of 0.3.0, which existing tokens rely on
  * @throws WaiterError that says which line to write, if the folder is not recognised
  */
-export function planDeployment(project: Project): Plan {
+export function planDeployment(project: Project, found?: Found): Plan {
   const { folder, file, manifest, dockerfile } = project
   if (dockerfile !== undefined) return planDockerfile(dockerfile)
   const processes = parseProcfile(folder.has('Procfile') ? folder.read('Procfile') : '')
-  const { source, start, withoutStep } = chooseStart(project, processes)
-  const build = chooseBuild(project, start)
+  const { source, start, withoutStep } = chooseStart(project, processes, found)
+  const build = chooseBuild(project, start, found)
   if ('static' in start && build === undefined) requireIndex(folder, start.static)
   const isProcfile = source === 'Procfile'
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
@@ -85,6 +111,7 @@ export function planDeployment(project: Project): Plan {
     hasDjangoDatabaseInRelease(folder) &&
       `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote. To keep it, write data-directory: true in ${APP_FILE}, and put the file into $WAITER_DATA.`,
     'cmd' in start &&
+      found === undefined &&
       file.build === undefined &&
       folder.has('requirements.txt') &&
       `The packages of requirements.txt must be on the server. To install them, write in ${APP_FILE}:\n  build: ${PYTHON_BUILD}`,
@@ -127,22 +154,48 @@ function hasDjangoDatabaseInRelease(folder: Folder): boolean {
   return /^[^#\n]*BASE_DIR[ /,]+["']db\.sqlite3/m.test(settings) && !/WAITER_DATA|database_url/i.test(settings)
 }
 
-function chooseStart(
-  { folder, file, manifest }: Project,
-  processes: ReadonlyMap<string, string>,
-): Pick<Plan, 'source' | 'start' | 'withoutStep'> {
-  if (file.cmd !== undefined) return { source: APP_FILE, start: { cmd: file.cmd } }
+/** Returns the beginning of a shell command that puts these entries before the `PATH`. */
+export function exportPath(entries: readonly string[]): string {
+  return entries.length === 0 ? '' : `export PATH="${[...new Set(entries)].join('')}$PATH"; `
+}
+
+type ChosenStart = Pick<Plan, 'source' | 'start' | 'withoutStep'>
+
+function startServer(source: string, path: string, server: string, line: unknown): ChosenStart {
+  if (typeof line !== 'string') return { source, start: { cmd: path + server } }
+  const withoutStep = { line, cmd: path + embedReleaseLine(line, server), defaults: SLOW_START }
+  return { source, start: { cmd: path + server, [RELEASE_CMD]: path + line }, withoutStep }
+}
+
+/** The commands that `--init` has written into the settings have their `PATH` already. */
+function startAsWritten(cmd: string, line: unknown, entries: readonly string[]): Start {
+  const withPath = (text: string): string => exportPath(entries.filter(entry => !text.includes(entry))) + text
+  return {
+    cmd: withPath(cmd),
+    ...(typeof line === 'string' && entries.length > 0 && { [RELEASE_CMD]: withPath(line) }),
+  }
+}
+
+function chooseStart(project: Project, processes: ReadonlyMap<string, string>, found: Found | undefined): ChosenStart {
+  const { file, manifest } = project
+  const { path = [], start, source = '' } = found ?? {}
+  const line = file.keys[RELEASE_CMD]
+  if (file.cmd !== undefined) return { source: APP_FILE, start: startAsWritten(file.cmd, line, path) }
   if (file.static !== undefined) return { source: APP_FILE, start: { static: file.static } }
   const web = processes.get('web')
   if (web !== undefined) {
     // A Procfile expects the programs of its dependencies on the PATH.
     const tools = [manifest && '$PWD/node_modules/.bin:', String(file.build).includes('.venv') && '$PWD/.venv/bin:']
-    const path = tools.some(Boolean) ? `export PATH="${tools.filter(Boolean).join('')}$PATH"; ` : ''
-    const [server, line] = [composeProcfileCommand(web), file.keys[RELEASE_CMD] ?? processes.get('release')]
-    if (typeof line !== 'string') return { source: 'Procfile', start: { cmd: path + server } }
-    const withoutStep = { line, cmd: path + embedReleaseLine(line, server), defaults: SLOW_START }
-    return { source: 'Procfile', start: { cmd: path + server, [RELEASE_CMD]: path + line }, withoutStep }
+    const entries = [...tools.filter(tool => typeof tool === 'string'), ...path]
+    return startServer('Procfile', exportPath(entries), composeProcfileCommand(web), line ?? processes.get('release'))
   }
+  if (start === undefined) return chooseByScripts(project)
+  return 'cmd' in start
+    ? startServer(source, exportPath(path), start.cmd, path.length === 0 ? undefined : (line ?? start[RELEASE_CMD]))
+    : { source, start }
+}
+
+function chooseByScripts({ folder, manifest }: Project): ChosenStart {
   if (manifest !== undefined) {
     const cmd = chooseNodeStart(manifest, folder)
     if (cmd !== undefined) return { source: 'package.json', start: { cmd } }
@@ -162,8 +215,9 @@ function chooseStart(
   )
 }
 
-function chooseBuild({ folder, file, manifest }: Project, start: Start): string | undefined {
+function chooseBuild({ folder, file, manifest }: Project, start: Start, found: Found | undefined): string | undefined {
   if (file.build !== undefined) return file.build || undefined
+  if (found !== undefined) return found.build
   const build = manifest && chooseNodeBuild(manifest, folder)
   // A built site does not need its tools, which are usually a hundred times as large.
   return build !== undefined && 'static' in start && start.static !== '.' ? `${build} && rm -rf node_modules` : build

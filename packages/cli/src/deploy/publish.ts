@@ -31,21 +31,25 @@ const BAD_REQUEST = 400
 export async function makeRelease(target: FolderTarget, stored: JsonObject): Promise<MadeRelease> {
   const { io, api, token, project, plan, tell } = target
   const description = composeFor(target, stored)
+  const command = plan.script ?? plan.build
   const recipe = project.dockerfile
     ? { dockerfile: project.dockerfile.text }
-    : plan.build === undefined
+    : command === undefined
       ? undefined
-      : { command: plan.build }
+      : { command }
   const refused = await findPlatformRefusal(target, description, recipe !== undefined)
   if (refused !== undefined) throw refused
-  const extraFiles =
-    'static' in plan.start ? { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT } : {}
+  const extraFiles = {
+    ...plan.files,
+    ...('static' in plan.start && { [STATIC_SERVER]: (await import('./static/server-texts.ts')).STATIC_SERVER_TEXT }),
+  }
+  const mem = project.file.buildMem ?? (plan.buildMem && Math.max(plan.buildMem, Number(description['mem'])))
   const archive = await packArchive({ directory: project.directory, paths: project.chosen.paths, extraFiles })
   tell(`Packed ${countOf(project.chosen.files.size, 'file')} into ${formatBytes(archive.bytes)}.`)
   const uploaded = await uploadArchive(api, token, archive, tell).finally(archive.close)
   if (!uploaded) tell('The cluster has these files already.')
   if (recipe === undefined) return { release: archive.id, uploaded, built: false }
-  const { buildMem: mem, buildSecrets } = project.file
+  const { buildSecrets } = project.file
   // A router of 0.3.0 refuses the key, even with an empty list.
   const secrets = buildSecrets?.length ? buildSecrets : undefined
   const request = { token, source: archive.id, ...recipe, description, mem, secrets }

@@ -19,6 +19,7 @@ export interface DeployOptions extends FormatOptions, KeyFlags {
   readonly name?: string
   readonly image?: string
   readonly init?: boolean
+  readonly detect?: boolean
   readonly dryRun?: boolean
   readonly waitTimeout?: number
   readonly watchSecs?: number

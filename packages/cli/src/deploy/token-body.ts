@@ -2,7 +2,7 @@ import { quoteWord } from '@waiter/base'
 import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { IMAGE_DEFAULTS, type Plan, RELEASE_CMD } from './plan.ts'
+import { IMAGE_DEFAULTS, PLAN_RECORD, type Plan, RELEASE_CMD } from './plan.ts'
 
 export interface BodyInput {
   readonly token: string
@@ -27,6 +27,9 @@ const MERGED_MAPS = ['env', 'metadata']
 /** The token key that lists the keys which the folder has set. It is no service parameter, so it restarts nothing. */
 const RECORD = 'deploy-keys'
 const PORT = 'env.PORT'
+/** The defaults in which sites and servers differ. */
+const SITE_DEFAULTS = { 'concurrency-level': [200], cpus: [0.1], mem: [256] }
+const SERVER_DEFAULTS = { 'concurrency-level': [20, 80, 250], cpus: [0.5], mem: [512] }
 const PULL_ALWAYS = { 'pod-template': { spec: { containers: [{ name: 'app', imagePullPolicy: 'Always' }] } } }
 /**
  * The keys that keep their last value when they leave the file. `--init` writes most of them, and its file must describe
@@ -63,7 +66,12 @@ export function composeBody({
     release: _release,
     version: _version,
     ...kept
-  } = withoutKeys(withoutSystemKeys(stored), [RECORD, ...readRecord(stored), ...replaced])
+  } = withoutKeys(withoutSystemKeys(stored), [
+    RECORD,
+    ...readRecord(stored),
+    ...replaced,
+    ...listStaleDefaults(stored, plan),
+  ])
   const wanted = { ...kept, ...fileKeys, ...flagKeys }
   const host = hostEntriesOf(wanted).find(({ name }) => !name.startsWith('*'))
   const checkedHost = host?.name ?? URL.parse(tokenUrls(token, undefined, routerUrl)[0])?.hostname ?? token
@@ -83,7 +91,8 @@ export function composeBody({
   const recorded = listKeys(folderKeys).filter(key => !UNRECORDED.includes(key))
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
   const base = withoutImagePort(kept, stored, (folderKeys['image'] ?? kept['image']) !== undefined)
-  return [base, folderKeys, flagKeys, record, commandOf(plan, wanted)].reduce(overlay, defaults)
+  const planned = { ...commandOf(plan, wanted), ...(plan.record !== undefined && { [PLAN_RECORD]: plan.record }) }
+  return [base, folderKeys, flagKeys, record, planned].reduce(overlay, defaults)
 }
 
 export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user' | 'port'> {
@@ -140,6 +149,14 @@ function chooseCommonDefaults(wanted: JsonObject, user: string): JsonObject {
 /** Removes the port of an image that a folder replaces. A process would listen on it instead of its own port. */
 function withoutImagePort(kept: JsonObject, stored: JsonObject, hasImage: boolean): JsonObject {
   return stored['image'] === undefined || hasImage ? kept : withoutKeys(kept, [PORT])
+}
+
+/** Lists the keys that still have the default of a site although the folder is now a server, or the other way round. */
+function listStaleDefaults(stored: JsonObject, { record, start }: Plan): readonly string[] {
+  const wasSite = String(stored['cmd']).includes(STATIC_SERVER)
+  if (record === undefined || stored['release'] === undefined || wasSite === 'static' in start) return []
+  const defaults = Object.entries(wasSite ? SITE_DEFAULTS : SERVER_DEFAULTS)
+  return defaults.flatMap(([key, values]) => (values.includes(Number(stored[key])) ? key : []))
 }
 
 function commandOf({ start }: Pick<Plan, 'start'>, wanted: JsonObject): JsonObject {

@@ -51,7 +51,7 @@ const BAD_REQUEST = 400
 const PRECONDITION_FAILED = 412
 const COMMIT = 'deploy-commit'
 /** These keys only change with others, so their changes are not shown. */
-const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys']
+const UNSHOWN: readonly unknown[] = ['release', 'deploy-keys', 'deploy-plan']
 
 /** Chooses the cluster of a token, and reads the token. */
 export async function openTarget(

@@ -31,7 +31,15 @@ const MAIN = [
   'authentication',
 ]
 /** Other parts of the page show these keys, or they only matter to `waiter deploy`. */
-const OMITTED: ReadonlySet<string> = new Set(['env', 'hosts', 'owner', 'version', 'deploy-commit', 'deploy-keys'])
+const OMITTED: ReadonlySet<string> = new Set([
+  'env',
+  'hosts',
+  'owner',
+  'version',
+  'deploy-commit',
+  'deploy-keys',
+  'deploy-plan',
+])
 
 export interface SettingsInput {
   /** Undefined for a service without a token. */

@@ -45,6 +45,15 @@ export const METADATA_ENTRIES = {
     check: checkDeployKeys,
     about: 'The keys that [`waiter deploy`](deploy.md#the-file-waiter-appyaml) took from the folder.',
   },
+  'deploy-plan': {
+    since: '0.4.0',
+    mayBeIgnored: 'any',
+    isTokenOnly: true,
+    isNotForObjects: true,
+    check: nameText(64),
+    about:
+      'What `waiter deploy` has [recognised](detection.md#existing-tokens). Without it, a token keeps the plan of 0.3.0.',
+  },
   editor: {
     since: '0.1.0',
     isOwnerOnly: true,

@@ -9,8 +9,9 @@ import { resolveVersion, type VersionContext } from '../status/token-versions.ts
 import type { PreviousToken, TokenError, TokenRecord } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
 
-/** As for the lines of a Procfile, the programs of the dependencies are on the PATH. */
-const FIND_TOOLS = 'export PATH="$PWD/node_modules/.bin:$PWD/.venv/bin:$PATH"; '
+/** The programs of the dependencies are on the PATH, and so are the package manager and the Node that `waiter deploy` chose. */
+const FIND_TOOLS =
+  'export PATH="$PWD/node_modules/.bin:$PWD/.venv/bin:$PWD/.waiter/tools/node_modules/.bin:$(sh .waiter/choose-node.sh 2>/dev/null)$PATH"; '
 
 interface RunContext extends VersionContext {
   readonly requester: string

@@ -1,0 +1,85 @@
+// The providers plan new tokens. A token that was deployed without them keeps the plan of 0.3.0 until its user asks.
+import { isDeepStrictEqual } from 'node:util'
+import { err, ok, type Result, WaiterError } from '@waiter/base'
+import { findKey, findUnknown, type MemberRelease } from '@waiter/services'
+import type { JsonObject } from '../../documents/json-document.ts'
+import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
+import { type Detected, detectPlan } from './detect-plan.ts'
+import { programOf, type Source } from './provider.ts'
+
+/** The record of a token whose detected build has never worked. Each deployment tries that build again. */
+const FELL_BACK = '0.3.0'
+
+export interface Plans {
+  readonly detected: Result<Detected, WaiterError>
+  /** The plan of 0.3.0, if it had one. */
+  readonly former: Plan | undefined
+  /** The program that the settings or the Procfile start. */
+  readonly program: string | undefined
+}
+
+/** What the cluster knows. Both are empty for a new token, and if the cluster was not asked. */
+export interface KnownToken {
+  readonly stored: JsonObject
+  readonly members: readonly MemberRelease[]
+}
+
+export function makePlans(project: Project, source: Source): Plans {
+  const former = attempt(() => planDeployment(project))
+  return {
+    detected: attempt(() => detectPlan(project, source)),
+    former: former.ok ? former.value : undefined,
+    program: source.line && programOf(source.line),
+  }
+}
+
+/** Whether the user would see another plan for an existing token than for a new one. */
+export function dependsOnToken({ detected, former }: Plans): boolean {
+  const shown = ({ build, start }: Plan): unknown => [build, start]
+  return former !== undefined && !(detected.ok && isDeepStrictEqual(shown(detected.value.plan), shown(former)))
+}
+
+/** @param isAsked true with `--detect` @throws WaiterError that says what to write, if the folder has no plan for this token */
+export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAsked: boolean): Plan {
+  const { detected, former } = plans
+  const record = stored[PLAN_RECORD]
+  const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
+  const isNew = (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
+  if (former !== undefined && !isAsked && record === undefined && !(isNew && mayRecord)) {
+    if (!detected.ok || !dependsOnToken(plans)) return former
+    const when = mayRecord ? '' : ' when all hosts are upgraded'
+    const note = `This is the plan of Waiter 0.3.0. To choose by the project's dependencies, run waiter deploy --detect${when}.`
+    return { ...former, notes: [...former.notes, note] }
+  }
+  const mayFallBack = former !== undefined && !isAsked && (record === undefined || record === FELL_BACK)
+  if (!detected.ok) {
+    // Without a build, nothing would show that the folder is not what 0.3.0 took it for. Its site has a check.
+    if (mayFallBack && ('cmd' in former.start || former.build === undefined)) return { ...former, record: FELL_BACK }
+    throw detected.error
+  }
+  const { plan, mayBeWrong } = detected.value
+  const isNeeded = mayFallBack && plan.build !== undefined && (mayBeWrong || former.build === undefined)
+  return {
+    ...plan,
+    record: mayRecord ? plan.provider : undefined,
+    fallback: isNeeded && dependsOnToken(plans) ? describeFallback(former, plans) : undefined,
+  }
+}
+
+/** The fallback's build fails if the folder could not have run with 0.3.0 either, so that no token is written. */
+function describeFallback(former: Plan, { program }: Plans): Plan {
+  return {
+    ...former,
+    record: FELL_BACK,
+    ...(former.build === undefined && program && { script: `command -v ${program}` }),
+  }
+}
+
+function attempt<Value>(make: () => Value): Result<Value, WaiterError> {
+  try {
+    return ok(make())
+  } catch (error) {
+    if (error instanceof WaiterError) return err(error)
+    throw error
+  }
+}

@@ -1,0 +1,101 @@
+import { cliError } from '../../errors.ts'
+import { APP_FILE } from '../app-file.ts'
+import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
+import { findExecutable, findGo, findRust } from './compiled.ts'
+import { BUILT_SERVER, requireSite } from './made-by-build.ts'
+import { findNode } from './node.ts'
+import { findOtherLanguage } from './other-languages.ts'
+import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
+import { findPython } from './python.ts'
+
+/** The first provider that finds a start applies. Node is asked apart, because projects of all languages build with it. */
+const PROVIDERS: readonly Provider[] = [findPython, findGo, findRust, findOtherLanguage, findExecutable]
+
+export interface Detected {
+  readonly plan: Plan
+  /** True if the folder may be what 0.3.0 took it for, should this plan's build fail. */
+  readonly mayBeWrong: boolean
+}
+
+/**
+ * Chooses how to build and run a folder by what it depends on. The settings and a Procfile win over the providers.
+ *
+ * @throws WaiterError that says which lines to write, if the folder is not recognised
+ */
+export function detectPlan(project: Project, source: Source): Detected {
+  const { file } = project
+  if (project.dockerfile !== undefined)
+    return { plan: { ...planDeployment(project), provider: 'Dockerfile' }, mayBeWrong: false }
+  const isGiven = source.line !== undefined || file.static !== undefined
+  const node = findNode(source)
+  const other = isNodeProject(source, node) ? undefined : findOther(source, node, file.static !== undefined)
+  const main = other ?? node
+  if (!isGiven && main?.start === undefined && main?.advice !== undefined) throw refuse(main)
+  const findings = [node, other].filter(one => one !== undefined)
+  const start = file.static === undefined ? (isGiven ? undefined : main?.start) : { static: file.static }
+  const site = start !== undefined && 'static' in start ? start.static : undefined
+  const steps = joinSteps(...findings.map(({ build }) => build))
+  // A built site does not need its tools, which are usually a hundred times as large.
+  const tools = [node?.leftovers, other && '.venv'].filter(Boolean).join(' ')
+  const build = steps !== undefined && site !== undefined && site !== '.' ? `${steps} && rm -rf ${tools}` : steps
+  const path = findings.toReversed().flatMap(one => one.path ?? [])
+  const base = planDeployment(project, { source: main?.source, start, build, path })
+  const check = site === undefined ? chooseServerCheck(base, main, isGiven) : requireSite(source, site, !isGiven)
+  const plan: Plan = {
+    ...base,
+    provider: main?.name ?? ('static' in base.start ? 'Site' : 'Command'),
+    script: base.build && composeScript(base.build, findings, path, check),
+    buildMem: main?.buildMem,
+    files: Object.assign({}, ...findings.map(({ files }) => files)),
+    runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
+    notes: [...((other === undefined ? isGiven : file.build !== undefined) ? [] : (main?.notes ?? [])), ...base.notes],
+  }
+  return { plan, mayBeWrong: other !== undefined || (!isGiven && node?.isTentative === true) }
+}
+
+/** Whether `package.json` describes the application, and not just the tools for a part of it. */
+function isNodeProject(source: Source, node: Finding | undefined): boolean {
+  if (source.line !== undefined || node?.start === undefined) return false
+  if ('static' in node.start) return source.has('index.html')
+  return node.isTentative !== true && !(source.has('manage.py') && node.name === 'Node' && !startsServer(source))
+}
+
+/** The `start` script of a Django project usually watches its style sheets. */
+function startsServer({ read }: Source): boolean {
+  return /"start"\s*:\s*"[^"]*\b(?:node|next|python3?|gunicorn)\b/.test(read('package.json'))
+}
+
+function findOther(source: Source, node: Finding | undefined, isSite: boolean): Finding | undefined {
+  let advising: Finding | undefined
+  for (const provider of PROVIDERS) {
+    // The scripts of a project in another language, such as `gradlew`, are not its server.
+    if (provider === findExecutable && advising !== undefined) break
+    const found = provider(source)
+    if (found === undefined || (isSite && !(found.start !== undefined && 'static' in found.start))) continue
+    if (found.start !== undefined || source.line !== undefined) return found
+    // Beside a site, the files of another language may be mere tools.
+    const isTool = found.hasAssets !== true && (node?.start !== undefined || source.has('index.html'))
+    if (!isTool && (advising === undefined || provider === findOtherLanguage)) advising = found
+  }
+  return advising
+}
+
+/** A command that the user has written needs no check, unless it is one that `--init` wrote, and relies on the link. */
+function chooseServerCheck({ start }: Plan, main: Finding | undefined, isGiven: boolean): string | undefined {
+  return !isGiven || ('cmd' in start && start.cmd.includes(BUILT_SERVER)) ? main?.afterBuild : undefined
+}
+
+function composeScript(build: string, findings: readonly Finding[], path: readonly string[], check?: string): string {
+  const before = [exportPath(path), ...findings.map(({ beforeBuild }) => beforeBuild && `${beforeBuild}; `)]
+  return before.filter(Boolean).join('') + (check === undefined ? build : `(${build}\n) || exit\n${check}`)
+}
+
+function refuse({ name, source, advice: [reason, ...lines] = [] }: Finding): Error {
+  const text = [
+    `Found ${source} (${name}). ${reason}`,
+    `Say how to run it in ${APP_FILE}, for example:`,
+    ...lines.map(line => `  ${line}`),
+    'A server must listen on the port in $PORT.',
+  ]
+  return cliError('document', text.join('\n'))
+}

@@ -1,0 +1,58 @@
+import { posix } from 'node:path'
+import { quoteWord } from '@waiter/base'
+import { RELEASE_CMD } from '../plan.ts'
+import { HOST, type Source } from './provider.ts'
+import type { PythonApp } from './python-frameworks.ts'
+
+const WRAPPER = 'waiter_django'
+
+/** Django serves static files only in its development server. This adds them to the project's own application. */
+const renderWrapper = (module: string): string => `from importlib import import_module
+
+application = import_module("${module}").application
+
+from django.conf import settings
+from django.contrib.staticfiles.handlers import StaticFilesHandler
+from django.http import Http404, HttpResponseNotFound
+from django.views.static import serve
+
+
+class Handler(StaticFilesHandler):
+    def serve(self, request):
+        if settings.STATIC_ROOT:
+            try:
+                return serve(request, self.file_path(request.path), document_root=settings.STATIC_ROOT)
+            except Http404:
+                pass
+        try:
+            return super().serve(request)
+        except Http404:
+            return HttpResponseNotFound()
+
+
+if (settings.STATIC_URL or "/") != "/" and "whitenoise" not in str(settings.MIDDLEWARE):
+    application = Handler(application)
+`
+
+export function findDjango(source: Source): PythonApp | undefined {
+  const manage = source.paths.find(path => /^(?:[\w-]+\/)?manage\.py$/.test(path) && /django/i.test(source.read(path)))
+  if (manage === undefined) return undefined
+  const root = posix.dirname(manage)
+  const prefix = root === '.' ? '' : `${root}/`
+  const wsgi = source.paths.find(
+    path => path.startsWith(prefix) && /^(?:\w+\/)*wsgi\.py$/.test(path.slice(prefix.length)),
+  )
+  const module = wsgi?.slice(prefix.length, -'.py'.length).replaceAll('/', '.')
+  const settings = source.paths.filter(path => /(?:^|\/)settings[\w/]*\.py$/.test(path)).map(source.read)
+  // Without its secrets, a project may be unable to load its settings. Most pages work without collected files.
+  const collect = `{ python ${manage} collectstatic --noinput || echo 'The static files are not collected.'; }`
+  const afterInstall = settings.some(text => /^\s*STATIC_ROOT\s*=/m.test(text)) ? collect : undefined
+  if (module === undefined) return { afterInstall }
+  const gunicorn = `gunicorn --pythonpath ${quoteWord(`.waiter,${root}`)} --bind ${HOST}:"$PORT" --threads 8`
+  return {
+    afterInstall,
+    server: 'gunicorn',
+    start: { cmd: `${gunicorn} ${WRAPPER}`, [RELEASE_CMD]: `python ${manage} migrate --noinput` },
+    files: { [`.waiter/${WRAPPER}.py`]: renderWrapper(module) },
+  }
+}

@@ -1,0 +1,107 @@
+// Only a host knows its Node, so the upload has a script that compares it with the project's range.
+import type { Finding, Source } from './provider.ts'
+import { listOf, mapAt } from './toml.ts'
+
+/** Versions as numbers, such as 22012000 for 22.12.0. The end is not included. */
+type Interval = readonly [from: number, to: number]
+
+const SCRIPT = '.waiter/choose-node.sh'
+const MAJOR = 1_000_000
+const UNITS = [MAJOR, 1_000, 1]
+const NO_END = 1_000 * MAJOR
+const LTS_MAJORS: Readonly<Record<string, string>> = {
+  gallium: '16',
+  hydrogen: '18',
+  iron: '20',
+  jod: '22',
+  krypton: '24',
+}
+/** The headers that npm is told to use belong to the host's Node. Waiter's own has its headers beside it, or none. */
+const USE_OWN_HEADERS = `if [ "$(command -v node)" = "$WAITER_NODE" ]; then export npm_config_nodedir="\${WAITER_NODE%/bin/node}"; [ -d "$npm_config_nodedir/include/node" ] || unset npm_config_nodedir; fi`
+
+/** Returns what makes the build and the server use the Node that the project asks for. */
+export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files' | 'beforeBuild'> {
+  const runtimes = [mapAt(source.manifest, 'devEngines')['runtime'] ?? []].flat()
+  const pinned = (path: string): string => /^[^#\s]\S*/m.exec(source.read(path))?.[0] ?? ''
+  const wishes = [
+    mapAt(source.manifest, 'engines')['node'],
+    mapAt(listOf(runtimes).find(one => mapAt(one)['name'] === 'node'))['version'],
+    ...['.nvmrc', '.node-version'].map(path =>
+      pinned(path).replace(/^lts\/(\w+)$/, (all, name) => LTS_MAJORS[name] ?? all),
+    ),
+  ]
+  const ranges = wishes.flatMap(text => {
+    const intervals = typeof text === 'string' ? parseRange(text) : undefined
+    return intervals === undefined ? [] : [{ text: String(text), intervals }]
+  })
+  if (ranges.length === 0) return {}
+  return { path: [`$(sh ${SCRIPT})`], files: { [SCRIPT]: renderScript(ranges) }, beforeBuild: USE_OWN_HEADERS }
+}
+
+/** Parses a range of npm. Returns undefined for one that allows everything, and for other text, such as `lts/*`. */
+export function parseRange(text: string): readonly Interval[] | undefined {
+  const intervals = text.split('||').map(part => {
+    const words = part
+      .replace(/(\S+)\s+-\s+(\S+)/, '>=$1 <=$2')
+      .replaceAll(/([<>=^~])\s+/g, '$1')
+      .trim()
+    return words.split(/\s+/).map(parseComparison).reduce(intersect)
+  })
+  const isUseful = (one: Interval | undefined): one is Interval => one !== undefined && (one[0] > 0 || one[1] < NO_END)
+  return intervals.every(isUseful) ? intervals : undefined
+}
+
+function intersect(a: Interval | undefined, b: Interval | undefined): Interval | undefined {
+  return a && b && [Math.max(a[0], b[0]), Math.min(a[1], b[1])]
+}
+
+function parseComparison(word: string): Interval | undefined {
+  const [, operator = '', digits] =
+    /^([<>]=?|[=^~])?v?(\d{1,3}(?:\.\d{1,3}){0,2})(?:\.[xX*])*(?:-[\w.]+)?$/.exec(word) ?? []
+  if (digits === undefined) return undefined
+  const parts = digits.split('.').map(Number)
+  const from = parts.reduce((sum, part, index) => sum + part * UNITS[index]!, 0)
+  const after = (length: number): number => from - (from % UNITS[length - 1]!) + UNITS[length - 1]!
+  const to = after(parts.length)
+  const byOperator: Readonly<Record<string, Interval>> = {
+    '>=': [from, NO_END],
+    '>': [to, NO_END],
+    '<': [0, from],
+    '<=': [0, to],
+    '^': [from, after(1)],
+    '~': [from, after(Math.min(2, parts.length))],
+  }
+  return byOperator[operator] ?? [from, to]
+}
+
+/**
+ * The script prints the directory of Waiter's Node if that suits better than the host's. The ranges count in their
+ * order. A Node that is too new for a range suits better than one that is too old.
+ */
+function renderScript(ranges: readonly { readonly text: string; readonly intervals: readonly Interval[] }[]): string {
+  const scores = ranges.map(({ intervals }) => {
+    const fits = intervals.map(([from, to]) => `v >= ${from} && v < ${to}`).join(' || ')
+    return `  score=$((score * 3 + (${fits} ? 2 : v >= ${Math.min(...intervals.map(([from]) => from))})))`
+  })
+  return `rate() {
+  version=$("$1" -v 2>/dev/null) || version=v0.0.0
+  IFS=v.- read -r _ major minor patch _ <<END
+$version
+END
+  v=$((major * ${MAJOR} + minor * 1000 + patch)) score=0
+${scores.join('\n')}
+}
+rate node
+best=$score used=$version
+if [ "$best" -lt ${3 ** ranges.length - 1} ] && [ -n "$WAITER_NODE" ]; then
+  host=$v
+  rate "$WAITER_NODE"
+  if [ $((score > best || score == 0 && best == 0 && v > host)) = 1 ]; then
+    best=$score used=$version
+    printf %s "\${WAITER_NODE%/*}:"
+  fi
+fi
+[ "$best" -ge ${2 * 3 ** (ranges.length - 1)} ] ||
+  echo "The project asks for Node ${ranges[0]!.text.replaceAll(/\s+/g, ' ')}, and gets $used. Install that Node on Waiter's hosts, or use a Dockerfile." >&2
+`
+}

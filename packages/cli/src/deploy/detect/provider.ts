@@ -1,0 +1,59 @@
+import type { JsonObject } from '../../documents/json-document.ts'
+import type { Folder } from '../node-project.ts'
+import type { Start } from '../plan.ts'
+
+/** The uploaded files of a folder, as providers see them. `read` returns nothing for a missing or unreadable file. */
+export interface Source extends Folder {
+  /** All files, those nearest to the top first. */
+  readonly paths: readonly string[]
+  /** The content of `package.json`, if the folder has one. */
+  readonly manifest: JsonObject | undefined
+  /** The command of the server, if the settings or a Procfile give one. */
+  readonly line: string | undefined
+  isExecutable(path: string): boolean
+}
+
+/** What a provider has recognised. */
+export interface Finding {
+  /** The language or framework. The token records it. */
+  readonly name: string
+  /** The file by which it was recognised. */
+  readonly source: string
+  readonly start?: Start | undefined
+  /** True if only the build can show whether `start` is right. */
+  readonly isTentative?: boolean
+  /** Without `start`: the reason, and then the lines that the user could write. */
+  readonly advice?: readonly string[]
+  /** True for a framework whose `package.json` builds only its scripts and styles. */
+  readonly hasAssets?: boolean
+  readonly build?: string | undefined
+  /** The build's memory limit in MiB, if it needs more than a server. */
+  readonly buildMem?: number | undefined
+  /** Shell commands that prepare any build of the folder, also one that the user has written. */
+  readonly beforeBuild?: string | undefined
+  /** A shell command that checks what the build has made. */
+  readonly afterBuild?: string | undefined
+  /** What goes before the `PATH` of the build and the server. Each entry expands to nothing, or ends with a colon. */
+  readonly path?: readonly string[]
+  /** Further files of the upload, by path. */
+  readonly files?: Readonly<Record<string, string>>
+  /** What the hosts must have. It completes the sentence "Install …". */
+  readonly runtime?: string
+  readonly notes?: readonly string[]
+}
+
+/** Recognises one language. It is pure, and returns undefined for a folder of another kind. */
+export type Provider = (source: Source) => Finding | undefined
+
+/** The arguments with which most servers listen where Waiter expects them. Pods and tasks have no `$HOST`. */
+export const HOST = `"\${HOST:-0.0.0.0}"`
+
+/** Joins the steps of a build. */
+export function joinSteps(...steps: readonly (string | false | undefined)[]): string | undefined {
+  return steps.filter(Boolean).join(' && ') || undefined
+}
+
+/** Returns the program that a shell line starts, without the variables before it. */
+export function programOf(line: string): string | undefined {
+  return /^(?:(?:exec|env|\w+=\S*)\s+)*([\w./-]+)(?:\s|$)/.exec(line.replace(/^export PATH="[^"]*"; /, ''))?.[1]
+}

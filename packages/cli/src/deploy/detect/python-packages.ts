@@ -1,0 +1,158 @@
+// Hosts need only Python with pip. The versions of a lock file become pip's constraints, so any index or folder of wheels works.
+import { posix } from 'node:path'
+import { isMap, type JsonObject, type JsonValue } from '../../documents/json-document.ts'
+import type { Source } from './provider.ts'
+import { listOf, mapAt, readToml } from './toml.ts'
+
+export interface PythonPackages {
+  /** The file that lists them. */
+  readonly source: string
+  /** Their names, in lower case and with hyphens. */
+  readonly names: ReadonlySet<string>
+  /** The arguments of `pip install`. */
+  readonly pipArguments: string
+  /** The command that must run before pip. */
+  readonly prepare?: string
+  readonly files: Readonly<Record<string, string>>
+}
+
+const REQUIREMENTS = '.waiter/requirements.txt'
+const CONSTRAINTS = '.waiter/constraints.txt'
+const REQUIREMENTS_FILES = ['', '/production', '/prod', '/base'].map(name => `requirements${name}.txt`)
+const INCLUDED_FILES_MAX = 20
+const TOOLS = '$HOME/.cache/waiter-tools'
+const PUBLIC_INDEX = /^https:\/\/pypi\.(?:python\.)?org\/simple\/?$/
+
+/** Returns the packages that a Python project depends on, or undefined if the folder lists none. */
+export function readPythonPackages(source: Source): PythonPackages | undefined {
+  const plain = REQUIREMENTS_FILES.find(source.has)
+  // A `requirements.txt` beside a lock file is usually exported from it, for hosts like Waiter's.
+  if (plain !== undefined)
+    return { source: plain, names: namesOf(readIncluded(source, plain)), pipArguments: `-r ${plain}`, files: {} }
+  if (source.has('Pipfile')) return readPipfile(source)
+  const project = readToml(source, 'pyproject.toml')
+  if (project['project'] !== undefined || mapAt(project, 'tool')['poetry'] !== undefined)
+    return readPyproject(source, project)
+  const listed = /install_requires\s*=\s*\[(.*?)\]\s*[,)]/s.exec(source.read('setup.py'))?.[1]
+  if (listed === undefined) return undefined
+  const lines = [...listed.matchAll(/["']([^"']+)["']/g)].map(([, line]) => line!)
+  return { source: 'setup.py', names: namesOf(lines), pipArguments: '-e .', files: {} }
+}
+
+function readIncluded(source: Source, first: string): readonly string[] {
+  const paths = new Set([first])
+  const lines: string[] = []
+  for (const path of paths) {
+    const text = source.read(path)
+    lines.push(...text.split('\n'))
+    for (const [, other] of text.matchAll(/^(?:-r|--requirement)[ =]*(\S+)/gm))
+      if (paths.size < INCLUDED_FILES_MAX) paths.add(posix.join(posix.dirname(path), other!))
+  }
+  return lines
+}
+
+function namesOf(requirements: readonly string[]): ReadonlySet<string> {
+  return new Set(
+    requirements.flatMap(line => /^\s*(\w[\w.-]*)/.exec(line)?.[1]?.toLowerCase().replaceAll(/[._]/g, '-') ?? []),
+  )
+}
+
+function readPyproject(source: Source, project: JsonObject): PythonPackages {
+  const tool = mapAt(project, 'tool')
+  const { python: _, ...poetry } = mapAt(tool, 'poetry', 'dependencies')
+  const standard = listOf(mapAt(project, 'project')['dependencies']).map(String)
+  const lines = standard.length > 0 ? standard : Object.entries(poetry).flatMap(describeEntry)
+  const lock = ['uv.lock', 'poetry.lock', 'pdm.lock'].find(source.has)
+  const found = { source: lock ?? 'pyproject.toml', names: namesOf(lines) }
+  // Only the tool itself knows where these packages come from. pip would take public ones of the same names.
+  const uv = mapAt(tool, 'uv')
+  if (['sources', 'index', 'index-url', 'extra-index-url', 'override-dependencies'].some(key => key in uv))
+    return exportWith(found, 'uv', `uv export --no-dev --no-hashes -q -o ${REQUIREMENTS}`)
+  if (mapAt(tool, 'poetry')['source'] !== undefined || Object.values(poetry).flat().some(hasOwnSource))
+    return exportWith(found, 'poetry poetry-plugin-export', `poetry export --without-hashes -o ${REQUIREMENTS}`)
+  if (mapAt(tool, 'pdm')['source'] !== undefined)
+    return exportWith(found, 'pdm', `pdm export --prod --no-hashes -o ${REQUIREMENTS}`)
+  const isDynamic = listOf(mapAt(project, 'project')['dynamic']).includes('dependencies') && lines.length === 0
+  const hasScripts =
+    Object.keys({ ...mapAt(project, 'project', 'scripts'), ...mapAt(tool, 'poetry', 'scripts') }).length > 0
+  const isPackage = isDynamic || (hasScripts && project['build-system'] !== undefined)
+  const locked = listOf(lock && readToml(source, lock)['package']).map(one => mapAt(one))
+  const pins = locked.filter(one => !('editable' in mapAt(one, 'source') || 'virtual' in mapAt(one, 'source')))
+  return withPins(
+    found,
+    isPackage ? [...lines, '-e .'] : lines,
+    pins.map(({ name, version }) => [String(name), `==${version}`]),
+  )
+}
+
+function readPipfile(source: Source): PythonPackages {
+  const pipfile = readToml(source, 'Pipfile')
+  const packages = mapAt(pipfile, 'packages')
+  const found = { source: 'Pipfile', names: namesOf(Object.keys(packages)) }
+  const hasOwnIndex = listOf(pipfile['source']).some(one => !PUBLIC_INDEX.test(String(mapAt(one)['url'])))
+  if (hasOwnIndex || Object.values(packages).some(hasOwnSource))
+    return exportWith(found, 'pipenv', `pipenv requirements >${REQUIREMENTS}`)
+  const locked = /"default"\s*:(.*?)(?:"develop"\s*:|$)/s.exec(source.read('Pipfile.lock'))?.[1] ?? ''
+  const pins = [...locked.matchAll(/"([\w.-]+)"\s*:\s*\{[^{}]*"version"\s*:\s*"(==[^"]+)"/g)]
+  return withPins(
+    found,
+    Object.entries(packages).flatMap(describeEntry),
+    pins.map(([, name, version]) => [name!, version!]),
+  )
+}
+
+function hasOwnSource(entry: JsonValue): boolean {
+  return ['git', 'path', 'url', 'file', 'source'].some(key => key in mapAt(entry))
+}
+
+/** Writes a dependency of Poetry or Pipenv as a requirement of pip. Of several alternatives, pip chooses. */
+function describeEntry([name, entry]: readonly [string, JsonValue]): readonly string[] {
+  const {
+    version = '*',
+    extras,
+    markers,
+    optional,
+    sys_platform,
+  } = isMap(entry) ? entry : ({ version: entry } as JsonObject)
+  if (optional === true) return []
+  const range = typeof version === 'string' && !version.includes('|') ? version.split(',').map(convertRange) : []
+  const marker = markers ?? (sys_platform && `sys_platform ${sys_platform}`)
+  const listed = listOf(extras).length === 0 ? '' : `[${listOf(extras).join(',')}]`
+  return [`${name}${listed}${range.filter(Boolean).join(',')}${marker ? ` ; ${marker}` : ''}`]
+}
+
+/** Converts Poetry's `^1.2`, `~1.2` and `1.2`. */
+function convertRange(text: string): string {
+  const [, operator, version] = /^\s*([\^~]?)\s*(\d.*?)\s*$/.exec(text) ?? []
+  if (version === undefined) return text.trim() === '*' ? '' : text.trim()
+  if (operator === '') return `==${version}`
+  const parts = version.split('.')
+  const firstNonZero = parts.findIndex(part => part !== '0')
+  const fixed = operator === '~' ? 2 : firstNonZero < 0 ? parts.length : firstNonZero + 1
+  return `>=${version},==${parts
+    .slice(0, fixed)
+    .map(part => Number.parseInt(part, 10))
+    .join('.')}.*`
+}
+
+type Found = Pick<PythonPackages, 'source' | 'names'>
+
+/** A package that is locked in several versions, each for another Python, gets no constraint. */
+function withPins(
+  found: Found,
+  lines: readonly string[],
+  pins: readonly (readonly [string, string])[],
+): PythonPackages {
+  if (lines.length === 0) return { ...found, pipArguments: '', files: {} }
+  const single = [...Map.groupBy(pins, ([name]) => name).values()].filter(group => group.length === 1)
+  const files = {
+    [REQUIREMENTS]: `${lines.join('\n')}\n`,
+    [CONSTRAINTS]: single.map(([pin]) => `${pin!.join('')}\n`).join(''),
+  }
+  return { ...found, pipArguments: `-r ${REQUIREMENTS} -c ${CONSTRAINTS}`, files }
+}
+
+function exportWith(found: Found, tools: string, command: string): PythonPackages {
+  const prepare = `python3 -m venv "${TOOLS}" && "${TOOLS}/bin/pip" install -q ${tools} && "${TOOLS}"/bin/${command}`
+  return { ...found, prepare, pipArguments: `-r ${REQUIREMENTS}`, files: { [REQUIREMENTS]: '' } }
+}

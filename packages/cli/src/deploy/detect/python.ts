@@ -1,0 +1,69 @@
+import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
+import { PYTHON_FRAMEWORKS, type PythonApp } from './python-frameworks.ts'
+import { type PythonPackages, readPythonPackages } from './python-packages.ts'
+
+const PYTHON_LINE = /\b(?:python[\d.]*|[gu]u?[nv]icorn|daphne|hypercorn|waitress-serve|flask|fastapi|streamlit)\b/
+/** The servers that a Procfile may call although the project does not list them. */
+const SERVERS = ['gunicorn', 'uvicorn']
+const SCRIPTS = ['main.py', 'app.py', 'server.py', 'streamlit_app.py', 'manage.py']
+
+/** Recognises a Python project, and installs its packages in `.venv`. */
+export function findPython(source: Source): Finding | undefined {
+  const { line } = source
+  if (line !== undefined && source.manifest !== undefined && !PYTHON_LINE.test(line) && !source.has('manage.py'))
+    return undefined
+  const listed = readPythonPackages(source)
+  const script = SCRIPTS.find(source.has)
+  const packages = listed ?? (line === undefined && script !== undefined ? inferPackages(source, script) : undefined)
+  if (packages === undefined) return undefined
+  const { name, app } = findApp(source, packages)
+  if (listed === undefined && app.start === undefined) return undefined
+  const unlisted = `The folder has no requirements.txt, so the build installs the newest ${packages.pipArguments}, and nothing else that it imports.`
+  const server = line === undefined ? app.server : SERVERS.find(one => one === programOf(line))
+  const wanted = [packages.pipArguments, server !== undefined && !packages.names.has(server) && server].filter(Boolean)
+  return {
+    name,
+    source: packages.source,
+    notes: listed === undefined && packages.pipArguments !== '' ? [unlisted] : [],
+    start: app.start,
+    advice: [
+      'Waiter installs the packages of this Python project, but has not found its server.',
+      `cmd: python ${script ?? 'FILE.py'}`,
+    ],
+    build: joinSteps(
+      `${choosePython(source)} -m venv .venv`,
+      packages.prepare,
+      wanted.length > 0 && `.venv/bin/pip install ${wanted.join(' ')}`,
+      app.afterInstall,
+    ),
+    path: ['$PWD/.venv/bin:'],
+    files: { ...packages.files, ...app.files },
+    runtime: 'Python 3 with venv (Debian: apt install python3-venv)',
+  }
+}
+
+/** Takes the framework from the imports of a project that lists no packages. */
+function inferPackages({ read }: Source, script: string): PythonPackages {
+  const imports = read(script).matchAll(
+    /^\s*(?:from|import) (django|flask|fastapi|streamlit|gradio|bottle|tornado)\b/gm,
+  )
+  const names = new Set([...imports].map(([, name]) => name!))
+  return { source: script, names, pipArguments: [...names].join(' '), files: {} }
+}
+
+function findApp(source: Source, { names }: PythonPackages): { readonly name: string; readonly app: PythonApp } {
+  for (const { name, dependency, find } of PYTHON_FRAMEWORKS) {
+    const app = ['', ...names].some(one => dependency.test(one)) ? find(source) : undefined
+    if (app !== undefined) return { name, app }
+  }
+  return { name: 'Python', app: {} }
+}
+
+/** Prefers the release that the project names, if the host has it. A launcher of pyenv may exist without its Python. */
+function choosePython({ read }: Source): string {
+  const named = [read('.python-version'), read('runtime.txt'), /^python_version\s*=.*/m.exec(read('Pipfile'))?.[0]]
+  const release = /\b3\.\d+/.exec(named.join('\n'))?.[0]
+  return release === undefined
+    ? 'python3'
+    : `$(python${release} -V >/dev/null 2>&1 && echo python${release} || echo python3)`
+}

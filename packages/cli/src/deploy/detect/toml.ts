@@ -1,0 +1,24 @@
+import { parse, TomlError } from 'smol-toml'
+import { isMap, type JsonObject, type JsonValue } from '../../documents/json-document.ts'
+import { cliError } from '../../errors.ts'
+import type { Source } from './provider.ts'
+
+/** Reads a TOML file. A missing one is empty. @throws WaiterError with the line of a mistake */
+export function readToml(source: Source, path: string): JsonObject {
+  try {
+    return parse(source.read(path), { integersAsBigInt: 'asNeeded' }) as JsonObject
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error
+    throw cliError('document', `${path}:${error.line}: ${error.message.split('\n')[0]}`, error)
+  }
+}
+
+/** Returns the map below the keys, or an empty one. */
+export function mapAt(value: JsonValue | undefined, ...keys: readonly string[]): JsonObject {
+  const found = keys.reduce((above, key) => (isMap(above) ? above[key] : undefined), value)
+  return isMap(found) ? found : {}
+}
+
+export function listOf(value: JsonValue | undefined): readonly JsonValue[] {
+  return Array.isArray(value) ? value : []
+}

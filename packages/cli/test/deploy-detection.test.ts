@@ -1,0 +1,131 @@
+import { spawnSync } from 'node:child_process'
+import { chmodSync, existsSync, realpathSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import t, { type Test } from 'tap'
+import { parseRange } from '../src/deploy/detect/node-version.ts'
+import type { Plan } from '../src/deploy/plan.ts'
+import { composeBody } from '../src/deploy/token-body.ts'
+import type { JsonObject } from '../src/documents/json-document.ts'
+import { createFolder, type Files, writeFiles } from './support/folders.ts'
+import { planFiles } from './support/plans.ts'
+
+const NUXT = { 'package.json': { scripts: { build: 'nuxt build' }, dependencies: { nuxt: '4' } } }
+const PYTHON = { Procfile: 'web: gunicorn a', 'requirements.txt': 'gunicorn' }
+const OLD_TOKEN = { cmd: 'a', release: 'sha256:0' }
+
+const compose = (plan: Plan, stored: JsonObject): JsonObject =>
+  composeBody({ token: 'shop', plan, fileKeys: {}, stored, user: 'al', routerUrl: 'http://localhost' })
+
+t.test('an existing token keeps the plan of 0.3.0 until its user asks', async t => {
+  const kept = await planFiles(t, PYTHON, { stored: OLD_TOKEN })
+  t.strictSame(
+    [kept.start, kept.build, kept.files, compose(kept, OLD_TOKEN)['deploy-plan']],
+    [{ cmd: 'gunicorn a' }, undefined, undefined, undefined],
+  )
+  t.match(kept.notes.join(), /waiter deploy --detect\./)
+  const asked = await planFiles(t, PYTHON, { stored: OLD_TOKEN, detect: true })
+  t.strictSame([asked.record, asked.fallback], ['Python', undefined])
+  t.equal((await planFiles(t, PYTHON, { stored: compose(asked, OLD_TOKEN) })).build, asked.build)
+  t.equal((await planFiles(t, PYTHON, { stored: { owner: 'al' } })).record, 'Python', 'a token without code is new')
+  const go = { 'go.mod': 'module a', 'a.go': 'package main\nfunc main() {}' }
+  t.equal((await planFiles(t, go, { stored: OLD_TOKEN })).record, 'Go', '0.3.0 had no plan to keep')
+})
+
+t.test('a cluster that cannot record the new plan gets that of 0.3.0', async t => {
+  const plan = await planFiles(t, PYTHON, { members: [{ nodeId: 'a', release: '0.3.0' }] })
+  t.strictSame([plan.build, plan.record], [undefined, undefined])
+})
+
+t.test('a token falls back to the plan of 0.3.0 only until its detected build has worked', async t => {
+  const { fallback } = await planFiles(t, PYTHON)
+  t.match(fallback, { start: { cmd: 'gunicorn a' }, script: 'command -v gunicorn', record: '0.3.0' })
+  const planAfter = (record: string) => planFiles(t, PYTHON, { stored: { ...OLD_TOKEN, 'deploy-plan': record } })
+  t.match(await planAfter('0.3.0'), { build: /pip install/, fallback: { record: '0.3.0' } })
+  t.equal((await planAfter('Python')).fallback, undefined)
+  t.equal((await planFiles(t, NUXT)).fallback, undefined)
+})
+
+t.test('the defaults of a site do not outlive it', async t => {
+  const site = { ...compose(await planFiles(t, NUXT, { stored: OLD_TOKEN }), {}), release: 'sha256:0' }
+  t.match(site, { cpus: 0.1, 'concurrency-level': 200 })
+  const server = await planFiles(t, NUXT, { stored: site, detect: true })
+  t.match(compose(server, site), { cpus: 0.5, 'concurrency-level': 80, 'health-check-url': undefined })
+  t.equal(compose(server, { ...site, cpus: 2 })['cpus'], 2)
+})
+
+t.test('a range of npm becomes intervals of versions', async t => {
+  const rows = {
+    '22': [[22_000_000, 23_000_000]],
+    'v22.1.3': [[22_001_003, 22_001_004]],
+    '>= 18.x <21': [[18_000_000, 21_000_000]],
+    '18 - 20': [[18_000_000, 21_000_000]],
+    '~20.19 || ^22.12.0': [
+      [20_019_000, 20_020_000],
+      [22_012_000, 23_000_000],
+    ],
+    '*': undefined,
+    'lts/*': undefined,
+    '20 $(id)': undefined,
+  }
+  for (const [range, intervals] of Object.entries(rows)) t.strictSame(parseRange(range), intervals, range)
+})
+
+t.test("the server gets the host's Node or Waiter's own, whichever suits better", async t => {
+  const rows: readonly (readonly [engines: string | undefined, nvmrc: string, used: string, warns?: true])[] = [
+    ['>=18', '', 'v20'],
+    ['>=22.12', '', 'v24'],
+    ['>=18', '# Newest.\nlts/krypton\n', 'v24'],
+    ['20.x', '24', 'v20'],
+    [undefined, '22', 'v24', true],
+    ['16', '', 'v20', true],
+    ['>=26', '', 'v24', true],
+  ]
+  const nodes = createFolder(t, { 'host/node': '#!/bin/sh\necho v20.20.2', 'own/node': '#!/bin/sh\necho v24.12.0' })
+  for (const name of ['host', 'own']) chmodSync(join(nodes, name, 'node'), 0o755)
+  const env = { PATH: `${nodes}/host:/bin:/usr/bin`, WAITER_NODE: `${nodes}/own/node` }
+  for (const [node, nvmrc, used, warns = false] of rows) {
+    const files = { 'package.json': { engines: { node }, scripts: { start: 'node a.js' } }, '.nvmrc': nvmrc }
+    const plan = await planFiles(t, files)
+    const cwd = createFolder(t, plan.files ?? {})
+    const { stdout, stderr } = spawnSync('/bin/sh', ['-c', String(compose(plan, {})['cmd'])], {
+      cwd,
+      env,
+      encoding: 'utf8',
+    })
+    t.strictSame([stdout.split('.')[0], stderr.includes('asks for Node')], [used, warns], `${node} ${nvmrc}`)
+  }
+})
+
+/** Runs the script of a plan whose `npm` does nothing, in a folder that has these results already. */
+async function build(t: Test, files: Files, made: Files) {
+  const plan = await planFiles(t, files)
+  const cwd = writeFiles(createFolder(t, files), { ...made, '.waiter/serve.mjs': '' })
+  const { status, stdout } = spawnSync('/bin/sh', ['-c', `npm() { :; }; ${plan.script}`], { cwd, encoding: 'utf8' })
+  const resolve = (path: string) =>
+    existsSync(join(cwd, path)) && relative(realpathSync(cwd), realpathSync(join(cwd, path)))
+  return { status, stdout, resolve }
+}
+
+t.test('a site is served from where the build has left it', async t => {
+  const unknown = { 'package.json': { scripts: { build: 'make' } }, 'public/index.html': 'a template' }
+  for (const [made, served] of [
+    ['dist', 'dist'],
+    ['build', 'build'],
+    ['www', 'www'],
+    ['dist/shop/browser', '.waiter/unused/shop/browser'],
+  ]) {
+    const { status, resolve } = await build(t, unknown, { [`${made}/index.html`]: '' })
+    t.strictSame([status, resolve('dist')], [0, served])
+  }
+  t.match(await build(t, unknown, {}), { status: 1, stdout: /no dist\/index.html.*static: DIRECTORY/s })
+  t.match(await build(t, unknown, { 'dist/main.js': '' }), { status: 1, stdout: /cmd: node dist\/main.js\n$/ })
+  const named = { 'waiter-app.yaml': 'static: site\nbuild: "true # a comment"' }
+  t.match(await build(t, named, { 'out/index.html': '' }), { status: 1, stdout: /static: out\n$/ })
+})
+
+t.test('a build that has made no server fails', async t => {
+  t.match(await build(t, NUXT, {}), { status: 1, stdout: /no \.output\/server\/index\.mjs/ })
+  const compiled = { 'package.json': { scripts: { build: 'tsc' }, dependencies: { express: '5' } } }
+  t.match(await build(t, compiled, {}), { status: 1, stdout: /cmd: node FILE/ })
+  t.equal((await build(t, compiled, { 'dist/src/index.js': '' })).resolve('.waiter/server'), 'dist/src/index.js')
+})
