@@ -94,6 +94,7 @@ const SECTIONS: Readonly<Record<string, Codes>> = {
     WTR_NO_ENGINE: '503. No host has a container engine that answers, so none can build a Dockerfile or pull an image.',
     WTR_BUILD_BUSY: '503. Too many builds are waiting on the host. Try again later.',
     WTR_BUILD_INTERRUPTED: '503. The host of a build stopped or is unreachable. Try again.',
+    WTR_PORT_TAKEN: "Another program or service on the host has the token's [fixed port](fixed-ports.md).",
     WTR_NO_FREE_PORT: 'All ports of `scheduler-config.process.port-range` are in use.',
     WTR_SECRETS_UNAVAILABLE:
       "The token's [secrets](secrets.md#the-key) were removed, cannot be decrypted, or cannot be written to Kubernetes.",

@@ -37,7 +37,6 @@ t.test('without an engine, a folder is read as if it had no Dockerfile', async t
   t.match(await run(['deploy', 'site', '--dry-run']), { code: 0, stderr: /Found index.html.*Dockerfile is not used/s })
   const unasked = await run(['deploy', 'site', '--dry-run'], { url: `${waiter.url}/absent` })
   t.match(unasked, { code: 0, stderr: /Found index.html.*did not say/s }, 'so it is without an answer')
-  t.match(await run(['deploy', 'site', '--port', '80']), { code: 2, stderr: /--port is for images/ })
   writeFiles(join(directory, 'site'), { 'waiter-app.yaml': { dockerfile: 'Dockerfile' } })
   t.match(await run(['deploy', 'site']), { code: 1, stderr: /needs a container engine.*unchanged/s })
   writeFiles(join(directory, 'only'), { Dockerfile: 'FROM nginx' })

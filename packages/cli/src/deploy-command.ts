@@ -17,7 +17,7 @@ export function addDeploy(add: AddCommand): void {
       ]),
     )
     .option('--name <token>', 'the token (default: from waiter-app.yaml, else the folder or image)')
-    .option('--port <port>', 'the port on which the image listens', wholeNumber(1, PORT_MAX))
+    .option('--port <port>', 'the port on which it listens, if that is not $PORT', wholeNumber(1, PORT_MAX))
     .option('--env <NAME=VALUE>', 'set a variable; may be repeated', collect)
     .option('--host <name>', 'a host name of the service; may be repeated', collect)
     .option('--public', 'let everybody use the service, without a login')

@@ -45,6 +45,8 @@ export interface StartCause {
     | 'health-check'
     | 'launch-failed'
   readonly symptom?: Symptom | undefined
+  /** The port on which a process listens instead of `$PORT0`, if there is exactly one. */
+  readonly otherPort?: number | undefined
   /** One sentence with the facts. It contains no output of the service, because every user may read it. */
   readonly text: string
   /** What the user should do. Empty if the user should just wait. */
@@ -255,8 +257,12 @@ function explainOtherPort(
   return {
     kind: 'port',
     symptom: 'other-port',
+    ...(variable === '$PORT0' && ports.length === 1 && { otherPort: ports[0] }),
     text: `The process listens on ${listPorts(ports)}, not on ${variable} (${port}).`,
-    advice: `Make the service listen on the port in the environment variable ${variable.slice(1)}.${alias}`,
+    advice:
+      definition.effective['fixed-port'] === port
+        ? 'Set fixed-port to the port on which the service listens.'
+        : `Make the service listen on the port in the environment variable ${variable.slice(1)}.${alias}`,
     isCertain: true,
   }
 }

@@ -158,6 +158,10 @@ export const deploymentSchema: z.ZodType = z.lazy(() =>
       .string()
       .optional()
       .describe('Present while requests of a new version go wrong, and Waiter may be about to withdraw it.'),
+    'other-port': z
+      .int()
+      .optional()
+      .describe('The only port on which a starting process listens, if that is not `$PORT0`.'),
     symptom: z
       .enum(SYMPTOMS)
       .nullable()

@@ -82,7 +82,8 @@ export class Deployments {
     const symptom = deployment.state === 'blocked' ? null : service?.symptom
     const elsewhere = describeTrafficElsewhere(standing, details)
     const steps = await reportSteps(this.#parts, token, record)
-    const notes = { ...doubt, ...(elsewhere.length > 0 && { elsewhere }) }
+    const otherPort = service?.otherPort === undefined ? {} : { 'other-port': service.otherPort }
+    const notes = { ...doubt, ...otherPort, ...(elsewhere.length > 0 && { elsewhere }) }
     return { ...deployment, instances: service?.healthy ?? 0, symptom, ...notes, ...failure, ...steps }
   }
 

@@ -32,14 +32,9 @@ export async function deployFolder(
   report: Report,
 ): Promise<number> {
   const { io } = context
-  const flagKeys = readFlagKeys(options)
   const { token, project, plan, planFor } = await chooseProject(context, folder, options)
   const isImage = 'dockerfile' in plan.start
-  if (options.port !== undefined && !isImage)
-    throw cliError(
-      'usage',
-      '--port is for images. This folder runs as a process, which must listen on the port in $PORT.',
-    )
+  const flagKeys = readFlagKeys(options, !isImage && project.file.keys['image'] === undefined)
   report['token'] = token
   reportPlan(report, plan)
   io.err(describePlan(token, folder, project, plan))
@@ -135,6 +130,7 @@ function listHints(plan: Plan, body: JsonObject, symptom: Symptom | null): reado
   if (symptom === 'other-port')
     return [
       `In Node: listen(process.env.PORT). For a server with an option, add it to cmd in ${APP_FILE}: --port $PORT`,
+      'If the application cannot change its port, deploy it again with --port PORT.',
     ]
   return []
 }

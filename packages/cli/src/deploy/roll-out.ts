@@ -6,7 +6,7 @@ import { followAll, type Outcome, type WaitOptions, type Written } from '../stat
 import { APP_FILE } from './app-file.ts'
 import { withRetries } from './retry.ts'
 
-export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout'> {
+export interface Rollout extends Written, Pick<WaitOptions, 'waitTimeout' | 'rewrite'> {
   readonly body: Json
   /** True if the token already had this content. */
   readonly isUnchanged: boolean
@@ -37,6 +37,7 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
     pollMsMax: POLL_MS_MAX,
     observeMs,
     watchSecs,
+    rewrite: rollout.rewrite,
     ...(waitTimeout !== undefined && { waitTimeout }),
   }
   const served: string[] = []

@@ -8,6 +8,7 @@ import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { APP_FILE } from './app-file.ts'
 import { awaitCertificates } from './await-certificates.ts'
+import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
 import { withRetries } from './retry.ts'
 import { rollOut } from './roll-out.ts'
@@ -88,7 +89,12 @@ async function follow(
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
   const hasFolder = options.image === undefined
-  const outcome = await rollOut(io, { ...options, ...written, hasFolder }, tell)
+  const finder = written.isFirst
+    ? new PortFinder({ api, token, body, tell, nowMs: () => performance.now() })
+    : undefined
+  const outcome = await rollOut(io, { ...options, ...written, hasFolder, rewrite: finder?.rewrite }, tell)
+  const port = finder?.port ?? body[FIXED_PORT]
+  if (port !== undefined) report['port'] = port
   await turn.end()
   report['deployment'] = outcome
   if (outcome.state !== 'serving') {

@@ -2,6 +2,7 @@ import { quoteWord } from '@waiter/base'
 import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
+import { settleFixedPort } from './fixed-port.ts'
 import { IMAGE_DEFAULTS, PLAN_RECORD, type Plan, RELEASE_CMD } from './plan.ts'
 
 export interface BodyInput {
@@ -92,7 +93,8 @@ export function composeBody({
   const record = recorded.length === 0 ? {} : { [RECORD]: recorded.toSorted() }
   const base = withoutImagePort(kept, stored, (folderKeys['image'] ?? kept['image']) !== undefined)
   const planned = { ...commandOf(plan, wanted), ...(plan.record !== undefined && { [PLAN_RECORD]: plan.record }) }
-  return [base, folderKeys, flagKeys, record, planned].reduce(overlay, defaults)
+  const body = [base, folderKeys, flagKeys, record, planned].reduce(overlay, defaults)
+  return settleFixedPort(body, [fileKeys, flagKeys])
 }
 
 export interface ImageBodyInput extends Pick<BodyInput, 'stored' | 'user' | 'port'> {
@@ -129,7 +131,9 @@ export function composeImageBody({
   }
   const flagged = listKeys(flagKeys)
   const recorded = [...new Set([...before, ...listKeys(imageKeys)])].filter(key => !flagged.includes(key))
-  return [kept, imageKeys, flagKeys, { [RECORD]: recorded.toSorted(), version }].reduce(overlay, defaults)
+  return settleFixedPort(
+    [kept, imageKeys, flagKeys, { [RECORD]: recorded.toSorted(), version }].reduce(overlay, defaults),
+  )
 }
 
 /** Returns the variable for the port that an image exposes, unless one of the bodies sets it. */

@@ -17,6 +17,8 @@ export interface WaitOptions {
   readonly watchSecs?: number | undefined
   /** Overrides the longest pause between two calls. */
   readonly pollMsMax?: number
+  /** May write the token again after a report. Returns the etag of that write, which is followed from then on. */
+  readonly rewrite?: ((report: DeploymentReport) => Promise<string | undefined>) | undefined
 }
 
 /** A token write whose rollout the CLI waits for. */
@@ -159,13 +161,16 @@ async function* pollDeployment(
 }
 
 async function follow(io: Io, written: Written, options: WaitOptions): Promise<Outcome> {
-  const { token, etag } = written
+  const { token } = written
+  let { etag } = written
   const tell = progressOf(io, token)
   let observedSinceMs: number | undefined
   let outcome: Outcome = { state: 'timed-out', reason: 'Waiter did not answer.' }
   for await (const report of pollDeployment(io, written, tell, options)) {
     const { state, version, reason } = report
     if (report.etag !== etag) return { state: 'superseded', reason: `The token has version ${version} now.` }
+    etag = (await options.rewrite?.(report)) ?? etag
+    if (report.etag !== etag) continue
     // The version was serving and has since been scaled to zero, which counts as success.
     if (state === 'idle' && outcome.state === 'serving') break
     if (state === 'idle' || state === 'starting') {

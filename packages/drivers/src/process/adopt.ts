@@ -4,6 +4,7 @@ import type { InstanceRecord } from '@waiter/schedulers'
 import { Cgroup } from './cgroup.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { endOrphans } from './end-orphans.ts'
+import { fixedPortOf, releasePorts } from './fixed-port.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import { readLastWords } from './log-files.ts'
 import { isAlive } from './process-table.ts'
@@ -59,6 +60,8 @@ export async function adoptServices(context: InstanceContext, containers: Contai
       else others.push(instance)
     }
   }
+  // With a fixed port, an ended instance has released the very port that its successor holds.
+  for (const { record, workload } of adopted) if (workload.portGuard !== undefined) context.ports.adopt([record.port])
   await endOrphans(context, adopted, others)
   const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
   const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
@@ -103,14 +106,22 @@ function findWorkload({ context, containers }: Adopter, stored: StoredInstance, 
   context.ports.adopt([record.port, ...record.extraPorts])
   const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
   const memMb = definition.effective.mem
-  return new ProcessWorkload(context, { pid, startTicks, sandbox, child: null, cgroup, memMb })
+  return new ProcessWorkload(context, {
+    pid,
+    startTicks,
+    sandbox,
+    child: null,
+    cgroup,
+    memMb,
+    fixed: fixedPortOf(definition),
+  })
 }
 
 function recordEnded({ context, containers }: Adopter, service: ServiceState, stored: StoredInstance): void {
   const { record, container } = stored
   if (record.healthyAtMs !== null) {
     const endedAtMs = momentOf(record.endedAtMs ?? 0, context.clock)
-    if (container === undefined) context.ports.release([record.port, ...record.extraPorts], endedAtMs)
+    if (container === undefined) releasePorts(context.ports, record, fixedPortOf(service.definition), endedAtMs)
     else containers?.rest(container, record, endedAtMs)
   }
   for (const dropped of applyEnded(service, record)) {

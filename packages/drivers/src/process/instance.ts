@@ -126,6 +126,14 @@ export class Instance {
    * one's index among them, which staggers their health checks.
    */
   start(place = 0): void {
+    this.workload.portGuard?.watch({
+      onClosed: () => this.#health.checkNow(),
+      onForeign: () =>
+        this.violate(
+          null,
+          `Port ${this.record.port} is held by another program, or by one whose files Waiter may not read`,
+        ),
+    })
     this.workload.watch({
       onRunning: isAdopted => (isAdopted ? this.#health.resume(place) : this.#health.start()),
       onExit: exit => this.#onExit(exit),
@@ -208,12 +216,14 @@ export class Instance {
     const { record } = this
     const pagePort = [record.port, ...record.extraPorts][effective['health-check-port-index']] ?? record.port
     const hosts = this.workload.listProbedHosts(record)
+    const { portGuard } = this.workload
     return new HealthMonitor(
       {
         rules: () => this.setup.definition,
         hosts: hosts.service,
         port: record.port,
         isProxied: hosts.isProxied,
+        holdsPort: portGuard && (() => portGuard.holds().catch(() => false)),
         page: pagePort === record.port ? undefined : { hosts: hosts.page, port: pagePort },
         password: this.#context.password(id),
         startedAtMs: momentOf(record.startedAtMs, this.#context.clock),
@@ -336,6 +346,7 @@ export class Instance {
 
   #stopWatching(): void {
     this.#health.stop()
+    this.workload.portGuard?.stop()
     this.#cancelInspection?.()
   }
 

@@ -4,6 +4,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from './accounts.ts'
 import type { Cgroup } from './cgroup.ts'
 import { endLaunch } from './end-orphans.ts'
+import { fixedPortOf, reservePorts } from './fixed-port.ts'
 import { Instance, type InstanceContext } from './instance.ts'
 import type { ShellStart } from './instance-shell.ts'
 import { computeEnvironment, type InstanceAllocation, type ResolvedProcessOptions } from './process-options.ts'
@@ -37,12 +38,12 @@ export interface Launch {
  * Starts one process. It reserves ports, creates the directory, saves the intent, spawns, and saves the pid, in this
  * order, so that a crash never leaves an untraceable process. Returns null if the instance is no longer wanted.
  *
- * @throws WaiterError `WTR_NO_FREE_PORT`, `WTR_NO_ACCOUNT` or `WTR_START_FAILED`; no process is left running
+ * @throws WaiterError `WTR_NO_FREE_PORT`, `WTR_PORT_TAKEN`, `WTR_NO_ACCOUNT` or `WTR_START_FAILED`; no process is left running
  */
 export async function launchInstance(launch: Launch): Promise<Instance | null> {
   const { context, options, definition } = launch
   const identity = await options.findIdentity(definition.effective['run-as-user'])
-  const ports = await context.ports.reserve(definition.effective.ports)
+  const ports = await reservePorts(context.ports, definition)
   // Spawning blocks this thread for milliseconds. In a burst of starts, probes and signals run between the spawns, so
   // that the earliest requests are answered first.
   await context.launchTurns.next()
@@ -113,7 +114,15 @@ async function spawnInstance(
   }
   const sandbox = allocation.directory
   const memMb = definition.effective.mem
-  const workload = new ProcessWorkload(context, { pid, startTicks, sandbox, child, cgroup, memMb })
+  const workload = new ProcessWorkload(context, {
+    pid,
+    startTicks,
+    sandbox,
+    child,
+    cgroup,
+    memMb,
+    fixed: fixedPortOf(definition),
+  })
   const instance = new Instance(context, { definition, record, sandbox, workload, streak })
   try {
     context.files.writeInstance({ ...stored, pid, startTicks, record })

@@ -4,6 +4,8 @@ import { closeSync, openSync, readdirSync, readlinkSync, readSync } from 'node:f
 const FILES_MAX = 1024
 /** The limit on bytes read from a socket table, for machines with very many listeners. */
 const TABLE_BYTES_MAX = 256 * 1024
+/** The limit on open files of one process that are searched for the sockets of a fixed port. */
+const SEARCHED_FILES_MAX = 65_536
 const TABLE_CHUNK_BYTES = 16 * 1024
 const SOCKET_LINK = /^socket:\[(\d+)\]$/
 /** `TCP_LISTEN` in the column `st`. */
@@ -19,7 +21,7 @@ export function findListeningPorts(pids: Iterable<number>): readonly number[] {
   let files = 0
   let portBySocket: ReadonlyMap<string, number> | undefined
   for (const pid of pids) {
-    for (const link of readLinks(`/proc/${pid}/fd`, FILES_MAX - files)) {
+    for (const [, link] of readLinks(`/proc/${pid}/fd`, FILES_MAX - files)) {
       files += 1
       const socket = SOCKET_LINK.exec(link)?.[1]
       if (socket === undefined) continue
@@ -42,6 +44,34 @@ export interface Listener {
 /** Lists all TCP listeners in the network namespace of a process. Unlike its open files, any user may read these. */
 export function readListeners(pid: number): readonly Listener[] {
   return ['tcp', 'tcp6'].flatMap(table => parseTable(readHead(`/proc/${pid}/net/${table}`)))
+}
+
+/** Returns the inodes of the sockets that listen on a port of this host, at any address. */
+export function listSocketsOn(port: number): readonly string[] {
+  const all = [...readTable('/proc/self/net/tcp'), ...readTable('/proc/self/net/tcp6')]
+  return all.flatMap(([inode, listened]) => (listened === port ? inode : []))
+}
+
+/** Returns a path in `/proc` for each of these sockets that one of the processes has open. */
+export function findSocketFiles(pids: readonly number[], inodes: readonly string[]): ReadonlyMap<string, string> {
+  const files = new Map<string, string>()
+  for (const pid of pids) {
+    for (const [path, link] of readLinks(`/proc/${pid}/fd`, SEARCHED_FILES_MAX)) {
+      const inode = SOCKET_LINK.exec(link)?.[1]
+      if (inode !== undefined && inodes.includes(inode)) files.set(inode, path)
+      if (files.size === inodes.length) return files
+    }
+  }
+  return files
+}
+
+/** Whether a path from `findSocketFiles` still leads to its socket. */
+export function isSocketFile(path: string, inode: string): boolean {
+  try {
+    return readlinkSync(path) === `socket:[${inode}]`
+  } catch {
+    return false
+  }
 }
 
 function readTable(path: string): ReadonlyMap<string, number> {
@@ -67,8 +97,8 @@ function parseTable(text: string): readonly (Listener & { readonly inode: string
   return listeners
 }
 
-/** Yields the targets of the symlinks in a directory. Links that vanish or are unreadable are skipped. */
-function* readLinks(folder: string, max: number): Generator<string> {
+/** Yields the paths and targets of the symlinks in a directory. Links that vanish or are unreadable are skipped. */
+function* readLinks(folder: string, max: number): Generator<readonly [path: string, target: string]> {
   let names: string[]
   try {
     names = readdirSync(folder)
@@ -77,7 +107,7 @@ function* readLinks(folder: string, max: number): Generator<string> {
   }
   for (const name of names.slice(0, max)) {
     try {
-      yield readlinkSync(`${folder}/${name}`)
+      yield [`${folder}/${name}`, readlinkSync(`${folder}/${name}`)]
     } catch {
       // The descriptor was closed in the meantime.
     }

@@ -18,6 +18,12 @@ export interface PortPoolOptions {
   readonly isFree?: (port: number) => Promise<boolean>
 }
 
+/** Why a given port cannot be had: an instance or another program has it, it rests, or binding it is not permitted. */
+export type PortRefusal = 'used' | 'foreign' | 'resting' | 'forbidden'
+
+/** Refusals of one port with at most this pause between them count as one. */
+const REFUSAL_PAUSE_MS_MAX = 10_000
+
 /**
  * Assigns local ports, each to one instance at a time. The addresses of containers have a pool too, as numbers.
  *
@@ -28,6 +34,9 @@ export class PortPool {
   #options: PortPoolOptions
   readonly #used = new Set<number>()
   readonly #restsUntilMs = new Map<number, number>()
+  /** Who may claim a port although it rests. */
+  readonly #lastHolders = new Map<number, string>()
+  readonly #refusals = new Map<number, { readonly sinceMs: Millis; readonly lastMs: Millis }>()
   #next: number
 
   constructor(options: PortPoolOptions) {
@@ -71,6 +80,32 @@ export class PortPool {
     })
   }
 
+  /** Reserves a given port, also outside the range. Otherwise returns why not, and for how long that has been so. */
+  async claim(port: number, holder: string): Promise<{ reason: PortRefusal; forMs: number } | undefined> {
+    const reason = await this.#tryClaim(port, holder)
+    const before = this.#refusals.get(port)
+    this.#refusals.delete(port)
+    if (reason === undefined) return undefined
+    const lastMs = this.#options.nowMs()
+    const sinceMs = before !== undefined && lastMs - before.lastMs <= REFUSAL_PAUSE_MS_MAX ? before.sinceMs : lastMs
+    this.#refusals.set(port, { sinceMs, lastMs })
+    return { reason, forMs: lastMs - sinceMs }
+  }
+
+  async #tryClaim(port: number, holder: string): Promise<PortRefusal | undefined> {
+    if (this.#used.has(port)) return 'used'
+    const rests = (this.#restsUntilMs.get(port) ?? Number.NEGATIVE_INFINITY) > this.#options.nowMs()
+    if (rests && this.#lastHolders.get(port) !== holder) return 'resting'
+    this.#used.add(port) // before the await, so that no other call tries this port
+    const error = await tryBind(port)
+    if (error === undefined) {
+      this.#restsUntilMs.delete(port)
+      return undefined
+    }
+    this.#used.delete(port)
+    return error.code === 'EACCES' ? 'forbidden' : 'foreign'
+  }
+
   async #tryPort(port: number): Promise<boolean> {
     this.#used.add(port) // before the await, so that no other call tries this port
     if (this.#isInRange(port) && (await (this.#options.isFree ?? canBind)(port))) return true
@@ -83,9 +118,11 @@ export class PortPool {
     for (const port of ports) this.#used.add(port)
   }
 
-  /** Releases ports. They are quarantined until `quarantineMs` after `sinceMs` (default: now). */
-  release(ports: readonly number[], sinceMs: number = this.#options.nowMs()): void {
+  /** Releases ports. They are quarantined until `quarantineMs` after `sinceMs` (default: now), except for `holder`. */
+  release(ports: readonly number[], sinceMs: number = this.#options.nowMs(), holder?: string): void {
     for (const port of ports) {
+      if (holder === undefined) this.#lastHolders.delete(port)
+      else this.#lastHolders.set(port, holder)
       this.#used.delete(port)
       this.#restsUntilMs.delete(port) // kept in the order of release
       this.#restsUntilMs.set(port, sinceMs + this.#options.quarantineMs)
@@ -118,13 +155,17 @@ export class PortPool {
   }
 }
 
+async function canBind(port: number): Promise<boolean> {
+  return (await tryBind(port)) === undefined
+}
+
 /**
  * Tests a port by binding it on all IPv4 and IPv6 addresses, which fails if any address has a listener on that port.
  */
-function canBind(port: number): Promise<boolean> {
+function tryBind(port: number): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise(resolve => {
     const server = createServer(socket => socket.destroy())
-    server.once('error', () => resolve(false))
-    server.listen({ port, exclusive: true }, () => server.close(() => resolve(true)))
+    server.once('error', resolve)
+    server.listen({ port, exclusive: true }, () => server.close(() => resolve(undefined)))
   })
 }

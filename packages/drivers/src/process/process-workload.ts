@@ -4,10 +4,12 @@ import { type Cgroup, readCgroupMemory } from './cgroup.ts'
 import { removeWhenEmpty } from './cgroups.ts'
 import { type CpuActivity, readCpuActivity } from './cpu/cpu-activity.ts'
 import { Niceness } from './cpu/niceness.ts'
+import { type FixedPort, releasePorts } from './fixed-port.ts'
 import { inspectStart } from './inspect-start.ts'
 import type { InstanceContext } from './instance.ts'
 import { findListeningPorts } from './listening-ports.ts'
 import { MemoryUse, sumOwnBytes } from './memory-use.ts'
+import { PortGuard } from './port-guard.ts'
 import { hasProcess, type ProcessEntry, type ProcessStat } from './process-table.ts'
 import { type ProcessTree, processKey } from './process-tree.ts'
 import type { Child, Exit } from './spawn/spawn-shell.ts'
@@ -29,6 +31,7 @@ export interface ProcessSetup {
   readonly cgroup: Cgroup | null
   /** The memory limit of the instance. */
   readonly memMb: number
+  readonly fixed?: FixedPort | undefined
 }
 
 /** The processes of one instance. */
@@ -37,6 +40,8 @@ export class ProcessWorkload implements Workload {
   readonly memory: MemoryUse
   readonly stored: Workload['stored'] & { readonly pid: number }
   readonly shareCpu: Workload['shareCpu']
+  readonly portGuard: PortGuard | undefined
+  readonly #fixed: FixedPort | undefined
   readonly #context: InstanceContext
   readonly #memMb: number
   readonly #meter: UsageMeter
@@ -49,11 +54,14 @@ export class ProcessWorkload implements Workload {
   #observer: WorkloadObserver | undefined
   #hasExited = false
 
-  constructor(context: InstanceContext, { pid, startTicks, sandbox, child, cgroup, memMb }: ProcessSetup) {
+  constructor(context: InstanceContext, { pid, startTicks, sandbox, child, cgroup, memMb, fixed }: ProcessSetup) {
     this.#context = context
     this.#child = child
     this.#memMb = memMb
     this.tree = { pid, startTicks, sandbox, cgroup, known: new Set() }
+    this.#fixed = fixed
+    const listPids = async () => (await context.members.of(this.tree)).map(member => member.pid)
+    this.portGuard = fixed && new PortGuard({ port: fixed.port, clock: context.clock, listPids })
     this.memory = new MemoryUse(cgroup)
     this.#meter = new UsageMeter(() => cgroup && readCgroupMemory(cgroup.path, cgroup.version))
     this.stored = { pid, startTicks, ...(cgroup === null ? {} : { cgroup: cgroup.path }) }
@@ -153,10 +161,7 @@ export class ProcessWorkload implements Workload {
 
   release(record: InstanceRecord): Promise<void> | undefined {
     const { ports, log } = this.#context
-    const own = [record.port, ...record.extraPorts]
-    // An instance that was never healthy got no requests, so its ports can be reused at once.
-    if (record.healthyAtMs === null) ports.releaseUnused(own)
-    else ports.release(own)
+    releasePorts(ports, record, this.#fixed)
     return this.tree.cgroup == null ? undefined : removeWhenEmpty(this.tree.cgroup, log)
   }
 

@@ -1,6 +1,7 @@
 import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
 import type { EndCause, StartFindings } from '@waiter/services'
 import type { CpuActivity } from './cpu/cpu-activity.ts'
+import type { PortGuard } from './port-guard.ts'
 import type { Exit } from './spawn/spawn-shell.ts'
 import type { StoredInstance } from './state-files.ts'
 import type { PendingReading } from './usage-meter.ts'
@@ -45,6 +46,8 @@ export interface ProbedHosts {
 export interface Workload {
   /** The fields of the state file by which the next Waiter finds the workload. */
   readonly stored: Pick<StoredInstance, 'pid' | 'startTicks' | 'cgroup' | 'container'>
+  /** Present if the workload has a fixed port on the host. */
+  readonly portGuard?: PortGuard | undefined
   /** Starts the workload unless it runs already, and reports on it from then on. */
   watch(observer: WorkloadObserver): void
   listProbedHosts(record: InstanceRecord): ProbedHosts

@@ -34,6 +34,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     lastRefusal: service.journal.lastRefusal,
     start: describeStart(service),
     symptom: starts.symptom ?? null,
+    ...(starts.cause?.otherPort !== undefined && { otherPort: starts.cause.otherPort }),
     ...(service.obstacles.waitsForCpu && { waitsForCpu: true }),
     startSeconds: service.scaler.lastStartSeconds,
     isStartLong:

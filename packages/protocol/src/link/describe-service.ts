@@ -20,7 +20,8 @@ import type { ServiceProblem, ServiceSummary } from './leader-link.ts'
 const OUTPUT_LINES_MAX = 10
 
 /** The facts that a service's definition and summary do not give. */
-export type LeaderFacts = Omit<TroubleFacts, 'hasCauses' | 'settings' | 'isHopeless'> & Pick<ServiceStatus, 'symptom'>
+export type LeaderFacts = Omit<TroubleFacts, 'hasCauses' | 'settings' | 'isHopeless'> &
+  Pick<ServiceStatus, 'symptom' | 'otherPort'>
 
 export interface ServiceFacts {
   readonly definition: ServiceDefinition
@@ -57,7 +58,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     waiting,
     recent,
   }
-  const { symptom, ...given } = facts.known
+  const { symptom, otherPort, ...given } = facts.known
   const known: TroubleFacts = { ...given, hasCauses: true, settings, isHopeless: problem !== null }
   const condition = { id: definition.id, ...figures, facts: known }
   const [trouble] = findTroubles(condition)
@@ -77,6 +78,7 @@ export function describeStatus(facts: ServiceFacts): ServiceStatus {
     reason: trouble?.reason ?? describeUsual(),
     needsAttention: trouble?.isUrgent === true,
     ...(symptom !== undefined && { symptom }),
+    ...(otherPort !== undefined && { otherPort }),
     ...(trouble && { facts: condition.facts }),
     ...(summary.isStale && !summary.isOnTheFly && { isSuperseded: true }),
     ...(summary.awaitsJob && { awaitsJob: true }),

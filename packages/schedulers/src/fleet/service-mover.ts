@@ -16,12 +16,12 @@ export interface ServiceMoverOptions extends FleetLimitOptions {
   readonly limit: FleetLimit
 }
 
-/** Whether a host cannot start instances that another host may: it has no capacity, or cannot get their code. */
+/** Whether a host cannot start instances that another host may: it has no capacity, or cannot get their code or port. */
 export function isRefusing(follower: HostFollower, id: ServiceId): boolean {
   const service = follower.mirror.find(id)
   if (service?.noRoom !== undefined) return true
-  const { release, image } = service?.definition.effective ?? {}
-  return (release ?? image) !== undefined && service?.startTrouble != null && countMissing(follower, id) > 0
+  const { release, image, 'fixed-port': port } = service?.definition.effective ?? {}
+  return (release ?? image ?? port) !== undefined && service?.startTrouble != null && countMissing(follower, id) > 0
 }
 
 /** Moves instances that fail to start on one host to another host. The service's requested count stays the same. */

@@ -81,6 +81,8 @@ export interface HealthMonitorOptions {
   readonly page: { readonly hosts: readonly string[]; readonly port: number } | undefined
   /** Whether a proxy accepts connections for an instance that may not listen yet, as for a published container port. */
   readonly isProxied?: (() => boolean) | undefined
+  /** Whether the instance itself listens on `port`. If not, no check is sent, and an answer does not count. */
+  readonly holdsPort?: (() => Promise<boolean>) | undefined
   readonly password: string
   readonly startedAtMs: Millis
   readonly clock: Clock
@@ -139,6 +141,7 @@ export class HealthMonitor {
   /** When the last check ended. Negative infinity before the first check. */
   #checkedAtMs = Number.NEGATIVE_INFINITY
   #isSpread = false
+  #isCheckWanted = false
   /** Until this time, check timeouts are ignored because the instance is busy with requests. */
   #busyUntilMs = Number.NEGATIVE_INFINITY
 
@@ -178,6 +181,14 @@ export class HealthMonitor {
     this.#schedule(dueAtMs - nowMs)
   }
 
+  /** Checks at once, because the instance has closed its port. A check that is in progress is followed by another. */
+  checkNow(): void {
+    this.#isCheckWanted = true
+    if (this.#dueAtMs === 0) return
+    this.#cancelTimer?.()
+    this.#schedule(0)
+  }
+
   noteBusy(forMs: number): void {
     this.#busyUntilMs = this.#options.clock.nowMs() + forMs
   }
@@ -190,10 +201,12 @@ export class HealthMonitor {
 
   async #check(): Promise<void> {
     this.#dueAtMs = 0 // a check is in progress
+    this.#isCheckWanted = false
     const { clock } = this.#options
     const beganAtMs = clock.nowMs()
     const late = setTimeout(() => this.#reportLate(), LATE_MS)
-    const checked = await this.#probe()
+    const { holdsPort } = this.#options
+    const checked = await (holdsPort === undefined ? this.#probe() : this.#probeIfHeld(holdsPort))
     clearTimeout(late)
     if (this.#abort.signal.aborted) return
     const { result, isFrontPageFine } = checked
@@ -209,7 +222,7 @@ export class HealthMonitor {
       this.#learn(result)
       this.#report(checked)
     }
-    this.#schedule(this.#chooseDelayMs(checked))
+    this.#schedule(this.#isCheckWanted ? 0 : this.#chooseDelayMs(checked))
   }
 
   /** Whether the monitor is still waiting for the service port to open. Until then, checks neither pass nor fail. */
@@ -217,6 +230,13 @@ export class HealthMonitor {
     if (!isPortClosed || this.#judge.state !== 'starting') return false
     this.#portAwaitedUntilMs ??= nowMs + PORT_WAIT_MS
     return nowMs < this.#portAwaitedUntilMs
+  }
+
+  async #probeIfHeld(holdsPort: () => Promise<boolean>): Promise<Checked> {
+    const closed: Checked = { result: { kind: 'refused' }, port: this.#options.port, host: null }
+    if (!(await holdsPort()) || this.#abort.signal.aborted) return closed
+    const checked = await this.#probe()
+    return (await holdsPort()) ? checked : closed
   }
 
   /**

@@ -153,9 +153,20 @@ function findConflicts(merged: ServiceDescription, config: ServicesConfig): Desc
     messages.push(`single-instance needs max-instances 1, not ${max}`)
   messages.push(...findCheckConflicts(merged, 'health-check', 'health check'))
   messages.push(...findCheckConflicts(merged, 'liveness-check', 'liveness check'))
-  for (const conflict of [findNamespaceConflict(merged, config), findCpuLimitConflict(merged)])
+  for (const conflict of [
+    findNamespaceConflict(merged, config),
+    findCpuLimitConflict(merged),
+    findFixedPortConflict(merged),
+  ])
     if (conflict !== undefined) messages.push(conflict)
   return messages.map(message => ({ parameter: undefined, message }))
+}
+
+function findFixedPortConflict(merged: ServiceDescription): string | undefined {
+  if (merged['fixed-port'] === undefined) return undefined
+  if (merged.image !== undefined) return 'fixed-port is for processes. With an image, set env.PORT instead'
+  if (merged['single-instance'] === true) return undefined
+  return 'fixed-port needs single-instance: true, because two instances cannot listen on one port'
 }
 
 function findNamespaceConflict(merged: ServiceDescription, config: ServicesConfig): string | undefined {

@@ -162,6 +162,14 @@ export const PARAMETER_ENTRIES = {
     check: checkGpus,
     about: '[GPUs](pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
+  'fixed-port': {
+    since: '0.4.0',
+    isTokenOnly: true,
+    makesPrivate: true,
+    platforms: ownHosts('Kubernetes, Mesos and Marathon choose the ports of their hosts themselves.'),
+    check: integerBetween(1, 65_535),
+    about: 'The [port of a process](fixed-ports.md) that ignores `$PORT`. It needs `single-instance`.',
+  },
   'grace-period-secs': {
     since: '0.1.0',
     ...OVERRIDABLE,

@@ -37,6 +37,8 @@ export interface ServiceStatus {
   readonly needsAttention: boolean
   /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
+  /** The only port on which a starting process listens, if that is not `$PORT0`. */
+  readonly otherPort?: number | undefined
   /** Present while the service has trouble. Leaders of earlier releases omit it. */
   readonly facts?: TroubleFacts | undefined
   /** True if only tokens have led to the service, and none does any more. */

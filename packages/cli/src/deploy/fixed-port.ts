@@ -1,0 +1,91 @@
+// A process that ignores $PORT needs the key `fixed-port`. A container has ports of its own, so `env.PORT` is enough.
+import { WaiterError } from '@waiter/base'
+import type { DeploymentReport } from '@waiter/services/status'
+import type { JsonObject } from '../documents/json-document.ts'
+import type { WaiterApi } from '../http/waiter-api.ts'
+
+export const FIXED_PORT = 'fixed-port'
+/** A server may open a port for metrics or a debugger some time before `$PORT`. */
+const CLOSED_MS_MIN = 10_000
+const COST = 'It runs once at a time, so an update stops it first.'
+
+/** Adds the `single-instance` that a fixed port needs. An image loses the fixed port of the process that it replaces. */
+export function settleFixedPort(body: JsonObject, given: readonly JsonObject[] = []): JsonObject {
+  const { [FIXED_PORT]: port, ...rest } = body
+  if (port === undefined) return body
+  const isLeftOver = body['image'] !== undefined && given.every(keys => keys[FIXED_PORT] === undefined)
+  return isLeftOver ? rest : { 'single-instance': true, ...body }
+}
+
+export interface PortFinderOptions {
+  readonly api: Pick<WaiterApi, 'writeToken'>
+  readonly token: string
+  /** The new token, as this deployment has written it. */
+  readonly body: JsonObject
+  tell(text: string): void
+  nowMs(): number
+}
+
+/** Follows the first start of a new token, and sets `fixed-port` if the instance listens on one other port. */
+export class PortFinder {
+  /** The port that has been set. */
+  port: number | undefined
+  readonly #options: PortFinderOptions
+  #closedSinceMs: number | undefined
+  #hasTried: boolean
+
+  constructor(options: PortFinderOptions) {
+    this.#options = options
+    this.#hasTried = options.body[FIXED_PORT] !== undefined || options.body['image'] !== undefined
+  }
+
+  /** Takes a report on the newest write. Returns the etag of a further write, if it has made one. */
+  readonly rewrite = async (report: DeploymentReport): Promise<string | undefined> => {
+    const { state, symptom, etag, 'other-port': port } = report
+    const isClosed = symptom === 'closed-port' || symptom === 'other-port'
+    if (this.port !== undefined) return state === 'failed' && isClosed ? await this.#takeBack(etag) : undefined
+    const nowMs = this.#options.nowMs()
+    this.#closedSinceMs = state === 'starting' && isClosed ? (this.#closedSinceMs ?? nowMs) : undefined
+    if (this.#hasTried || port === undefined || nowMs - (this.#closedSinceMs ?? nowMs) < CLOSED_MS_MIN) return undefined
+    this.#hasTried = true
+    return await this.#set(port, etag)
+  }
+
+  async #set(port: number, etag: string): Promise<string | undefined> {
+    const { body, tell } = this.#options
+    const seen = `It listens on port ${port}, and not on $PORT.`
+    // The port may be that of a debugger or an administrator's page, which nobody should publish by accident.
+    if (
+      body['authentication'] === 'disabled' ||
+      (body['permitted-user'] ?? body['run-as-user']) !== body['run-as-user']
+    ) {
+      tell(`${seen} Others may use this token, so that port is used only if you deploy with --port ${port}.`)
+      return undefined
+    }
+    const written = await this.#write(settleFixedPort({ ...body, [FIXED_PORT]: port }), etag, seen)
+    if (written === undefined) return undefined
+    this.port = port
+    tell(`${seen} The token now has ${FIXED_PORT}: ${port} and single-instance: true. ${COST}`)
+    return written
+  }
+
+  /** A slow server that does use `$PORT` fails with the guess, because it then opens one port twice. */
+  async #takeBack(etag: string): Promise<string | undefined> {
+    const seen = `It does not start with ${FIXED_PORT}: ${this.port}.`
+    this.port = undefined
+    const written = await this.#write(this.#options.body, etag, seen)
+    if (written !== undefined) this.#options.tell(`${seen} The token is as before, and waits for $PORT again.`)
+    return written
+  }
+
+  async #write(body: JsonObject, etag: string, seen: string): Promise<string | undefined> {
+    const { api, token, tell } = this.#options
+    try {
+      return (await api.writeToken(token, body, etag)).etag
+    } catch (error) {
+      if (!(error instanceof WaiterError)) throw error
+      tell(`${seen} ${FIXED_PORT} could not be changed: ${error.message}`)
+      return undefined
+    }
+  }
+}

@@ -1,0 +1,88 @@
+import { WaiterError } from '@waiter/base'
+import type { DeploymentReport } from '@waiter/services/status'
+import t from 'tap'
+import { PortFinder, settleFixedPort } from '../src/deploy/fixed-port.ts'
+import type { JsonObject } from '../src/documents/json-document.ts'
+
+const BODY = { cmd: 'x', 'run-as-user': 'al' }
+const FIXED = { ...BODY, 'fixed-port': 3000, 'single-instance': true }
+const CLOSED = { state: 'starting', symptom: 'closed-port' } as const
+const OTHER = { state: 'starting', symptom: 'other-port', 'other-port': 3000 } as const
+
+type Reports = Record<number, Partial<DeploymentReport>>
+
+/** Gives a finder the reports, each at its second. */
+async function follow(reports: Reports, keys: JsonObject = {}, refusal?: Error) {
+  const writes: unknown[] = []
+  const told: string[] = []
+  let nowMs = 0
+  const writeToken = async (_: string, body: unknown) => {
+    if (refusal !== undefined) throw refusal
+    writes.push(body)
+    return { etag: 'next' } as never
+  }
+  const tell = (text: string): void => void told.push(text)
+  const finder = new PortFinder({
+    api: { writeToken },
+    token: 'a',
+    body: { ...BODY, ...keys },
+    tell,
+    nowMs: () => nowMs,
+  })
+  for (const [second, report] of Object.entries(reports)) {
+    nowMs = Number(second) * 1_000
+    await finder.rewrite(report as DeploymentReport)
+  }
+  return { writes, told, port: finder.port }
+}
+
+t.test('the port is set after $PORT has stayed closed for ten seconds', async t => {
+  const set = await follow({ 1: CLOSED, 3: OTHER, 11: OTHER, 12: OTHER })
+  t.strictSame([set.writes, set.port], [[FIXED], 3000])
+  t.match(set.told, [/listens on port 3000.*fixed-port: 3000.*stops it first/])
+  const rows: [string, Reports, JsonObject?][] = [
+    ['nine seconds', { 1: OTHER, 10: OTHER }],
+    ['a wait for a release step', { 0: { state: 'starting' }, 20: OTHER }],
+    ['$PORT has been open', { 1: OTHER, 5: { state: 'starting', symptom: 'bad-request' }, 12: OTHER }],
+    ['several other ports', { 1: CLOSED, 12: { state: 'starting', symptom: 'other-port' } }],
+    ['an image', { 1: OTHER, 12: OTHER }, { image: 'a' }],
+    ['a port of the user', { 1: OTHER, 12: OTHER }, { 'fixed-port': 80 }],
+  ]
+  for (const [story, reports, keys] of rows) t.strictSame((await follow(reports, keys)).writes, [], story)
+})
+
+t.test('a token that others may use only gets advice', async t => {
+  for (const keys of [{ authentication: 'disabled' }, { 'permitted-user': '*' }, { 'permitted-user': 'bo' }]) {
+    const { writes, told } = await follow({ 1: OTHER, 12: OTHER, 13: OTHER }, keys)
+    t.strictSame([writes.length, told.length], [0, 1])
+    t.match(told[0], /--port 3000/)
+  }
+})
+
+t.test('a wrong guess is taken back, and is not made again', async t => {
+  const reports: Reports = {
+    1: OTHER,
+    12: OTHER,
+    30: { state: 'failed', symptom: 'closed-port' },
+    31: OTHER,
+    50: OTHER,
+  }
+  const { writes, port } = await follow(reports)
+  t.strictSame([writes, port], [[FIXED, BODY], undefined])
+  t.equal((await follow({ 1: OTHER, 12: OTHER, 30: { state: 'failed' } })).port, 3000, 'not for another failure')
+})
+
+t.test('a refusal, as by a cluster with a host of 0.3.0, is told, and the wait goes on', async t => {
+  const refusal = new WaiterError('node-2 runs Waiter 0.3.0', { code: 'WTR_REFUSED', status: 409 })
+  const { told, port } = await follow({ 1: OTHER, 12: OTHER, 13: OTHER }, {}, refusal)
+  t.strictSame([told.length, port], [1, undefined])
+  t.match(told[0], /could not be changed: node-2 runs/)
+})
+
+t.test('a fixed port brings single-instance, and does not pass to an image', async t => {
+  t.strictSame(settleFixedPort(BODY), BODY)
+  t.strictSame(settleFixedPort({ ...BODY, 'fixed-port': 3000 }), FIXED)
+  t.equal(settleFixedPort({ ...FIXED, 'single-instance': false })['single-instance'], false, 'the cluster refuses it')
+  t.equal(settleFixedPort({ ...FIXED, image: 'a' })['fixed-port'], undefined)
+  t.equal(settleFixedPort({ ...FIXED, image: 'a' }, [FIXED])['fixed-port'], 3000, 'unless the user asks for both')
+})

@@ -1,0 +1,66 @@
+import { join } from 'node:path'
+import { claimPorts, eventually, startWaiter } from '@waiter/testkit'
+import t from 'tap'
+import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+
+t.setTimeout(300_000)
+const isLong = process.env['TEST_LONG'] !== undefined
+const { first: port } = await claimPorts()
+const waiter = await startWaiter({ args: ['--nodes', '1', '--workers', '1'] })
+t.teardown(() => waiter.stop())
+const { runHere: run, directory, remove } = createCommandLine(waiter.url)
+t.teardown(remove)
+
+const get = async (token: string) => (await waiter.request({ path: '/', headers: { 'x-waiter-token': token } })).text
+const listen = (text: string, at: number | string): string =>
+  `require('http').createServer((q, s) => s.end('${text}')).listen(${at}, '127.0.0.1');`
+const write = (folder: string, program: string, settings = {}): string =>
+  writeFiles(join(directory, folder), {
+    'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', ...settings },
+    'server.js': program,
+  })
+
+t.test('a folder with --port is deployed, updated, withdrawn and rolled back', async t => {
+  write('shop', listen('one', port), { 'release-cmd': 'true' })
+  const first = await run(['deploy', 'shop', '--port', String(port), '--json'])
+  t.match([first.code, JSON.parse(first.stdout)], [0, { port }], 'it serves', first)
+  t.equal(await get('shop'), 'one')
+  write('shop', listen('two', port))
+  t.match(await run(['deploy', 'shop']), { code: 0 }, 'the port stays')
+  t.equal(await get('shop'), 'two')
+  write('shop', 'console.error("\\x1b[31mError: no database\\x1b[39m"); process.exitCode = 1')
+  t.match(await run(['deploy', 'shop']), { code: 1, stderr: /\| Error: no database\n/ })
+  await eventually(async () => (await get('shop')) === 'two')
+  write('shop', listen('three', port))
+  t.match(await run(['deploy', 'shop', '--watch-secs', '0']), { code: 0 })
+  t.match(await run(['rollback', 'shop']), { code: 0 })
+  await eventually(async () => (await get('shop')) === 'two')
+})
+
+t.test('a fixed port is refused without single-instance, and with an image', async t => {
+  write('many', '', { 'single-instance': false })
+  t.match(await run(['deploy', 'many', '--port', '3000']), { code: 1, stderr: /fixed-port needs single-instance/ })
+  t.match(await run(['update', 'shop', '--image', 'nginx']), { code: 1, stderr: /fixed-port is for processes/ })
+})
+
+if (isLong) {
+  t.test('a port that another token holds fails the deployment', async t => {
+    write('second', listen('second', port))
+    t.equal(await get('shop'), 'two')
+    t.match(await run(['deploy', 'second', '--port', String(port)]), { code: 1, stderr: /in use by an instance/ })
+    t.match(await get('second'), /Deployment Error.*port-taken/s)
+  })
+
+  t.test('the port of a new token is found, and a wrong guess is taken back', { timeout: 120_000 }, async t => {
+    write('found', listen('found', port + 1))
+    const debug = `require('net').createServer(socket => socket.destroy()).listen(${port + 2}, '127.0.0.1');`
+    write('slow', `${debug} setTimeout(() => { ${listen('slow', 'process.env.PORT')} }, 13_000)`)
+    const [found, slow] = await Promise.all([run(['deploy', 'found']), run(['deploy', 'slow'])])
+    t.match(found, { code: 0, stderr: new RegExp(`now has fixed-port: ${port + 1}`) })
+    t.equal(await get('found'), 'found')
+    t.match(await run(['deploy', 'found']), { code: 0, stderr: /Nothing has changed/ })
+    t.match(slow, { code: 0, stderr: /now has fixed-port.*The token is as before/s })
+    t.equal(await get('slow'), 'slow')
+  })
+}
