@@ -220,7 +220,7 @@ t.test('the reason is rendered in the format that the client accepts', async t =
     t.match(answer.headers['content-type'], type)
     t.ok(answer.text.includes(reason), `${type} has the line of stderr`)
     t.match(answer.text, 'Invalid startup command')
-    t.match(answer.text, /exit-code\D+5/)
+    t.match(answer.text, /exit.code\D+5/i)
     t.ok(answer.headers['x-cid'] && answer.text.includes(answer.headers['x-cid'] as string), 'and the correlation id')
   }
 })

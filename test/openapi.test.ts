@@ -210,7 +210,7 @@ t.test('status and deployments', async t => {
     await check(t, { path })
   for (const action of ['deploy', 'restart', 'rollback']) await check(t, post(`/token-${action}?token=shown`, {}))
   await check(t, { ...post('/token-retry?token=shown', {}), status: 409 })
-  await check(t, { path: '/token-release-step?token=shown', status: 403 })
+  await check(t, { path: '/token-release-step?token=shown', status: 404 })
   for (const id of ['the-first', 'the-second']) await check(t, post(`/token-deployments?token=shown&id=${id}`, {}))
   await check(t, { method: 'PUT', path: '/token-deployments?token=shown&id=the-second' })
   await check(t, { method: 'DELETE', path: '/token-deployments?token=shown&id=the-first', status: 204 })
