@@ -46,6 +46,18 @@ t.test('a client that disconnects while waiting, or during an idle stream, is de
   }
 })
 
+t.test('a client that gives up before its response has begun is detected at the next tick', async t => {
+  const harness = await createHarness(t)
+  const { client, outcome } = await harness.forwarded(request('1.1'))
+  const turns = async (): Promise<void> => {
+    for (let turn = 0; turn < 100; turn++) await new Promise(resolve => setImmediate(resolve))
+  }
+  client.socket.destroy()
+  await turns()
+  harness.clock.advanceSync(100)
+  t.match(await Promise.race([outcome, turns()]), { kind: 'client-gone' })
+})
+
 t.test('a client that only half-closes gets its whole response, however long it takes', async t => {
   const harness = await createHarness(t)
   for (const version of ['1.0', '1.1']) {

@@ -476,6 +476,9 @@ export class ClientConnection implements SocketListener {
     } else if (this.#probe === null) {
       this.#probe = new HalfCloseProbe(limits.halfCloseProbeMs)
       this.#sendProbe()
+      // The next write shows the RST. It follows at the next tick, because the request may be about to get a slot.
+      const isWaiting = this.#minorVersion > 0 && !this.hasResponseStarted && this.body.isComplete
+      if (isWaiting && !this.#isClosed) this.#timer.arm(0)
     }
   }
 
