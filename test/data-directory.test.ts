@@ -4,6 +4,7 @@ import { basename, join } from 'node:path'
 import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../packages/cli/test/support/command-line.ts'
+import { writeFiles } from '../packages/cli/test/support/folders.ts'
 import { describeService, postToken } from './support/services.ts'
 import { createHosts, untilVoters } from './support/several-hosts.ts'
 
@@ -13,6 +14,15 @@ require('http').createServer((request, response) => {
   fs.appendFileSync(file, request.url === '/count' ? 'x' : '')
   response.end(JSON.stringify({ count: fs.statSync(file).size, path, version: process.env.V }))
 }).listen(process.env.PORT)`
+/** Adds a byte to a file in its HOME and to one beside its code for `/add`, and answers with both. It also fills a cache. */
+const NOTES = `const fs = require('fs'), { HOME, AT, PORT } = process.env
+for (const name of ['var', HOME + '/.cache']) fs.mkdirSync(name, { recursive: true })
+fs.writeFileSync(HOME + '/.cache/a', 'a')
+const read = file => fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
+require('http').createServer(({ url }, response) => {
+  for (const file of { '/add': [HOME + '/notes', 'var/notes'], '/other': ['late.db'] }[url] ?? []) fs.appendFileSync(file, 'x')
+  response.end(JSON.stringify({ home: read(HOME + '/notes'), beside: read('var/notes'), at: AT }))
+}).listen(PORT)`
 const QUICK = {
   environment: {
     WAITER_SCHEDULER_CONFIG__HOSTS__LOST_AFTER_MS: '1000',
@@ -100,6 +110,38 @@ t.test('a forced restore of an older snapshot keeps the records of newer directo
   t.equal((await a.request({ method: 'POST', path: '/cluster/restore?force=true', body })).status, 200)
   await write('blog', '2')
   t.match(await look('blog', '2'), { count: 1, path })
+})
+
+t.test('files in HOME and beside the code are named, and kept on request, across releases and a rollback', async t => {
+  const folder = t.testdir()
+  const deploy = async (text: string) => {
+    writeFiles(folder, {
+      'waiter-app.yaml': { cmd: 'exec $WAITER_NODE server.js', mem: 128 },
+      'server.js': `${NOTES}//${text}`,
+    })
+    return await run(`deploy ${folder} --name notes --watch-secs 0 --env AT=$WAITER_DATA/a`)
+  }
+  const read = async (path = '/') => JSON.parse((await get('notes', path)).text)
+  t.notMatch((await deploy('1')).stderr, /has written/)
+  await read('/add')
+  await run('kill notes --force')
+  const command = 'waiter data keep notes HOME var'
+  for (const line of ['status notes', 'logs notes --since 1h'])
+    await eventually(async () => (await run(line)).stdout.includes(command) || undefined, `the notice in ${line}`)
+  t.strictSame(await read('/add'), { home: 'x', beside: 'xx', at: '$WAITER_DATA/a' })
+  await read('/add')
+  await read('/other')
+  t.match(await deploy('2'), { code: 0, stderr: /such as .*late\.db.*waiter data keep notes HOME late\.db var/s })
+
+  const asked = await run('data keep notes HOME var')
+  t.match(asked, { code: 1, stderr: /choose the copy of HOME to keep: \w+ \(1 file, 2 bytes.*\w+ \(1 file, 1 byte,/s })
+  t.match(await run('data keep notes --from newest'), { code: 0 })
+  t.match(await read('/add'), { home: 'xxx', beside: 'xxxx', at: /app-data\/notes-\w+\/a$/ })
+  t.match(await deploy('3'), { code: 0, stderr: /waiter data keep notes late\.db\n/ })
+  t.match(await read('/add'), { home: 'xxxx', beside: 'xxxxx' })
+  t.equal((await run('rollback notes --wait')).code, 0)
+  t.match(await read('/add'), { home: 'xxxxx', beside: 'xxxxxx' })
+  await run('delete notes --in-use')
 })
 
 t.test('on several hosts, a token stays with its directory', async t => {

@@ -234,6 +234,7 @@ t.test('status and deployments', async t => {
 t.test('data directories', async t => {
   await check(t, post('/token?token=kept', helloService('kept', { 'data-directory': true })))
   await waiter.request({ headers: { 'x-waiter-token': 'kept' } })
+  await check(t, { method: 'POST', path: '/temporary-files?token=kept' })
   await check(t, { method: 'DELETE', path: '/token?token=kept' })
   await check(t, { path: '/data-directories' })
   await check(t, { method: 'POST', path: '/data-directories?token=kept&node=node-1' })

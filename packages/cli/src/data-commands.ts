@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, seconds, withFormats } from './add-command.ts'
+import { type AddCommand, collect, seconds, withFormats } from './add-command.ts'
 import { withExamples } from './help/format-help.ts'
 
 /** The default time that `waiter data remove` waits for the host. */
@@ -13,6 +13,7 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
   const data = withExamples(
     program.command('data').description('list, remove and move the data directories of tokens'),
     ['data list', 'show the host and path of each directory'],
+    ['data keep shop HOME uploads', 'keep the files that shop writes there'],
     ['data remove shop', 'delete the data of the deleted token shop'],
     ['data assign shop --node b-1', 'use the copy that you have made on the host of b-1'],
   )
@@ -24,6 +25,13 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
       data,
     ),
   )
+  add(
+    'keep <token> [paths...]',
+    'keep HOME or other paths in the data directory, with the files written so far',
+    async (context, token, paths, options) =>
+      (await import('./commands/data-keep.ts')).keepPaths(context, token, paths, options),
+    data,
+  ).option('--from <copy>', 'which of several copies to keep: its name, newest or none; may be repeated', collect)
   add(
     'remove <token>',
     'delete a data directory with its content',

@@ -124,7 +124,13 @@ export {
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { findOversize } from './description/oversize.ts'
-export { explainNoBuild, explainNoDownload, explainOwnHostsOnly, HOW_TO_RUN_IMAGES } from './description/own-hosts.ts'
+export {
+  findRemotePlace,
+  explainNoBuild,
+  explainNoDownload,
+  explainOwnHostsOnly,
+  HOW_TO_RUN_IMAGES,
+} from './description/own-hosts.ts'
 export {
   type BackendProto,
   findParameter,
@@ -196,7 +202,14 @@ export { findKey, PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type 
 export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
 export { LOAD_BALANCING } from './keys/parameter-entries.ts'
 export { listUnsupported, worksOn } from './keys/platform-needs.ts'
-export { FEATURES_SINCE, type Feature, lacks, type MemberRelease, WAITER_RELEASES } from './keys/releases.ts'
+export {
+  findMemberLacking,
+  FEATURES_SINCE,
+  type Feature,
+  lacks,
+  type MemberRelease,
+  WAITER_RELEASES,
+} from './keys/releases.ts'
 export { explainUnknown, findUnknown, listLaterKeys, listNovelties, type Novelty } from './keys/version-gate.ts'
 export {
   describeObject,

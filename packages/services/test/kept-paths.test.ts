@@ -94,7 +94,10 @@ t.test('a notice names the files that are not kept, and the command that keeps t
     message: /lost when the instance stops, such as ~\/a\?\[2J, my db\/a\./,
     command: "waiter data keep shop HOME 'my db'",
   })
-  t.match(describeTemporaryFiles('shop', places, ['HOME']), { message: /with the next release/, paths: ['my db'] })
+  t.match(describeTemporaryFiles('shop', places, ['HOME']), {
+    message: /with the next release/,
+    places: [{ path: 'my db' }],
+  })
   for (const keep of [[], ['HOME', 'my db/']]) t.equal(describeTemporaryFiles('shop', places, keep), undefined)
 })
 

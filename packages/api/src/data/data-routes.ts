@@ -6,9 +6,11 @@ import { type ApiCall, type ApiParts, mayManage, requireAdministrator } from '..
 import { clusterOf } from '../cluster/cluster-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
+import { temporaryFilesSchema } from '../schemas/status.ts'
 import { listDataRecords, type StoredDataRecord } from './read-data-records.ts'
 
 const PATH = '/data-directories'
+const COPIES = /^\w{1,16}(?:,\w{1,16}){0,19}$/
 const TARGET = {
   token: text('The token, which may be deleted.'),
   owner: text('The owner of the directory. It is needed if several owners have had this token name.'),
@@ -27,7 +29,7 @@ const directorySchema = z.strictObject({
 })
 type Directory = z.infer<typeof directorySchema>
 
-/** Registers `/data-directories`. The handlers change only records; hosts and the leader act on those. */
+/** Registers `/data-directories` and `/temporary-files`. The handlers change only records; hosts and the leader act on those. */
 export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
   endpoints.add(
     {
@@ -80,6 +82,29 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: { 200: { description: 'The changed directory.', json: directorySchema } },
     },
     async ({ call, query }) => call.json(await assign(call, parts, query)),
+  )
+  endpoints.add(
+    {
+      method: 'post',
+      path: '/temporary-files',
+      summary: 'Look for files that the instances of a token would lose',
+      description: 'The hosts look at the running instances. The answer includes what they have noticed before.',
+      tag: 'tokens',
+      access: 'hand-over',
+      query: {
+        token: text('The token.'),
+        from: text(
+          'Chooses the copies with which new paths in `keep` begin: their names, `newest` or `none`, separated by commas.',
+        ),
+      },
+      answers: { 200: { description: 'The notice is null if there are no such files.', json: temporaryFilesSchema } },
+    },
+    async ({ call, query: { token, from } }) => {
+      if (!token) throw badRequest('The query parameter token must name a token')
+      if (from !== undefined && !COPIES.test(from)) throw badRequest('from must name copies, or be newest or none.')
+      const { lookForFiles } = await import('./temporary-files.ts')
+      return call.json({ notice: (await lookForFiles(call, parts, token, from?.split(','))) ?? null })
+    },
   )
 }
 

@@ -190,6 +190,7 @@ export function requireName(parameter: string, value: string | undefined): strin
 
 async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow[]) {
   const schedules = await (await import('../status/read-schedules.ts')).readSchedules(parts, rows)
+  const notices = await (await import('../data/temporary-files.ts')).readNotices(call, parts, rows)
   const baseUrl = baseUrlOf(call)
   return rows.map(row => {
     if (row.kind !== 'token') return { ...row, url: null }
@@ -200,6 +201,7 @@ async function withUrls(call: ApiCall, parts: ApiParts, rows: readonly StatusRow
       url: secureUrl ?? urlOfToken(parts, row.name, baseUrl),
       certificates,
       schedule: schedules.get(row.name),
+      'temporary-files': notices.get(row.name),
     }
   })
 }

@@ -53,6 +53,17 @@ const scheduleEntry = () =>
     skipped: z.strictObject({ time: z.string(), reason: z.string() }).nullable(),
   })
 
+const temporaryFiles = () =>
+  z.strictObject({
+    places: z.array(
+      z.strictObject({ path: maybeText().meta({ description: 'The entry for `keep`.' }), files: texts() }),
+    ),
+    message: z.string(),
+    command: maybeText(),
+  })
+
+export const temporaryFilesSchema: z.ZodType = z.lazy(() => z.strictObject({ notice: temporaryFiles().nullable() }))
+
 const row = () =>
   z.strictObject({
     name: z.string(),
@@ -87,6 +98,9 @@ const row = () =>
       .strictObject({ since: z.string(), place: z.string(), mem: z.number(), cpus: z.number().nullable() })
       .optional()
       .meta({ description: 'Only while the instance is on standby: the MiB and the cores that it uses.' }),
+    'temporary-files': temporaryFiles()
+      .optional()
+      .meta({ description: 'Only if the application would lose files, and the caller may read its logs.' }),
     certificates: z.array(certificate()).optional().meta({ description: 'Only with the section `acme`.' }),
   })
 

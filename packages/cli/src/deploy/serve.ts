@@ -12,6 +12,7 @@ import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
 import { withRetries } from './retry.ts'
 import { rollOut } from './roll-out.ts'
+import { nameTemporaryFiles } from './temporary-files.ts'
 import { listUrls } from './token-body.ts'
 import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
 import { type Compose, type Target, type WrittenVersion, writeVersion } from './write-version.ts'
@@ -67,6 +68,8 @@ export async function serve(
   const turn = await explainingEnd(io, unchanged, () => beginTurn(target, { description, commit: commit?.id }))
   const step = <Result>(state: string, run: () => Promise<Result>) => explainingEnd(io, state, run, turn.end)
   try {
+    const notice = await step(unchanged, () => nameTemporaryFiles(target, description))
+    if (notice !== undefined) report['temporary-files'] = notice
     const version = await step(unchanged, prepare)
     await step(unwritten, () => withRetries(target.tell, turn.wait))
     const write = () => writeVersion(target, turn, { ...version, commit })

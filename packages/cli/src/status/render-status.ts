@@ -64,7 +64,9 @@ export function renderStatus({ services, total }: Overview, screen: Screen): rea
     const schedule = (row.schedule ?? [])
       .flatMap(one => wrap(GAP, describeScheduleEntry(one, screen.nowMs), width))
       .map(text => screen.style('dim', text))
-    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...details, ...certificates, ...schedule]
+    const files = temporaryFilesOf(row, width).map(text => screen.style('yellow', text))
+    const notes = [...details, ...files, ...certificates, ...schedule]
+    const block = [...(isLong ? wrap('', row.name, width) : []), figures, ...notes]
     if (lines.length + block.length >= screen.linesMax) break
     lines.push(...block)
     shown += 1
@@ -125,6 +127,12 @@ function detailsOf(row: ShownRow, width: number, screen: Screen): readonly strin
     ...(remedy ? wrapAtMost(`${indent}Fix: `, remedy, width) : []),
     ...(command ? wrapCommand(`${indent}Run: `, command, width) : []),
   ]
+}
+
+function temporaryFilesOf({ 'temporary-files': notice }: ShownRow, width: number): readonly string[] {
+  if (notice === undefined) return []
+  const command = notice.command === null ? [] : wrapCommand(`${GAP}  Run: `, notice.command, width)
+  return [...wrapAtMost(`${GAP}! `, notice.message, width), ...command]
 }
 
 function leadOf(row: ShownRow, screen: Screen): string {

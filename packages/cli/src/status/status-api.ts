@@ -1,5 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { saysUnknownPath } from '@waiter/services'
+import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type {
   CertificateStatus,
   DeploymentReport,
@@ -21,6 +22,7 @@ export type ShownRow = StatusRow & {
   /** Present only if the cluster has automatic certificates. */
   readonly certificates?: readonly CertificateStatus[]
   readonly schedule?: readonly ScheduleStatus[]
+  readonly 'temporary-files'?: TemporaryFilesNotice
 }
 export type ShownExplanation = Explanation & { readonly status: ShownRow }
 
@@ -65,6 +67,7 @@ interface Answers {
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
   'DELETE /data-directories': DataDirectory
+  'POST /temporary-files': { readonly notice: TemporaryFilesNotice | null }
   'GET /overview': Overview
   'GET /explain': ShownExplanation
   'GET /advice': { readonly suggestions: readonly Suggestion[] }

@@ -79,6 +79,14 @@ export class HostData {
     return { environment: { ...expanded, WAITER_DATA: path }, dataDirectory: path }
   }
 
+  /** Returns the path of a service's directory, if the cached record says that this host has it. */
+  find(definition: ServiceDefinition): string | undefined {
+    const { records, hostId, folder } = this.#options
+    const claim = dataClaimOf(definition)
+    const record = claim && records.find(claim)
+    return record?.state === 'created' && record.host === hostId ? join(folder, record.name) : undefined
+  }
+
   /** Falls back to the cache without a quorum, so that a crashed instance restarts while the cluster has no leader. */
   async #read(claim: DataClaim): Promise<DataRecord | undefined> {
     const { records } = this.#options

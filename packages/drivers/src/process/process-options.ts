@@ -19,6 +19,7 @@ import { findShell } from './machine-needs.ts'
 import type { OutputSettings } from './output/output-collector.ts'
 import type { PortRange } from './port-pool.ts'
 import type { FindIdentity } from './run-as-user.ts'
+import type { InstanceObserver } from './instance-observer.ts'
 import type { StartStep } from './start-steps.ts'
 import { selectStarterEnvironment } from './starter-environment.ts'
 import { findOpenFilesLimit } from './starter-limits.ts'
@@ -92,6 +93,8 @@ export interface ProcessSchedulerOptions {
   readonly findIdentity?: FindIdentity
   /** Work to do before instances are spawned. Default: none. */
   readonly startSteps?: readonly StartStep[]
+  /** Learns of the instances that run, and of their ends. */
+  readonly observer?: InstanceObserver | null
   /** Runs services with an `image`. Default: they are refused. */
   readonly openContainers?: OpenContainers | null
   /** Whether services without an `image` may run. Default: they may. */
@@ -141,6 +144,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     passwordFor: () => '',
     findIdentity: async () => null,
     startSteps: [],
+    observer: null,
     openContainers: null,
     allowsCommands: true,
     portRange: { first: 10_000, last: 10_999 },

@@ -19,7 +19,7 @@ import {
   type StandbyNote,
   schedulerError,
 } from '@waiter/schedulers'
-import { computeStopGraceMs, isResting, noteServiceUse } from '@waiter/schedulers/driver'
+import { computeStopGraceMs, isResting, noteServiceUse, waitAtMost } from '@waiter/schedulers/driver'
 import { type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
@@ -73,6 +73,8 @@ export async function createProcessScheduler(options: ProcessSchedulerOptions): 
  * once, a lower limit gets the first ones ready sooner, and a higher limit finishes the whole burst sooner.
  */
 const LAUNCHES_PER_TURN = 4
+/** How long a shutdown waits for the observer, which may still save files of the stopped instances. */
+const OBSERVATIONS_MS_MAX = 3_000
 
 /** The scheduler that runs services as processes or containers of this machine; made by {@link createProcessScheduler}. */
 export class ProcessScheduler implements HostScheduler, AsyncDisposable {
@@ -89,6 +91,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #standby: HostStandby
   readonly #cpuShares: CpuShares
   readonly #adoptedIds = new Set<InstanceId>()
+  readonly #observations = new Set<Promise<void> | undefined>()
   #services = new Map<ServiceId, ServiceState>()
   #cancelPeriodicChecks: CancelTimer = () => undefined
   #output: OutputCollector | undefined
@@ -127,6 +130,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     for (const instance of adopted) this.#context.usage.follow(instance, true)
     for (const [place, instance] of adopted.entries()) instance.start(place)
     for (const instance of adopted) this.#standby.follow(instance)
+    for (const instance of adopted) this.#options.observer?.follow(instance)
     for (const { running } of services.values()) this.#cpuShares.divide(running.values())
     this.#containers?.open()
     for (const service of doomed)
@@ -319,6 +323,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       for (const service of this.#services.values()) {
         service.cancelRetry?.()
         for (const instance of service.running.values()) instance.detach()
+        for (const instance of service.running.values()) this.#options.observer?.forget(instance)
       }
       this.#hub.close()
     }
@@ -338,6 +343,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     }
     announce(graceMsMax)
     await Promise.all(removals)
+    await waitAtMost(this.#options.clock, OBSERVATIONS_MS_MAX, Promise.all(this.#observations))
     await this.stop()
   }
 
@@ -507,6 +513,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#output?.follow(service.definition, instance.record.instanceId, instance.setup.sandbox)
     this.#hub.publish({ kind: 'instance', instance: instance.record })
     this.#context.usage.follow(instance, false)
+    this.#options.observer?.follow(instance)
     instance.start()
     this.#standby.checkMemory()
   }
@@ -539,13 +546,23 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   /** Handles the end of an instance's last process, which makes room for another instance. */
-  #onFinish({ record }: Instance): void {
+  #onFinish(instance: Instance): void {
+    const { record } = instance
     this.#output?.finish(record)
+    this.#observe(instance)
     const service = this.#services.get(record.serviceId)
     if (!service?.running.delete(record.instanceId)) return
     this.#publishService(service)
     this.#launcher.reconcile(service)
     if (service.running.size + service.pending === 0) this.#context.cgroups?.services?.removeUnused(record.serviceId)
+  }
+
+  #observe(instance: Instance): void {
+    const observed = this.#options.observer?.finish(instance).then(line => {
+      this.#observations.delete(observed)
+      if (line !== undefined) this.#output?.note(instance.setup.definition, instance.record.instanceId, line)
+    })
+    if (observed !== undefined) this.#observations.add(observed)
   }
 
   #list(): readonly ServiceRecord[] {

@@ -1,5 +1,6 @@
 import type { InstanceFlag, InstanceRecord } from '@waiter/schedulers'
 import type { EndCause, StartFindings } from '@waiter/services'
+import type { WrittenPlace } from '@waiter/services/data'
 import type { CpuActivity } from './cpu/cpu-activity.ts'
 import type { PortGuard } from './port-guard.ts'
 import type { Exit } from './spawn/spawn-shell.ts'
@@ -53,6 +54,8 @@ export interface Workload {
   listProbedHosts(record: InstanceRecord): ProbedHosts
   /** Finds out why the workload does not answer on its ports. */
   inspect(record: InstanceRecord): Promise<StartFindings>
+  /** Lists the files that a container has written, also after its stop. A process has none but those on the host. */
+  listWritten?(): Promise<readonly WrittenPlace[]>
   /** Whether processes still run although the main one has exited. */
   hasSurvivors(): Promise<boolean>
   /** Returns the memory that the workload uses at present, or null if that cannot be measured. */

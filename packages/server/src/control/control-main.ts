@@ -17,7 +17,7 @@ import {
   type Releases,
   watchRecordFormat,
 } from '@waiter/cluster'
-import { KeepStep, readMachineSize } from '@waiter/drivers/process'
+import { FileWatch, KeepStep, readMachineSize } from '@waiter/drivers/process'
 import { createCoordinatorHandlers, Leader } from '@waiter/leader'
 import {
   type ClusterCalls,
@@ -141,7 +141,12 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         )
   const keepStep = new KeepStep(runner.host, message.schedulerDirectory, fileRecords)
   const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, keepStep, secrets.startStep]
-  const hostParts: HostParts = { forwarder, startSteps, containers }
+  const observer = new FileWatch({
+    host: runner.host,
+    notes: fileRecords,
+    rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
+  })
+  const hostParts: HostParts = { forwarder, startSteps, observer, containers }
   const ownTasks = openHostTasks(message, runner.host, hostParts)
   const hostTasks = new TaskClients(auth, () => member.places())
   const keeper = new HostKeeper({

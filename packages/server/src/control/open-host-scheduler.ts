@@ -1,5 +1,11 @@
 import type { Logger } from '@waiter/base'
-import { createProcessScheduler, createRunAsUser, findAccount, type StartStep } from '@waiter/drivers/process'
+import {
+  createProcessScheduler,
+  createRunAsUser,
+  findAccount,
+  type InstanceObserver,
+  type StartStep,
+} from '@waiter/drivers/process'
 import type { Fence, HostScheduler } from '@waiter/schedulers'
 import { computeInstanceEnvironment } from '@waiter/services'
 import { instanceNetworkOf } from '../host.ts'
@@ -14,6 +20,7 @@ const DAY_MS = 86_400_000
 export interface HostParts {
   readonly forwarder: OutputForwarder | undefined
   readonly startSteps: readonly StartStep[]
+  readonly observer: InstanceObserver
   readonly containers: HostContainers | undefined
 }
 
@@ -31,7 +38,7 @@ export function createFindIdentity({ settings }: ControlStart): ReturnType<typeo
 export async function openHostScheduler(
   message: ControlStart,
   log: Logger,
-  { forwarder, startSteps, containers }: HostParts,
+  { forwarder, startSteps, observer, containers }: HostParts,
   fence?: Fence,
 ): Promise<HostScheduler> {
   const { settings } = message
@@ -54,6 +61,7 @@ export async function openHostScheduler(
         ports: allocation.ports,
       }),
     startSteps,
+    observer,
     openContainers: containers?.open ?? null,
     allowsCommands: settings['scheduler-config'].containers?.['allow-commands'] ?? true,
     portRange: { first, last },

@@ -43,8 +43,7 @@ export interface TemporaryFilesRecord extends Tenant {
 
 /** What users are told. */
 export interface TemporaryFilesNotice {
-  readonly files: readonly string[]
-  readonly paths: readonly string[]
+  readonly places: readonly WrittenPlace[]
   readonly message: string
   readonly command: string | null
 }
@@ -91,8 +90,7 @@ export function describeTemporaryFiles(
       ? 'Keep them in a data directory.'
       : 'Set data-directory: true, and let the application write to $WAITER_DATA.'
   return {
-    files,
-    paths,
+    places: left.map(({ path, files }) => ({ path, files: pickExamples(files) })),
     message: `The application has written files that are lost ${end}, such as ${files.join(', ')}. ${remedy}`,
     command: paths.length === 0 ? null : `waiter data keep ${[token, ...paths].map(quoteArgument).join(' ')}`,
   }

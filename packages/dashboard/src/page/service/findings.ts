@@ -1,3 +1,4 @@
+import type { TemporaryFilesNotice } from '@waiter/services/data'
 import type { Finding, StatusRow, Suggestion } from '@waiter/services/status'
 import { type ComponentChild, h } from 'preact'
 import type { Parts } from '../../messages.ts'
@@ -7,6 +8,7 @@ import { usePolled } from '../state/requests.ts'
 
 /** Advice rests on a week of the record, so it changes slowly and is costly to compute. */
 const ADVICE_EVERY_MS = 300_000
+const FILES_EVERY_MS = 30_000
 
 /** Shows the reason for a service's state, and each cause of trouble with its remedy. */
 export function findings(status: StatusRow, explanation: NonNullable<Parts['explanation']>): ComponentChild {
@@ -55,6 +57,14 @@ export function Advice({ name, etag }: { readonly name: string; readonly etag: s
     h('small', { class: 'tools' }, 'Waiter does not apply advice by itself.'),
     h('ol', { class: 'advice' }, items),
   )
+}
+
+/** Names the files that a token's application would lose. @param cause changes when an instance may have stopped */
+export function TemporaryFiles({ name, cause }: { readonly name: string; readonly cause: string }): ComponentChild {
+  type Overview = { readonly services: readonly { readonly 'temporary-files'?: TemporaryFilesNotice }[] }
+  const { value } = usePolled<Overview>(`/overview?${new URLSearchParams({ name })}`, FILES_EVERY_MS, cause)
+  const found = value?.services[0]?.['temporary-files']
+  return found && notice('warn', finding({ reason: found.message, remedy: null, command: found.command }, []))
 }
 
 function commandLine(command: string): ComponentChild {

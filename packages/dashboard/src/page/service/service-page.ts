@@ -19,7 +19,7 @@ import { figure, figures } from '../parts/figures.ts'
 import { age, ago, duration, NONE, shortId } from '../parts/format.ts'
 import type { PageProps } from '../state/stream.ts'
 import { coldStarts } from './cold-starts.ts'
-import { Advice, findings } from './findings.ts'
+import { Advice, findings, TemporaryFiles } from './findings.ts'
 import { Log } from './log.ts'
 import { hostNames, settings } from './setup.ts'
 import { Timeline } from './timeline.ts'
@@ -56,6 +56,7 @@ function Service({ status, explanation, setup, isOwn, time, query }: Loaded): Co
       url && h('a', { href: url, target: '_blank', rel: 'noreferrer' }, clipped(url)),
     ),
     findings(status, explanation),
+    deployment && isOwn && h(TemporaryFiles, { name, cause: `${deployment.etag} ${status.state}` }),
     facts(status, time),
     figures(status, figure('Median latency', duration(status['median-latency-ms'])), delayFigure(status)),
     h(Plots, { title: 'Statistics', history, query, sizes: setup.sizes }),

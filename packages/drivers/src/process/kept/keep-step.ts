@@ -65,7 +65,8 @@ export class KeepStep implements StartStep {
   }
 
   /** Saves the files that a stopped instance has put in place of links, because a restart of the host clears releases. */
-  async rescue(definition: ServiceDefinition, dataDirectory: string): Promise<void> {
+  async rescue(definition: ServiceDefinition, dataDirectory: string | undefined): Promise<void> {
+    if (dataDirectory === undefined || !this.appliesTo(definition)) return
     const identity = await this.#host.findIdentity(definition.effective['run-as-user'])
     const { tenant, paths } = describe(definition)
     const filled = paths.filter(path => isFilled(dataDirectory, path))

@@ -135,6 +135,12 @@ export class OutputCollector {
     this.#endings.set(instanceId, { followed, steps, done: this.#lastEnding })
   }
 
+  /** Adds a line of Waiter's own to the log of an instance that has ended. */
+  note(definition: ServiceDefinition, instanceId: InstanceId, text: string): void {
+    const ended = { serviceId: definition.id, instanceId, definition, tails: [] }
+    if (this.#options.isOwner()) this.#emit(ended, 'waiter', text, Math.floor(this.#options.clock.wallMs()))
+  }
+
   /** Yields between two pieces of a file. The file that was written last comes last, because it may say why. */
   *#archiveEnd(followed: Followed, { state, message }: InstanceRecord): Generator<void> {
     const unread = followed.tails.flatMap(file => {

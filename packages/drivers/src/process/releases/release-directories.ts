@@ -78,6 +78,11 @@ export class ReleaseDirectories {
     return readdirSync(this.#markersDir).filter(name => name.startsWith(`${tenant}-`) && this.#readMarker(name))
   }
 
+  /** Finds the directory in which a service has started. */
+  findUsedBy(tenant: string, service: ServiceId): string | undefined {
+    return this.listOf(tenant).find(name => this.#readMarker(name)?.services.includes(service))
+  }
+
   /** Finds a tenant's directory of a release without the store, so that instances can restart without a quorum. */
   find(tenant: string, release: ReleaseId): string | undefined {
     return readdirSync(this.#markersDir).find(

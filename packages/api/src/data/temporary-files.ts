@@ -1,0 +1,103 @@
+// Shows the files that hosts have noticed in temporary places, and passes a user's wishes on to the hosts.
+import { randomUUID } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import { WaiterError } from '@waiter/base'
+import { findMemberLacking, findRemotePlace, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import {
+  describeTemporaryFiles,
+  type TemporaryFilesNotice,
+  type TemporaryFilesRecord,
+  type Tenant,
+  temporaryFilesKeyOf,
+} from '@waiter/services/data'
+import type { StatusRow } from '@waiter/services/status'
+import { updateRecord } from '@waiter/store/port'
+import { type ApiCall, type ApiParts, mayLookInside, mayManage, userOf } from '../api-context.ts'
+
+/** The overview must answer also while the store has no leader. */
+const READ_MS_MAX = 500
+const LOOK = { everyMs: 25, timesMax: 120 }
+
+/** Returns the notices of those rows whose files the requester may know of, by token. */
+export async function readNotices(
+  call: ApiCall,
+  parts: ApiParts,
+  rows: readonly StatusRow[],
+): Promise<ReadonlyMap<string, TemporaryFilesNotice>> {
+  const visible = rows.flatMap(({ name, kind }) => {
+    const record = kind === 'token' ? parts.tokens.find(name)?.record : undefined
+    const tenant = record && findTenant(call, parts, name, record)
+    return tenant === undefined ? [] : { name, keep: record?.keep, key: temporaryFilesKeyOf(tenant) }
+  })
+  if (visible.length === 0) return new Map()
+  const prefix = visible.length === 1 ? visible[0]!.key : STORE_PREFIXES.temporaryFiles
+  const listing = Array.fromAsync(parts.options.store.list(prefix)).catch(() => [])
+  const entries = await Promise.race([listing, pause(READ_MS_MAX, [], { ref: false })])
+  const texts = new Map(entries.map(({ key, value }) => [key, value]))
+  return new Map(
+    visible.flatMap(({ name, keep, key }) => {
+      const { places = [] } = JSON.parse(texts.get(key) ?? '{}') as TemporaryFilesRecord
+      const notice = describeTemporaryFiles(name, places, keep)
+      return notice === undefined ? [] : [[name, notice] as const]
+    }),
+  )
+}
+
+/** Has the hosts look at a token's running instances, and returns the notice. @param chosen the copies to keep */
+export async function lookForFiles(
+  call: ApiCall,
+  parts: ApiParts,
+  token: string,
+  chosen: readonly string[] | undefined,
+): Promise<TemporaryFilesNotice | undefined> {
+  const { record } = await parts.tokenService.read(token)
+  if (record === undefined || record.deleted === true)
+    throw new WaiterError(`There is no token ${token}.`, { code: 'WTR_NO_SUCH_TOKEN', status: 404, details: { token } })
+  if (!mayManage(call, parts, record.owner))
+    throw new WaiterError(`Only its owner may ask for the files of ${token}`, { code: 'WTR_FORBIDDEN', status: 403 })
+  const tenant = findTenant(call, parts, token, record)
+  if (tenant === undefined) return undefined
+  if (chosen !== undefined) await update(parts, tenant, stored => ({ ...stored, chosen }))
+  const instances = await countInstancesToAsk(parts, token)
+  const id = randomUUID()
+  if (instances > 0) await update(parts, tenant, stored => ({ ...stored, look: { id, instances: {} } }))
+  for (let times = 1; ; times++) {
+    const entry = await parts.options.store.get(temporaryFilesKeyOf(tenant))
+    const { places = [], look } = JSON.parse(entry?.value ?? '{}') as TemporaryFilesRecord
+    const seen = Object.values(look?.instances ?? {}).reduce((sum, count) => sum + count, 0)
+    if (seen >= instances || times >= LOOK.timesMax) return describeTemporaryFiles(token, places, record.keep)
+    await pause(LOOK.everyMs)
+  }
+}
+
+/** Returns 0 unless the hosts can answer. Other platforms and earlier releases do not look at files. */
+async function countInstancesToAsk(parts: ApiParts, token: string): Promise<number> {
+  const [overview, view] = await Promise.all([parts.overview(), parts.options.cluster?.members()])
+  const record = parts.tokens.find(token)?.record
+  if (record === undefined || findRemotePlace(record, parts.options.services) !== undefined) return 0
+  if (findMemberLacking(view?.members ?? [], '0.4.0') !== undefined) return 0
+  await overview.refresh()
+  return overview.rows.get(token)?.instances ?? 0
+}
+
+/** Names of files are shown to those who may read the logs. A token without a fixed user shows each user's own. */
+function findTenant(call: ApiCall, parts: ApiParts, token: string, record: TokenRecord): Tenant | undefined {
+  const named = record['run-as-user'] ?? '*'
+  const user = named === '*' ? (parts.options.services.oneUser ?? userOf(call)) : named
+  return mayLookInside(call, parts, { ...record, 'run-as-user': user }) ? { token, user } : undefined
+}
+
+function update(
+  { options: { store } }: ApiParts,
+  tenant: Tenant,
+  change: (record: TemporaryFilesRecord) => TemporaryFilesRecord,
+): Promise<void> {
+  return updateRecord({
+    store,
+    mirror: { learn: () => undefined },
+    prefix: temporaryFilesKeyOf(tenant),
+    name: '',
+    update: stored => JSON.stringify(change(stored === undefined ? tenant : JSON.parse(stored))),
+    busy: { code: 'WTR_CONTENDED', message: `The record of the temporary files of ${tenant.token} keeps changing.` },
+  })
+}

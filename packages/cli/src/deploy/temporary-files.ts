@@ -1,0 +1,29 @@
+import { WaiterError } from '@waiter/base'
+import { describeTemporaryFiles, type TemporaryFilesNotice } from '@waiter/services/data'
+import type { JsonObject } from '../documents/json-document.ts'
+import { ask } from '../status/status-api.ts'
+import type { Target } from './write-version.ts'
+
+/**
+ * Names the files that a new version would leave behind. A cluster that cannot tell does not hold the deployment up.
+ *
+ * @param description the token that is about to be written
+ */
+export async function nameTemporaryFiles(
+  { api, token, tell, stored }: Target & { readonly stored: JsonObject },
+  description: JsonObject,
+): Promise<TemporaryFilesNotice | undefined> {
+  if (Object.keys(stored).length === 0) return undefined
+  const answer = await ask(api, 'POST /temporary-files', { token }).catch(error =>
+    error instanceof WaiterError ? undefined : Promise.reject(error),
+  )
+  const notice = describeTemporaryFiles(token, answer?.notice?.places ?? [], keepOf(description))
+  if (notice === undefined) return undefined
+  tell(notice.message)
+  if (notice.command !== null) tell(`To keep them, press Ctrl-C and run: ${notice.command}`)
+  return notice
+}
+
+function keepOf({ keep }: JsonObject): readonly string[] | undefined {
+  return Array.isArray(keep) ? keep.map(String) : undefined
+}
