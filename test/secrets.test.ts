@@ -69,6 +69,19 @@ t.test('a value in the arguments is refused, and not repeated', async t => {
     t.match(await run(`secrets set shop ${words}`), { code: 2, stderr: /standard input.*secrets set shop KEY\n$/ })
 })
 
+t.test('secrets for a token that does not exist are refused, and create nothing', async t => {
+  for (const line of ['secrets set shpo KEY', 'secrets import shpo']) {
+    const { code, stdout, stderr } = await run(line, 'KEY=plain-text')
+    t.equal(code, 1, line)
+    t.match(stdout, /^No matching data found: there is no token "shpo" in .* lists all tokens\n$/)
+    t.match(stderr, /add --create/)
+  }
+  const body = JSON.stringify({ set: [{ name: 'KEY', value: 'plain-text' }] })
+  const headers = { 'content-type': 'application/json' }
+  t.has(await waiter.request({ method: 'POST', path: '/token-secrets?token=shpo', headers, body }), { status: 404 })
+  t.has(await waiter.request({ path: '/token?token=shpo' }), { status: 404 })
+})
+
 t.test('secrets come before the first deployment, and the named ones are inputs of its build', async t => {
   const folder = join(root, 'early')
   mkdirSync(folder)
@@ -78,14 +91,20 @@ t.test('secrets come before the first deployment, and the named ones are inputs 
     writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify(settings))
     return run(`deploy ${folder} --watch-secs 0`)
   }
-  t.match(await deploy(SERVE), { code: 1, stderr: /not have: KEY. Set each with: waiter secrets set early KEY/ })
-  t.match(await run('secrets set early PORT', '1'), { code: 1, stderr: /cannot be secrets: PORT/ })
+  t.match(await deploy(SERVE), {
+    code: 1,
+    stderr: /not have: KEY. Set each with: waiter secrets set early KEY --create/,
+  })
+  t.match(await run('secrets set early PORT --create', '1'), { code: 1, stderr: /cannot be secrets: PORT/ })
   t.match(await run('secrets list early'), { stdout: /there is no token/ })
-  t.match(await succeed(t, 'secrets import early', 'KEY=plain-text-3\nOTHER=other'), /There was no token early/)
+  t.match(
+    await succeed(t, 'secrets import early --create', 'KEY=plain-text-3\nOTHER=other'),
+    /There was no token early/,
+  )
   t.match(await deploy(SERVE), { code: 0, stderr: /key=\*\*\* other=\n.*Created the token.*auto-tune: true/s })
   t.has(await envOf('early'), { KEY: 'plain-text-3', OTHER: 'other' })
   t.match(await run('rollback early'), { code: 1 }, 'the token without code is no version to return to')
-  await succeed(t, 'secrets set early OTHER --no-wait', 'changed')
+  await succeed(t, 'secrets set early OTHER --no-wait --create', 'changed')
   t.match(await deploy(`true; ${SERVE}`), { code: 0, stderr: /built already/ }, 'neither cmd nor OTHER is an input')
   await succeed(t, 'secrets set early KEY --no-wait', 'plain-text-4')
   t.match(await deploy(SERVE), { code: 0, stderr: /The build succeeded/ })

@@ -74,9 +74,10 @@ export class TokenSecrets {
     const secrets = record?.secrets.filter(({ name }) => names.includes(name)) ?? []
     const missing = [...new Set(names)].filter(name => !secrets.some(secret => secret.name === name))
     if (record !== undefined && missing.length === 0) return { ...record, secrets }
+    const flag = stored === undefined ? ' --create' : ''
     throw this.#refusal(
       400,
-      `The build needs secrets that ${token} does not have: ${missing.join(', ')}. Set each with: waiter secrets set ${quoteWord(token)} ${missing[0]}`,
+      `The build needs secrets that ${token} does not have: ${missing.join(', ')}. Set each with: waiter secrets set ${quoteWord(token)} ${missing[0]}${flag}`,
     )
   }
 

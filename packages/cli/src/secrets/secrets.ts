@@ -4,7 +4,7 @@ import { chooseTokenAndNames } from '../commands/choose-token.ts'
 import { chooseTarget, findToken } from '../commands/find.ts'
 import { type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
 import { nameOf, readText } from '../documents/read-text.ts'
-import { cliError, EXIT } from '../errors.ts'
+import { cliError, EXIT, isNotFound } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
@@ -23,6 +23,11 @@ interface Change {
   readonly unset?: readonly string[]
 }
 
+interface SetOptions extends WaitOptions {
+  /** Whether a token that does not exist is created. Otherwise a typing error in its name would go unnoticed. */
+  readonly create?: boolean
+}
+
 interface Target {
   readonly api: WaiterApi
   readonly token: string
@@ -34,7 +39,7 @@ interface Target {
 export async function setSecret(
   context: CommandContext,
   words: readonly string[],
-  options: WaitOptions,
+  options: SetOptions,
 ): Promise<number> {
   const { token, names } = await chooseTokenAndNames(context, words)
   const [name = ''] = names
@@ -46,7 +51,7 @@ export async function setSecret(
         `Type it after: waiter secrets set ${token} ${isEnvName(bare) ? bare : 'NAME'}`,
     )
   }
-  const target = await openTarget(context, token)
+  const target = await openTarget(context, token, options)
   const value = await readHidden(context.io, `value of ${name}`, ENV_VALUE_BYTES_MAX)
   if (value === '') context.io.err(`The value of ${name} is empty.`)
   return await change(context.io, target, { set: [{ name, value }] }, options)
@@ -67,10 +72,10 @@ export async function unsetSecrets(
 export async function importSecrets(
   context: CommandContext,
   { token, file = context.io.isInteractive ? '.env' : '-' }: { token: string; file: string | undefined },
-  options: WaitOptions,
+  options: SetOptions,
 ): Promise<number> {
   const { io } = context
-  const target = await openTarget(context, token)
+  const target = await openTarget(context, token, options)
   const { variables, warnings } = parseEnvFile(await readText(io, file), nameOf(file))
   for (const warning of warnings) io.err(warning)
   return await change(io, target, { set: variables }, options)
@@ -99,8 +104,12 @@ export async function listSecrets(context: CommandContext, token: string, option
   return EXIT.ok
 }
 
-async function openTarget(context: CommandContext, token: string): Promise<Target> {
-  const { api, stored } = await chooseTarget(context, token)
+async function openTarget(context: CommandContext, token: string, { create }: SetOptions): Promise<Target> {
+  const { api, stored } = await (create ? chooseTarget : findToken)(context, token).catch(error => {
+    // The error itself goes to stdout, which programs read.
+    if (isNotFound(error)) context.io.err('waiter: to set secrets before the first deployment, add --create')
+    throw error
+  })
   return { api, token, isNew: stored === undefined }
 }
 
