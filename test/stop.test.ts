@@ -70,6 +70,16 @@ t.test("Ctrl-C gives a service its own grace period, even if it exceeds Waiter's
   t.strictSame(pidsOf(waiter), [])
 })
 
+t.test('Ctrl-C stops the instances also while the control process is being restarted', async t => {
+  const waiter = await start(t)
+  await postToken(waiter, 'one', helloService('one'))
+  t.equal((await hello(waiter, 'one')).status, 200)
+  for (const { pid } of waiter.processes('control')) process.kill(pid, 'SIGKILL')
+  await eventually(() => waiter.log().includes('a child process died') || undefined, 'the restart to begin')
+  t.equal(await waiter.interrupt(), 0)
+  t.strictSame(pidsOf(waiter), [])
+})
+
 for (const signal of ['SIGTERM', 'SIGHUP'] as const) {
   t.test(`${signal} to the first process alone stops everything as well`, async t => {
     const waiter = await start(t)

@@ -8,6 +8,8 @@ const RESTART: BackoffLimits = { firstMs: 100, maxMs: 5_000 }
 const HEALTHY_AFTER_MS = 10_000
 /** The time that a child gets to exit after its grace period, before SIGKILL. */
 const STOP_SLACK_MS = 2_000
+/** How long a stop waits for the restart of a child that has to stop the instances. */
+const RESTART_WAIT_MS_MAX = 20_000
 /** Limits malloc arenas. By default glibc gives each thread its own, which wastes 2 to 3 MiB per process. */
 export const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 
@@ -33,6 +35,8 @@ export class SupervisedChild {
   #addresses: ChildAddresses | undefined
   #isStopping = false
   #restartTimer: NodeJS.Timeout | undefined
+  /** Set while the child is being restarted. Resolves when that attempt has succeeded or failed. */
+  #attempt: PromiseWithResolvers<void> | undefined
   #deaths = 0
   #startedAtMs = 0
   /** The deadline of a child that is stopping. */
@@ -91,8 +95,15 @@ export class SupervisedChild {
    * `stopsInstances` and `lingerMs`.
    */
   async stop(graceMs: number, stopsInstances = false, lingerMs = 0): Promise<void> {
+    // Only a child that has started can stop the instances, which have outlived its predecessor.
+    if (stopsInstances && this.#attempt !== undefined) {
+      const late = setTimeout(this.#attempt.resolve, RESTART_WAIT_MS_MAX)
+      await this.#attempt.promise
+      clearTimeout(late)
+    }
     this.#isStopping = true
     clearTimeout(this.#restartTimer)
+    this.#endAttempt()
     const child = this.#process
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
     const gone = new Promise<void>(resolve => child.once('exit', () => resolve()))
@@ -101,6 +112,11 @@ export class SupervisedChild {
     else child.kill('SIGKILL')
     await gone
     clearTimeout(this.#deadline)
+  }
+
+  #endAttempt(): void {
+    this.#attempt?.resolve()
+    this.#attempt = undefined
   }
 
   #setDeadline(child: ChildProcess, graceMs: number): void {
@@ -156,16 +172,19 @@ export class SupervisedChild {
     if (performance.now() - this.#startedAtMs > HEALTHY_AFTER_MS) this.#deaths = 0
     const delayMs = this.#deaths === 0 ? 0 : computeRetryMs(RESTART, this.#deaths, Math.random)
     this.#deaths += 1
+    this.#attempt = Promise.withResolvers()
     this.#options.onDeath?.()
     this.#log.warn({ entry: this.#entry, cause, delayMs }, 'a child process died; restarting it')
     this.#restartTimer = setTimeout(() => {
       if (this.#isStopping) return
       this.#launch().then(
         address => {
+          this.#endAttempt()
           this.#address = address
           this.#superviseCurrent()
         },
         error => {
+          this.#endAttempt()
           this.#log.error({ err: error }, 'could not restart a child process; retrying')
           this.#process?.kill('SIGKILL')
           if (!this.#isStopping) this.#restart('failed start')
