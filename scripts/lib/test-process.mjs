@@ -44,7 +44,8 @@ export function runTestProcess(files, { timeoutMs }) {
   }
   limit(timeoutMs)
   child.on('message', message => {
-    if (Number.isFinite(message?.setTimeout)) limit(message.setTimeout)
+    // tap sends 0 when its own time-out has expired. The limit then stays, so that the report names it.
+    if (message?.setTimeout > 0) limit(message.setTimeout)
   })
   const finish = async () => {
     const { tests, report, hasPlan } = await readTap(createInterface({ input: child.stdout }), files)

@@ -24,9 +24,12 @@ export function createHosts(t: Test, { isHasty = true }: { readonly isHasty?: bo
   const root = mkdtempSync(join(tmpdir(), 'waiter-hosts-test-'))
   // Each host has a guard of its own; this one is for the directory, and for starts that are meant to fail.
   const guard = startGuard(root, true)
+  // tap skips the remaining teardowns after one that throws. The other hosts would then keep this process alive.
+  const failures: unknown[] = []
   t.teardown(() => {
     guard.dismiss()
     rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+    if (failures.length > 0) throw failures[0]
   })
   const secretFile = join(root, 'secret')
   return {
@@ -48,7 +51,7 @@ export function createHosts(t: Test, { isHasty = true }: { readonly isHasty?: bo
         ...release,
         args: ['--workers', '1', '--advertise', `127.0.0.${number}`, '--name', name, ...join_, ...secret, ...args],
       })
-      t.teardown(() => waiter.stop())
+      t.teardown(() => waiter.stop().catch(error => void failures.push(error)))
       if (!existsSync(secretFile)) copyFileSync(join(root, name, 'cluster-secret'), secretFile)
       return waiter
     },
