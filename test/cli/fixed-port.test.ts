@@ -31,11 +31,11 @@ t.test('a folder with --port is deployed, updated, withdrawn and rolled back', a
   t.equal(await get('shop'), 'two')
   write('shop', 'console.error("\\x1b[31mError: no database\\x1b[39m"); process.exitCode = 1')
   t.match(await run(['deploy', 'shop']), { code: 1, stderr: /\| Error: no database\n/ })
-  await eventually(async () => (await get('shop')) === 'two')
+  await eventually(async () => (await get('shop')) === 'two' || undefined, 'the earlier version')
   write('shop', listen('three', port))
   t.match(await run(['deploy', 'shop', '--watch-secs', '0']), { code: 0 })
   t.match(await run(['rollback', 'shop']), { code: 0 })
-  await eventually(async () => (await get('shop')) === 'two')
+  await eventually(async () => (await get('shop')) === 'two' || undefined, 'the earlier version')
 })
 
 t.test('a fixed port is refused without single-instance, and with an image', async t => {
@@ -62,5 +62,13 @@ if (isLong) {
     t.match(await run(['deploy', 'found']), { code: 0, stderr: /Nothing has changed/ })
     t.match(slow, { code: 0, stderr: /now has fixed-port.*The token is as before/s })
     t.equal(await get('slow'), 'slow')
+  })
+
+  t.test('the printed command undoes a guess that has taken a port for metrics', { timeout: 120_000 }, async t => {
+    write('late', `${listen('metrics', port + 3)} setTimeout(() => { ${listen('late', 'process.env.PORT')} }, 13_000)`)
+    const { stderr } = await run(['deploy', 'late'])
+    t.match(await run(/undo this: waiter (.*)/.exec(stderr)?.[1]?.split(' ') ?? []), { code: 0 })
+    t.match(await run(['deploy', 'late']), { code: 0 })
+    await eventually(async () => (await get('late')) === 'late' || undefined, 'the right port')
   })
 }

@@ -39,7 +39,10 @@ async function follow(reports: Reports, keys: JsonObject = {}, refusal?: Error) 
 t.test('the port is set after $PORT has stayed closed for ten seconds', async t => {
   const set = await follow({ 1: CLOSED, 3: OTHER, 11: OTHER, 12: OTHER })
   t.strictSame([set.writes, set.port], [[FIXED], 3000])
-  t.match(set.told, [/listens on port 3000.*fixed-port: 3000.*stops it first/])
+  t.match(set.told, [/listens on port 3000.*fixed-port: 3000.*stops it first/, /undo this/])
+  t.match(set.told[1], /: waiter update a --unset fixed-port --unset single-instance$/)
+  const single = await follow({ 1: OTHER, 12: OTHER }, { 'single-instance': true })
+  t.match(single.told[1], /: waiter update a --unset fixed-port$/, 'a key of the user stays')
   const rows: [string, Reports, JsonObject?][] = [
     ['nine seconds', { 1: OTHER, 10: OTHER }],
     ['a wait for a release step', { 0: { state: 'starting' }, 20: OTHER }],

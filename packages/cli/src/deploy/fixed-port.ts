@@ -1,5 +1,5 @@
 // A process that ignores $PORT needs the key `fixed-port`. A container has ports of its own, so `env.PORT` is enough.
-import { WaiterError } from '@waiter/base'
+import { quoteWord, WaiterError } from '@waiter/base'
 import type { DeploymentReport } from '@waiter/services/status'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
@@ -52,7 +52,7 @@ export class PortFinder {
   }
 
   async #set(port: number, etag: string): Promise<string | undefined> {
-    const { body, tell } = this.#options
+    const { token, body, tell } = this.#options
     const seen = `It listens on port ${port}, and not on $PORT.`
     // The port may be that of a debugger or an administrator's page, which nobody should publish by accident.
     if (
@@ -66,6 +66,10 @@ export class PortFinder {
     if (written === undefined) return undefined
     this.port = port
     tell(`${seen} The token now has ${FIXED_PORT}: ${port} and single-instance: true. ${COST}`)
+    // Nothing tells the two apart at this moment: the port for metrics of a slow server passes the health check too.
+    const added = [FIXED_PORT, 'single-instance'].filter(key => body[key] === undefined)
+    const undo = `waiter update ${quoteWord(token)} ${added.map(key => `--unset ${key}`).join(' ')}`
+    tell(`If it opens $PORT later, and ${port} is for something else such as metrics, undo this: ${undo}`)
     return written
   }
 
