@@ -38,11 +38,38 @@ t.test('a cluster that cannot record the new plan gets that of 0.3.0', async t =
 
 t.test('a token falls back to the plan of 0.3.0 only until its detected build has worked', async t => {
   const { fallback } = await planFiles(t, PYTHON)
-  t.match(fallback, { start: { cmd: 'gunicorn a' }, script: 'command -v gunicorn', record: '0.3.0' })
+  t.match(fallback, { start: { cmd: 'gunicorn a' }, script: 'command -v gunicorn || exit 127', record: '0.3.0' })
   const planAfter = (record: string) => planFiles(t, PYTHON, { stored: { ...OLD_TOKEN, 'deploy-plan': record } })
   t.match(await planAfter('0.3.0'), { build: /pip install/, fallback: { record: '0.3.0' } })
   t.equal((await planAfter('Python')).fallback, undefined)
   t.equal((await planFiles(t, NUXT)).fallback, undefined)
+})
+
+t.test('a folder that 0.3.0 could run needs no more of its host', async t => {
+  const bun = { 'package.json': { dependencies: { express: '5' } }, 'bun.lock': '', 'server.js': 'app.listen(1)' }
+  t.match((await planFiles(t, bun)).build, /^if command -v bun/)
+  t.match((await planFiles(t, PYTHON)).build, 'venv --system-site-packages .venv')
+})
+
+t.test('the first deployment checks that the host has the runtime of its command', async t => {
+  const php = { 'waiter-app.yaml': 'cmd: php -S $HOST:$PORT', 'index.php': '' }
+  t.match(await planFiles(t, php), { script: 'command -v php || exit 127', runtimes: ['php'] })
+  t.equal((await planFiles(t, php, { stored: { ...OLD_TOKEN, 'deploy-plan': 'PHP' } })).script, undefined)
+  t.equal((await planFiles(t, { 'waiter-app.yaml': 'cmd: PATH=/opt/bin php a.php' })).script, undefined)
+})
+
+t.test('Django in a subdirectory gets its warning, and the files that its written command needs', async t => {
+  const files = {
+    'requirements.txt': 'django',
+    'src/manage.py': 'import django\nos.environ.setdefault("DJANGO_SETTINGS_MODULE", "shop.settings")',
+    'src/shop/settings.py': "'NAME': BASE_DIR / 'db.sqlite3',",
+    'src/shop/wsgi.py': '',
+  }
+  const plan = await planFiles(t, files)
+  t.ok(plan.checksHostName)
+  t.match(plan.notes.join(), 'keep: [src/db.sqlite3]')
+  const written = { ...files, 'waiter-app.yaml': JSON.stringify({ cmd: compose(plan, {})['cmd'] }) }
+  t.strictSame((await planFiles(t, written, { stored: OLD_TOKEN })).files, plan.files)
 })
 
 t.test('the defaults of a site do not outlive it', async t => {

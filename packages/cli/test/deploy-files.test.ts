@@ -123,9 +123,13 @@ t.test('tracked files that .gitignore lists stay at home, and are named', async 
   git('.', 'add', '-f', 'dist', 'a.log', 'notes.txt', 'logs')
   const chosen = choose('.')
   t.strictSame(chosen.list, ['.gitignore', '.waiterignore'])
-  t.strictSame(chosen.trackedIgnored, ['a.log', ...built].sort())
-  t.match(describeLeftOut(chosen, false), [/although Git tracks them: a.log, dist.0.js, .* and 2 more/])
-  t.match(describeLeftOut(chosen, true), [/dist.9.js\. To upload/])
+  t.strictSame(chosen.trackedIgnored, ['a.log', 'dist/'])
+  t.match(describeLeftOut(chosen, false), [/although Git tracks them: a.log, dist\/\. /])
+  const many = { ...chosen, trackedIgnored: built }
+  t.match(describeLeftOut(many, false), [/ and \d more/])
+  t.notMatch(describeLeftOut(many, true).join(), /more/)
+  writeFileSync(join(home, '.waiterignore'), '!/dist/')
+  t.ok(choose('.').list.includes('dist/0.js'), 'the advice works for a directory')
 })
 
 t.test('.waiterignore wins over .gitignore and the defaults, but cannot include .git, .env or credentials', async t => {

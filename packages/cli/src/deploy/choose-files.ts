@@ -15,7 +15,7 @@ export interface ChosenFiles {
   readonly envFiles: readonly string[]
   /** What only Git's exclude files have left out. The path of a directory ends with a slash. */
   readonly excluded: readonly string[]
-  /** The files that Git tracks, and that a `.gitignore` has left out. */
+  /** What a `.gitignore` has left out, although Git tracks it or files in it. */
   readonly trackedIgnored: readonly string[]
 }
 
@@ -121,7 +121,7 @@ class Walk {
     // As in Git, an exclude file does not hide what is tracked. Otherwise colleagues would deploy one commit differently.
     if (source === undefined || (source === 'exclude' && tracked !== undefined)) return false
     if (source === 'exclude') this.#excluded.push(path + end)
-    if (source === 'git') for (const file of tracked ?? []) if (!PLACEHOLDER.test(file)) this.#trackedIgnored.push(file)
+    if (source === 'git' && tracked?.some(file => !PLACEHOLDER.test(file))) this.#trackedIgnored.push(path + end)
     return true
   }
 

@@ -12,11 +12,12 @@ const NOT_FOUND = /exited with code 127\b/
 
 /** Fits the plan to the token and its platform, before anything is uploaded. */
 export async function settlePlan(target: OpenedTarget): Promise<OpenedTarget> {
-  const { fallback } = target.plan
-  const refusal = fallback && (await findPlatformRefusal(target, composeFor(target, target.stored), true))
-  if (fallback === undefined || refusal === undefined || fallback.build !== undefined)
-    return { ...target, plan: await settleReleaseLine(target, target.stored) }
-  return await switchTo(target, { ...fallback, script: undefined }, "The token's platform runs no build.")
+  const { plan } = target
+  const mayDoWithout = (plan.fallback ?? plan).build === undefined && (plan.fallback ?? plan.script) !== undefined
+  const isRefused = mayDoWithout && (await findPlatformRefusal(target, composeFor(target, target.stored), true))
+  if (isRefused && plan.fallback) return await switchTo(target, plan.fallback, "The token's platform runs no build.")
+  const fitted = isRefused ? { ...target, plan: { ...plan, script: undefined } } : target
+  return { ...fitted, plan: await settleReleaseLine(fitted, target.stored) }
 }
 
 /** Makes the release. Returns it together with the target whose plan has made it. */

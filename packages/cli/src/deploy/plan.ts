@@ -59,6 +59,8 @@ export interface Found {
   readonly build: string | undefined
   /** What goes before the `PATH`. */
   readonly path: readonly string[]
+  /** The directory of Django's `manage.py`. It is empty or ends with a slash. */
+  readonly djangoDirectory: string | undefined
 }
 
 export interface Project {
@@ -103,13 +105,15 @@ export function planDeployment(project: Project, found?: Found): Plan {
   const unused = [...processes.keys()].filter(type => isProcfile && type !== 'web' && type !== 'release')
   const base = 'static' in start && file.build === undefined ? findViteBase(folder) : undefined
   const server = source === 'index.html' ? SERVER_FILES.find(name => folder.has(name)) : undefined
+  const django = found?.djangoDirectory ?? ''
   const notes = [
     server !== undefined && `Visitors can download ${server}. If it is a server, write its cmd in ${APP_FILE}.`,
     base !== undefined &&
       `The site loads its files from ${base}. To serve it at /, remove base from its Vite configuration.`,
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
-    hasDjangoDatabaseInRelease(folder) &&
-      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote. To keep it, write data-directory: true in ${APP_FILE}, and put the file into $WAITER_DATA.`,
+    hasDjangoDatabaseInRelease(folder, django) &&
+      file.keys['keep'] === undefined &&
+      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote. To keep it, write keep: [${django}db.sqlite3] in ${APP_FILE}.`,
     'cmd' in start &&
       found === undefined &&
       file.build === undefined &&
@@ -122,7 +126,7 @@ export function planDeployment(project: Project, found?: Found): Plan {
     ...(withoutStep && { withoutStep }),
     build,
     defaults: chooseDefaults(start, manifest),
-    checksHostName: 'cmd' in start && folder.has('manage.py'),
+    checksHostName: 'cmd' in start && folder.has(`${django}manage.py`),
     notes: notes.filter(note => note !== false),
   }
 }
@@ -147,8 +151,8 @@ function planDockerfile({ path }: { readonly path: string }): Plan {
 }
 
 /** Returns true if the settings have the database of `django-admin startproject`, and no variable replaces it. */
-function hasDjangoDatabaseInRelease(folder: Folder): boolean {
-  const read = (path: string): string => (folder.has(path) ? folder.read(path) : '')
+function hasDjangoDatabaseInRelease(folder: Folder, directory: string): boolean {
+  const read = (path: string): string => (folder.has(directory + path) ? folder.read(directory + path) : '')
   const module = /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)/.exec(read('manage.py'))?.[1]
   const settings = module === undefined ? '' : read(`${module.replaceAll('.', '/')}.py`)
   return /^[^#\n]*BASE_DIR[ /,]+["']db\.sqlite3/m.test(settings) && !/WAITER_DATA|database_url/i.test(settings)

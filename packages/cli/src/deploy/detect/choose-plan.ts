@@ -9,6 +9,7 @@ import { programOf, type Source } from './provider.ts'
 
 /** The record of a token whose detected build has never worked. Each deployment tries that build again. */
 const FELL_BACK = '0.3.0'
+const RUNTIME = /^(?:exec\s+)?(php|java|ruby|bundle|dotnet|deno|bun)\s/
 
 export interface Plans {
   readonly detected: Result<Detected, WaiterError>
@@ -16,6 +17,10 @@ export interface Plans {
   readonly former: Plan | undefined
   /** The program that the settings or the Procfile start. */
   readonly program: string | undefined
+  /** That program, if it is a runtime that the hosts must have. */
+  readonly runtime: string | undefined
+  /** True if the settings use files that only the providers add, as those do that `--init` writes. */
+  readonly needsProviders: boolean
 }
 
 /** What the cluster knows. Both are empty for a new token, and if the cluster was not asked. */
@@ -26,10 +31,14 @@ export interface KnownToken {
 
 export function makePlans(project: Project, source: Source): Plans {
   const former = attempt(() => planDeployment(project))
+  const { cmd, build, keys } = project.file
+  const isOnHost = project.dockerfile === undefined && keys['image'] === undefined
   return {
     detected: attempt(() => detectPlan(project, source)),
     former: former.ok ? former.value : undefined,
     program: source.line && programOf(source.line),
+    runtime: isOnHost ? RUNTIME.exec(source.line ?? '')?.[1] : undefined,
+    needsProviders: /\bwaiter_django\b|(?<![\w/])\.waiter\//.test(`${cmd} ${build}`),
   }
 }
 
@@ -41,7 +50,8 @@ export function dependsOnToken({ detected, former }: Plans): boolean {
 
 /** @param isAsked true with `--detect` @throws WaiterError that says what to write, if the folder has no plan for this token */
 export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAsked: boolean): Plan {
-  const { detected, former } = plans
+  const { detected, runtime } = plans
+  const former = plans.needsProviders && detected.ok ? undefined : plans.former
   const record = stored[PLAN_RECORD]
   const mayRecord = findUnknown([findKey(PLAN_RECORD)!], members).length === 0
   const isNew = (stored['release'] ?? stored['cmd'] ?? stored['image']) === undefined
@@ -61,6 +71,7 @@ export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAske
   const isNeeded = mayFallBack && plan.build !== undefined && (mayBeWrong || former.build === undefined)
   return {
     ...plan,
+    ...(isNew && plan.build === undefined && runtime && { script: requireProgram(runtime), runtimes: [runtime] }),
     record: mayRecord ? plan.provider : undefined,
     fallback: isNeeded && dependsOnToken(plans) ? describeFallback(former, plans) : undefined,
   }
@@ -71,8 +82,12 @@ function describeFallback(former: Plan, { program }: Plans): Plan {
   return {
     ...former,
     record: FELL_BACK,
-    ...(former.build === undefined && program && { script: `command -v ${program}` }),
+    ...(former.build === undefined && program && { script: requireProgram(program) }),
   }
+}
+
+function requireProgram(program: string): string {
+  return `command -v ${program} || exit 127`
 }
 
 function attempt<Value>(make: () => Value): Result<Value, WaiterError> {

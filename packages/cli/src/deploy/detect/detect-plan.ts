@@ -2,6 +2,7 @@ import { cliError } from '../../errors.ts'
 import { APP_FILE } from '../app-file.ts'
 import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
 import { findExecutable, findGo, findRust } from './compiled.ts'
+import { findDjangoDirectory } from './django.ts'
 import { BUILT_SERVER, requireSite } from './made-by-build.ts'
 import { findNode } from './node.ts'
 import { findOtherLanguage } from './other-languages.ts'
@@ -39,7 +40,13 @@ export function detectPlan(project: Project, source: Source): Detected {
   const tools = [node?.leftovers, other && '.venv'].filter(Boolean).join(' ')
   const build = steps !== undefined && site !== undefined && site !== '.' ? `${steps} && rm -rf ${tools}` : steps
   const path = findings.toReversed().flatMap(one => one.path ?? [])
-  const base = planDeployment(project, { source: main?.source, start, build, path })
+  const base = planDeployment(project, {
+    source: main?.source,
+    start,
+    build,
+    path,
+    djangoDirectory: findDjangoDirectory(source),
+  })
   const check = site === undefined ? chooseServerCheck(base, main, isGiven) : requireSite(source, site, !isGiven)
   const plan: Plan = {
     ...base,

@@ -34,11 +34,17 @@ if (settings.STATIC_URL or "/") != "/" and "whitenoise" not in str(settings.MIDD
     application = Handler(application)
 `
 
+/** Returns the directory of `manage.py`, which is empty or ends with a slash. */
+export function findDjangoDirectory({ paths, read }: Source): string | undefined {
+  const manage = paths.find(path => /^(?:[\w-]+\/)?manage\.py$/.test(path) && /django/i.test(read(path)))
+  return manage?.slice(0, -'manage.py'.length)
+}
+
 export function findDjango(source: Source): PythonApp | undefined {
-  const manage = source.paths.find(path => /^(?:[\w-]+\/)?manage\.py$/.test(path) && /django/i.test(source.read(path)))
-  if (manage === undefined) return undefined
+  const prefix = findDjangoDirectory(source)
+  if (prefix === undefined) return undefined
+  const manage = `${prefix}manage.py`
   const root = posix.dirname(manage)
-  const prefix = root === '.' ? '' : `${root}/`
   const wsgi = source.paths.find(
     path => path.startsWith(prefix) && /^(?:\w+\/)*wsgi\.py$/.test(path.slice(prefix.length)),
   )

@@ -30,8 +30,9 @@ export function findPython(source: Source): Finding | undefined {
       'Waiter installs the packages of this Python project, but has not found its server.',
       `cmd: python ${script ?? 'FILE.py'}`,
     ],
+    // A command that the user has written may rely on packages of the host.
     build: joinSteps(
-      `${choosePython(source)} -m venv .venv`,
+      `${choosePython(source)} -m venv${line === undefined ? '' : ' --system-site-packages'} .venv`,
       packages.prepare,
       wanted.length > 0 && `.venv/bin/pip install ${wanted.join(' ')}`,
       app.afterInstall,
