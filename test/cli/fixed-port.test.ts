@@ -3,9 +3,9 @@ import { claimPorts, eventually, startWaiter } from '@waiter/testkit'
 import t from 'tap'
 import { createCommandLine } from '../../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../../packages/cli/test/support/folders.ts'
+import { SKIPS_LONG_TESTS } from '../support/long-tests.ts'
 
 t.setTimeout(300_000)
-const isLong = process.env['TEST_LONG'] !== undefined
 const { first: port } = await claimPorts()
 const waiter = await startWaiter({ args: ['--nodes', '1', '--workers', '1'] })
 t.teardown(() => waiter.stop())
@@ -44,31 +44,31 @@ t.test('a fixed port is refused without single-instance, and with an image', asy
   t.match(await run(['update', 'shop', '--image', 'nginx']), { code: 1, stderr: /fixed-port is for processes/ })
 })
 
-if (isLong) {
-  t.test('a port that another token holds fails the deployment', async t => {
-    write('second', listen('second', port))
-    t.equal(await get('shop'), 'two')
-    t.match(await run(['deploy', 'second', '--port', String(port)]), { code: 1, stderr: /in use by an instance/ })
-    t.match(await get('second'), /Deployment Error.*port-taken/s)
-  })
+const LONG = { skip: SKIPS_LONG_TESTS, timeout: 120_000 }
 
-  t.test('the port of a new token is found, and a wrong guess is taken back', { timeout: 120_000 }, async t => {
-    write('found', listen('found', port + 1))
-    const debug = `require('net').createServer(socket => socket.destroy()).listen(${port + 2}, '127.0.0.1');`
-    write('slow', `${debug} setTimeout(() => { ${listen('slow', 'process.env.PORT')} }, 13_000)`)
-    const [found, slow] = await Promise.all([run(['deploy', 'found']), run(['deploy', 'slow'])])
-    t.match(found, { code: 0, stderr: new RegExp(`now has fixed-port: ${port + 1}`) })
-    t.equal(await get('found'), 'found')
-    t.match(await run(['deploy', 'found']), { code: 0, stderr: /Nothing has changed/ })
-    t.match(slow, { code: 0, stderr: /now has fixed-port.*The token is as before/s })
-    t.equal(await get('slow'), 'slow')
-  })
+t.test('a port that another token holds fails the deployment', LONG, async t => {
+  write('second', listen('second', port))
+  t.equal(await get('shop'), 'two')
+  t.match(await run(['deploy', 'second', '--port', String(port)]), { code: 1, stderr: /in use by an instance/ })
+  t.match(await get('second'), /Deployment Error.*port-taken/s)
+})
 
-  t.test('the printed command undoes a guess that has taken a port for metrics', { timeout: 120_000 }, async t => {
-    write('late', `${listen('metrics', port + 3)} setTimeout(() => { ${listen('late', 'process.env.PORT')} }, 13_000)`)
-    const { stderr } = await run(['deploy', 'late'])
-    t.match(await run(/undo this: waiter (.*)/.exec(stderr)?.[1]?.split(' ') ?? []), { code: 0 })
-    t.match(await run(['deploy', 'late']), { code: 0 })
-    await eventually(async () => (await get('late')) === 'late' || undefined, 'the right port')
-  })
-}
+t.test('the port of a new token is found, and a wrong guess is taken back', LONG, async t => {
+  write('found', listen('found', port + 1))
+  const debug = `require('net').createServer(socket => socket.destroy()).listen(${port + 2}, '127.0.0.1');`
+  write('slow', `${debug} setTimeout(() => { ${listen('slow', 'process.env.PORT')} }, 13_000)`)
+  const [found, slow] = await Promise.all([run(['deploy', 'found']), run(['deploy', 'slow'])])
+  t.match(found, { code: 0, stderr: new RegExp(`now has fixed-port: ${port + 1}`) })
+  t.equal(await get('found'), 'found')
+  t.match(await run(['deploy', 'found']), { code: 0, stderr: /Nothing has changed/ })
+  t.match(slow, { code: 0, stderr: /now has fixed-port.*The token is as before/s })
+  t.equal(await get('slow'), 'slow')
+})
+
+t.test('the printed command undoes a guess that has taken a port for metrics', LONG, async t => {
+  write('late', `${listen('metrics', port + 3)} setTimeout(() => { ${listen('late', 'process.env.PORT')} }, 13_000)`)
+  const { stderr } = await run(['deploy', 'late'])
+  t.match(await run(/undo this: waiter (.*)/.exec(stderr)?.[1]?.split(' ') ?? []), { code: 0 })
+  t.match(await run(['deploy', 'late']), { code: 0 })
+  await eventually(async () => (await get('late')) === 'late' || undefined, 'the right port')
+})
