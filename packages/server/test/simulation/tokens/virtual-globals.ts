@@ -1,4 +1,5 @@
 import crypto from 'node:crypto'
+import { getEventListeners } from 'node:events'
 import fs from 'node:fs/promises'
 import http from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
@@ -41,6 +42,8 @@ export function virtualizeGlobals(world: TokenWorld): Disposable {
   }
   const nowMs = (): number => clock().nowMs()
   const wallMs = (): number => clock().wallMs()
+  const combine = AbortSignal.any.bind(AbortSignal)
+  const combined: AbortSignal[] = []
   const restores = [
     replace(globalThis, {
       setTimeout: (task: () => void, delayMs = 0) => start(task, delayMs, false),
@@ -59,6 +62,11 @@ export function virtualizeGlobals(world: TokenWorld): Disposable {
     }),
     replace(timers, { setTimeout: (delayMs: number) => new Promise<void>(resolve => start(resolve, delayMs, false)) }),
     replace(AbortSignal, {
+      any: (signals: AbortSignal[]) => {
+        const signal = combine(signals)
+        combined.push(signal)
+        return signal
+      },
       timeout: (delayMs: number) => {
         const controller = new AbortController()
         start(() => controller.abort(), delayMs, false)
@@ -74,6 +82,10 @@ export function virtualizeGlobals(world: TokenWorld): Disposable {
     [Symbol.dispose]: () => {
       for (const restore of restores) restore()
       syncBuiltinESMExports()
+      // Node keeps a combined signal while it has listeners, and with it the whole world of a seed.
+      for (const signal of combined)
+        for (const listener of getEventListeners(signal, 'abort'))
+          signal.removeEventListener('abort', listener as () => void)
     },
   }
 }
