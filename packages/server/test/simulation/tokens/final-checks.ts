@@ -14,6 +14,8 @@ const CHANGE_MS_MAX = 240_000
 const SCHEDULE_MS_MAX = 240_000
 /** `adaptive` keeps an instance for longer if it has seen long pauses between requests. */
 const REST_MS_MAX = 300_000
+/** The fallback period is this much longer until a version with a release step takes over. */
+const STEP_FALLBACK_MS = 3_600_000
 /** The stale timeout, a job, and the time for which an unused release is kept. */
 const REMOVAL_MS_MAX = 180_000
 /** The records that belong to a service, a secret, a schedule, a release or a release step. */
@@ -101,7 +103,15 @@ export function requireSchedules(world: TokenWorld): Promise<void> {
 
 /** T6 and T10 */
 export async function requireRest(world: TokenWorld): Promise<void> {
-  await waitForTokens(world, REST_MS_MAX, token => findUnrest(world, token) ?? findStandbySurplus(world))
+  const look = (token: TokenMix): Violation | undefined => findUnrest(world, token) ?? findStandbySurplus(world)
+  await waitForTokens(world, REST_MS_MAX, token => (awaitsStep(world, token) ? undefined : look(token)))
+  if (world.mix.tokens.some(token => look(token) !== undefined)) await waitForTokens(world, STEP_FALLBACK_MS, look)
+}
+
+/** Whether the step of the token's latest version has failed, and no withdrawal has ended the wait for that version. */
+function awaitsStep({ checks: { tokens, steps } }: TokenWorld, { name: token }: TokenMix): boolean {
+  const version = tokens.find(token)?.record?.version
+  return version !== undefined && steps.hasFailed({ token, version }) && !tokens.wasWithdrawn({ token, version })
 }
 
 function findUnrest(world: TokenWorld, { name, keys, features }: TokenMix): Violation | undefined {

@@ -157,6 +157,7 @@ export class SimMachine {
   fail(instance: SimInstance, how: 'crashes' | 'hangs' | 'leaves children'): void {
     const service = this.services.get(instance.record.serviceId)
     if (service === undefined || !instance.isActive) return
+    if (!instance.isListening) this.#world.checks.startEnded(instance, 'failed')
     this.#stop(service, instance, 'failed', how === 'crashes' ? 0 : STOP_MS_MAX)
     this.#publish({ kind: 'service', ...describeRequest(service) })
     if (how !== 'hangs') this.#reportEnd(service, instance)
@@ -239,6 +240,7 @@ export class SimMachine {
     clock.schedule(50 + this.#world.random.below(START_MS_MAX), () => {
       if (!instance.isActive) return
       if (instance.program.behaviour === 'broken') return this.fail(instance, 'crashes')
+      this.#world.checks.startEnded(instance, 'healthy')
       instance.healthySinceMs = clock.nowMs()
       instance.healthyAtMs = this.#world.time.nowMs
       const flags = ['has-connected', 'has-responded'] as const

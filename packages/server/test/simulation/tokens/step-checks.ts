@@ -80,6 +80,10 @@ export class StepChecks {
     return hasStep && this.#runsOf({ token, version }).at(-1)?.state !== 'succeeded'
   }
 
+  hasFailed(program: Pick<Program, 'token' | 'version'>): boolean {
+    return this.#runsOf(program).at(-1)?.state === 'failed'
+  }
+
   started(instance: SimInstance): void {
     const { checks } = this.#world
     const { definition, program } = instance

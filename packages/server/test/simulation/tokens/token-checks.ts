@@ -22,6 +22,10 @@ const NEWS_MS = 2_000
 const FIRST_LISTING_MS = 800
 /** Orders that were sent while a host was unreachable have arrived after this time. */
 const ORDERS_MS = 1_000
+/** After so many failed starts in a row, requests get a deployment error (docs/reference/causes.md). */
+const FAILED_STARTS_MAX = 2
+/** A schedule may repeat a time after its clock has gone back by more than this (docs/reference/schedules.md). */
+const CORRECTION_MS = 3 * 3_600_000
 
 /** The rules of README.md that hold at every step, and the facts that they share. */
 export class TokenChecks {
@@ -48,6 +52,13 @@ export class TokenChecks {
   readonly #scheduledCalls = new Map<string, Map<string, number>>()
   /** The leaders' orders to start instances that are not finished. */
   readonly #orders = new Set<{ readonly id: ServiceId }>()
+  /** The starts of each good service that faults have made fail since one has succeeded. */
+  readonly #failedStarts = new Map<ServiceId, number>()
+  /** Until when such starts have kept each token from serving. */
+  readonly #unstartableUntilMs = new Map<string, number>()
+  /** The most advanced time that any leader's wall clock has shown, and when a leader's was last far behind it. */
+  #leaderWallMsMax = 0
+  #correctedAtMs = 0
   #sampledAtMs = 0
 
   constructor(world: TokenWorld) {
@@ -75,6 +86,7 @@ export class TokenChecks {
     if (newest !== undefined && time.nowMs >= newest.startedAtMs + FIRST_LISTING_MS)
       for (const { isOpen, machine } of newest.links) if (!isOpen) this.lostContact(machine, newest.term)
     this.#endExemptions()
+    this.#readLeaderClock()
   }
 
   openRequests(token: string): number {
@@ -129,13 +141,26 @@ export class TokenChecks {
         record?.maintenance !== undefined ||
         (maintenanceAtMs !== undefined && !this.#knows(router.process, maintenanceAtMs))
       const isExcused = status === 0 || status === 502 || isPaused || text.includes('which instance has this session')
-      if (!isOwed || isExcused) return
+      const untilMs = this.#unstartableUntilMs.get(token)
+      const isUnstartable =
+        text.startsWith('Deployment error') && untilMs !== undefined && !this.#knows(router.process, untilMs)
+      if (!isOwed || isExcused || isUnstartable) return
       // A router that deletes a token refuses its waiting requests before the log of tokens has seen the write.
       time.after(0, () => {
         if (this.tokens.find(token) === life)
           this.fail('good version', `${router.id} answers ${status} for ${token}, asked at ${arrivedAtMs}: ${text}`)
       })
     }
+  }
+
+  /** Records the end of an instance's start. Only a fault makes that of a good program fail. */
+  startEnded({ definition: { id }, program }: SimInstance, outcome: 'healthy' | 'failed'): void {
+    if (program.behaviour !== 'good') return
+    const failed = outcome === 'failed' ? (this.#failedStarts.get(id) ?? 0) + 1 : 0
+    this.#failedStarts.set(id, failed)
+    if (failed >= FAILED_STARTS_MAX) this.#unstartableUntilMs.set(program.token, Number.POSITIVE_INFINITY)
+    else if (failed === 0 && this.#unstartableUntilMs.get(program.token) === Number.POSITIVE_INFINITY)
+      this.#unstartableUntilMs.set(program.token, this.#world.time.nowMs)
   }
 
   /** Whether a node has been able to follow the store for long enough since a write. */
@@ -152,9 +177,16 @@ export class TokenChecks {
     this.#world.note(`call of ${due} at ${instance}`)
     instance.askedAtMs = nowMs
     // A token that is created again has a new schedule.
-    if ((calls.get(due) ?? -1) >= (this.tokens.find(token)?.sinceMs ?? 0))
+    if ((calls.get(due) ?? -1) >= Math.max(this.tokens.find(token)?.sinceMs ?? 0, this.#correctedAtMs))
       this.fail('call once', `${token} is called again for ${due}, after a call at ${calls.get(due)}`)
     this.#scheduledCalls.set(token, calls.set(due, nowMs))
+  }
+
+  /** One fault sets a clock by two hours at most, but several faults, or the clocks of two leaders, add up. */
+  #readLeaderClock(): void {
+    const wallMs = this.#world.newest?.control.process.clock.wallMs() ?? 0
+    this.#leaderWallMsMax = Math.max(this.#leaderWallMsMax, wallMs)
+    if (wallMs < this.#leaderWallMsMax - CORRECTION_MS) this.#correctedAtMs = this.#world.time.nowMs
   }
 
   hadCall(token: string, sinceMs: number): boolean {
