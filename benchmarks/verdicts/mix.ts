@@ -91,7 +91,7 @@ function draw(random: Prng, site: Site = choose(random, { quiet: 30, moderate: 3
     defect: undefined,
     failingShare: between(random, 0.3, 0.9),
     slowFactor: Math.max(spread(random, 10, 50), 300 / medianMs),
-    failsAfterMs: spread(random, 20_000, 300_000),
+    failsAfterMs: spread(random, 20_000, 600_000),
   }
 }
 

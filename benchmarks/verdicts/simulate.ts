@@ -4,6 +4,7 @@ import {
   isForNewest,
   LATENCY_BUCKETS,
   latencyBucket,
+  OVERTIME_MS,
   PROBATION_MS,
   type TrafficFigures,
 } from '@waiter/services'
@@ -58,7 +59,7 @@ export function simulate(deployment: Deployment, rule: Rule, seed: number): Outc
   /** The requests that end before each look. */
   const endings = new Map<number, [Totals, Result][]>()
   let [arrivalMs, isCompared, isWatched] = [pauseMs(), false, false]
-  for (let look = 1; look * LOOK_MS <= PROBATION_MS; look++) {
+  for (let look = 1; look * LOOK_MS <= PROBATION_MS + (isWatched ? OVERTIME_MS : 0); look++) {
     const nowMs = look * LOOK_MS
     for (; arrivalMs <= nowMs; arrivalMs += pauseMs()) {
       const to = isCompared && !isForNewest(bucketOfCount(own.begun + other.begun), { percent: 50 }) ? other : own

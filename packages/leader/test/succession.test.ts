@@ -189,6 +189,27 @@ t.test('an outage that fails both versions withdraws none, and the comparison en
   t.strictSame([state()?.kind, state()?.isCompared], ['ready', undefined])
 })
 
+t.test('J15 a doubt that is open after ten minutes comes to its end, and a later defect is not judged', async t => {
+  const stories = [
+    ['a defect in the last minute', 570, 150, 'withdrawn'],
+    ['an outage across the end', 570, 60, undefined],
+    ['a defect after the end', 610, 150, undefined],
+  ] as const
+  for (const [title, wellSecs, badSecs, outcome] of stories) {
+    const { w, router, oldService, newService, request, state, report, serve, withdrawals } = await world(t)
+    report(oldService.id, 1_000)
+    w.leader.succeed(request)
+    router.sourceTokens = request.sourceTokens
+    router.request(newService)
+    await w.pass(SECOND)
+    await serve(wellSecs, { [newService.id]: 0 })
+    await serve(badSecs, { [newService.id]: 20 })
+    await serve(30, { [newService.id]: 0 })
+    t.equal(state()?.kind, outcome, title)
+    t.equal((await withdrawals())?.length, outcome && 1)
+  }
+})
+
 t.test('no comparison with sessions, narrowed access, a rollback, or after the fallback period', async t => {
   const restored = { cluster: 'w', root: 'w', owner: 'alice', cmd: 'serve', version: '2', 'last-update-time': 0 }
   const stories = [

@@ -322,6 +322,7 @@ export {
   type FindRollout,
   isPresumedSettled,
   mayStandIn,
+  OVERTIME_MS,
   PROBATION_MS,
   type RolloutRecord,
 } from './rollout/rollout-record.ts'

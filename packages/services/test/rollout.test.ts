@@ -6,6 +6,7 @@ import {
   mayGoBack,
   mayStandIn,
   nextRollout,
+  OVERTIME_MS,
   PROBATION_MS,
   projectWithdrawals,
   type RolloutObservation,
@@ -200,15 +201,23 @@ expectAll('RO6 a deletion removes the record, and a new owner starts with an emp
 const OPEN = { authentication: 'disabled' }
 expectAll('RO7 only a candidate is withdrawn, for a good version that admits nobody else', [
   [
-    'on probation',
+    'in the overtime of the probation',
     good()
       .write('2')
       .serves()
-      .pass(PROBATION_MS - 1)
+      .pass(PROBATION_MS + OVERTIME_MS - 1)
       .fails(),
     '2<1 !s2',
   ],
-  ['after the probation', good().write('2').serves().pass(PROBATION_MS).fails(), '2<1'],
+  [
+    'after the probation',
+    good()
+      .write('2')
+      .serves()
+      .pass(PROBATION_MS + OVERTIME_MS)
+      .fails(),
+    '2<1',
+  ],
   ['a year after the write', good().write('2').pass(3.2e10).fails(), '2<1 !s2'],
   ['the fallback never served', new Story().write('1').write('2').fails(), '2<1?'],
   ['fewer users', good().write('2', { 'permitted-user': 'bob' }).fails(), '2<1'],

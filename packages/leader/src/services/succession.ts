@@ -4,6 +4,7 @@ import { computeSuccessorSize, decideTakeover, scaleSpecOf, type TakeoverConfig 
 import {
   findCrashLoop,
   isSingleInstance,
+  OVERTIME_MS,
   Probation,
   type TrafficFigures,
   type TrafficLook,
@@ -135,7 +136,7 @@ export class Succession {
     // Without requests, the verdict changes only through events, each of which causes a review.
     const isBusy =
       nowMs < this.#settledAtMs || this.successor.usage().outstanding > 0 || this.successor.problem !== null
-    return { isChanged: false, nextMs: isBusy ? nowMs + LOOK_EVERY_MS : this.#readyAtMs + settings.probationMs }
+    return { isChanged: false, nextMs: isBusy ? nowMs + LOOK_EVERY_MS : this.#endsAtMs(settings) }
   }
 
   /** While a version is in doubt, time alone can bring a verdict. */
@@ -144,7 +145,16 @@ export class Succession {
   }
 
   isOver(settings: SuccessionSettings, nowMs: Millis): boolean {
-    return this.#kind === 'ready' && nowMs >= this.#readyAtMs + settings.probationMs
+    return this.#kind === 'ready' && nowMs >= this.#endsAtMs(settings)
+  }
+
+  /** How much longer the probation lasts, so that an open doubt can come to a verdict. */
+  get overtimeMs(): Millis {
+    return this.#doubt === undefined ? 0 : OVERTIME_MS
+  }
+
+  #endsAtMs(settings: SuccessionSettings): Millis {
+    return this.#readyAtMs + settings.probationMs + this.overtimeMs
   }
 
   /** Returns the time until which the predecessor keeps its size. */

@@ -119,8 +119,8 @@ export class SuccessionController {
    * of the failure before the write would fail their queued requests, instead of moving them to the newer version.
    */
   #keepsUntilMs(succession: Succession, nowMs: Millis): Millis {
-    const { isWithdrawable, successor, request } = succession
-    if (!isWithdrawable || successor.problem === null || this.#mayWithdraw(request)) return 0
+    const { isWithdrawable, successor } = succession
+    if (!isWithdrawable || successor.problem === null || this.#mayWithdraw(succession)) return 0
     succession.outdatedAtMs ??= nowMs
     return succession.outdatedAtMs + WRITE_DELAY_MS
   }
@@ -128,7 +128,7 @@ export class SuccessionController {
   #create(request: SuccessionRequest, successor: ManagedService): Succession {
     const { services, clock } = this.#state
     const succession = new Succession(request, successor, services.get(request.predecessorId), clock.nowMs())
-    succession.isWithdrawable = this.#mayWithdraw(request)
+    succession.isWithdrawable = this.#mayWithdraw(succession)
     return succession
   }
 
@@ -159,17 +159,17 @@ export class SuccessionController {
     this.#state.publish(service)
   }
 
-  #mayWithdraw({ token, version, withdrawIfBad }: SuccessionRequest): boolean {
+  #mayWithdraw({ request: { token, version, withdrawIfBad }, overtimeMs }: Succession): boolean {
     const record = this.#knowledge.findRollout(token)
     if (!withdrawIfBad || record === undefined || !record.latest.etags.includes(version)) return false
-    return mayGoBack(record, this.#state.options.services, this.#state.clock.wallMs())
+    return mayGoBack(record, this.#state.options.services, this.#state.clock.wallMs() - overtimeMs)
   }
 
   /** Withdraws the new version if it performs badly. @returns true if the version is withdrawn */
   #judge(succession: Succession, nowMs: Millis): boolean {
     const { successor: service, request } = succession
     const { log, clock, services } = this.#state
-    const isWithdrawable = this.#mayWithdraw(request)
+    const isWithdrawable = this.#mayWithdraw(succession)
     if (isWithdrawable !== succession.isWithdrawable) this.#state.publish(service)
     succession.isWithdrawable = isWithdrawable
     const { verdict, isNews } = succession.judge(nowMs)

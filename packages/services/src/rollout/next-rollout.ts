@@ -13,6 +13,7 @@ import {
   isLatestWithdrawn,
   isSettled,
   keyWithoutSecrets,
+  OVERTIME_MS,
   type RecordedVersion,
   type RolloutRecord,
   splitsTraffic,
@@ -189,7 +190,8 @@ function observe(record: RolloutRecord, { observation, config, nowMs }: RolloutI
   if (observation.kind === 'not-starting') return noteStart(record, observation)
   const { withdrawal } = observation
   const isCurrent = record.latest.etags.includes(withdrawal.version)
-  return isCurrent && mayGoBack(record, config, nowMs) ? withdraw(record, withdrawal) : record
+  // Only the leader's judge knows whether the version was in doubt at the end of its probation.
+  return isCurrent && mayGoBack(record, config, nowMs - OVERTIME_MS) ? withdraw(record, withdrawal) : record
 }
 
 /** A version may have services that start and others that do not. It counts as started once one of them has served. */

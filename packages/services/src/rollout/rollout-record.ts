@@ -50,6 +50,8 @@ export type FindRollout = (token: string) => RolloutRecord | undefined
 
 /** For this long after it has taken over, a bad version can be withdrawn. */
 export const PROBATION_MS = 600_000
+/** A version that is in doubt at the end of its probation can be withdrawn for this much longer. A verdict takes time. */
+export const OVERTIME_MS = 180_000
 
 /** Hashes the parts of a token on which its service id depends. */
 export const descriptionKey: (write: PreviousToken) => string = oncePerObject(write => {

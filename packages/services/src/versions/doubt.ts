@@ -15,7 +15,7 @@ const COMPARED_MS_MIN = 2_000
 const PAUSE_MS = 30_000
 /** Without a comparison, a version that was bad from its start must stay so for this long after its warm-up. */
 const FROM_START_MS = 10_000
-/** Any other version must stay bad for this long, and for as long as it has served well. Less is taken for an outage. */
+/** Any other version must stay bad for this long. A shorter trouble is taken for an outage. */
 const OUTAGE_MS = 120_000
 /** A doubt is live for at least this long after a bad request. */
 const LIVE_MS = 5_000
@@ -136,8 +136,7 @@ export class Doubt {
       (servedMs > this.sign.warmUp.ms && mark.own.finished - first.own.finished >= SERVED_MIN)
     const from = this.#leaveOut(warm, mark)
     const lastedMs = latest.atMs - Math.max(from.atMs, warm.atMs)
-    const outageMs = Math.max(OUTAGE_MS, servedMs)
-    if (lastedMs < (hasServedWell || awaitsComparison ? outageMs : FROM_START_MS)) return undefined
+    if (lastedMs < (hasServedWell || awaitsComparison ? OUTAGE_MS : FROM_START_MS)) return undefined
     const own = this.#own(this.sign.isPresent ? mark : from)
     if (!this.#isWorse(from, own, this.#usual) || this.#isWellNow()) return undefined
     return `${describeShare(this.sign, own)}; of the version before it, ${percentOf(this.sign.usual)}.`
