@@ -274,7 +274,7 @@ t.test('H12 a new leader keeps the number that it finds, and a new version begin
 })
 
 t.test('H6 requests do not queue inside an instance while others are idle', async t => {
-  const { results } = run(ONE_WORKER)
+  const { results } = run({ ...ONE_WORKER, application: { workers: 2, waitSeconds: 0.1 } })
   const late = results.filter(({ at }) => at > 15).map(({ seconds }) => seconds)
   t.ok(late.filter(seconds => seconds < 0.15).length > 0.9 * late.length)
 })
@@ -284,6 +284,14 @@ t.test('H13 the instances that worked off the first queue stop with it', async t
   const trimmed = states.find(({ cause }) => cause === 'queue-gone')
   t.ok(trimmed.requested > 10, `${trimmed.requested} instances ran`)
   t.ok(states.find(({ at }) => at > trimmed.at + 1).requested < trimmed.requested)
+})
+
+t.test("H13 a moment's queue stops no instance, so steady load does not start and stop them in turn", async t => {
+  const { states } = run({ ...ONE_WORKER, load: [{ seconds: 120, rate: 60 }] })
+  t.strictSame(
+    states.filter(({ at, cause }) => at > 30 && cause === 'queue-gone'),
+    [],
+  )
 })
 
 t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {
