@@ -24,7 +24,7 @@ function rewrite(text: string, env: Record<string, string> = {}, engine: 'docker
     read.value.images.map(name => [name, { id: `<${name}>`, user: users[name], env: ['BIN=/bin'] }]),
   )
   const rendered = renderDockerfile(read.value, { engine, images, paths: PATHS, mark: 'MARK', end: 'END' })
-  return rendered.ok ? rendered.value.trimEnd().split('\n') : [`${rendered.error.line}: ${rendered.error.message}`]
+  return rendered.ok ? rendered.value.text.trimEnd().split('\n') : [`${rendered.error.line}: ${rendered.error.message}`]
 }
 
 /** Returns what instructions after `FROM a` become. */
@@ -87,7 +87,8 @@ t.test('an instruction that the engine must not get is refused with its line', a
     ['RUN --mount=type=volume,target=/a true', /not a type of mount/],
     ['RUN --mount=target=/a/.. true', /cannot be \//],
     ['COPY --chmod=rwx a /', /not a mode/],
-    [`ARG A=\${B%*.*.*}`, /pattern/],
+    [`COPY ${'<<A '.repeat(65)} /`, /at most 64 here-documents/],
+    ['RUN --mount=from=later,target=/a b\nFROM b AS later\nCOPY --from=0 / /', /earlier stage/],
     ['COPY --"from"=other / /', /is not supported/],
     ['COPY --chown=1\u00a0--FROM=other / /', /is not supported/],
     ['COPY \x85--from=other / /', /control character/],
@@ -115,10 +116,51 @@ t.test('an instruction that the engine must not get is refused with its line', a
 t.test('no value becomes an instruction, and none grows without a limit', async t => {
   const env = { A: 'x\nFROM other' }
   t.strictSame(stepsOf('ARG A', env), ['ARG A'])
-  t.match(rewrite('FROM a\nARG A\nARG B=$A', env)[0], /^3: .*line break/)
+  t.match(rewrite('FROM a\nARG A\nARG B=$A', { A: '\0' })[0], /^3: .*control character/)
   t.match(rewrite('FROM as-odd\nRUN --mount=type=cache,target=/a b')[0], /^2: .*not the name of a user/)
   t.match(rewrite(`FROM a\nARG A=aa\n${'ARG A=$A$A\n'.repeat(60)}`)[0], /too long/)
   t.match(rewrite('FROM a\n'.repeat(257))[0], /^257: .*256 stages/)
+})
+
+t.test('all values of a Dockerfile count against one limit, before a line is made of them', async t => {
+  const long = (keyword: string) => `${keyword} a=xxxx\n${`${keyword} a=$a$a\n`.repeat(13)}`
+  const words = (word: string) => Array.from({ length: 200 }, (_, at) => word.replaceAll('N', String(at))).join(' ')
+  // No step would give the engine a long line, so only the count of values can refuse it at its own line.
+  for (const step of [
+    `VOLUME ${words('N$a')}`,
+    `ENV ${words('bN=$a')}`,
+    `COPY ${words(`\${b#$a}`)} /`,
+    `ENV b=\${a//*y}`,
+  ])
+    t.match(rewrite(`FROM a\n${long('ENV')}${step}`)[0], /^16: .*too long/, step.slice(0, 20))
+  t.match(rewrite(`${long('ARG')}ARG ${words('bN=$a')}\nFROM a`)[0], /^15: .*too long/)
+  t.match(rewrite(`FROM a\n${long('ENV')}COPY $a /`)[1], /^FROM/, 'one long value is accepted')
+  const heirs = Array.from({ length: 255 }, (_, at) => `FROM s${at} AS s${at + 1}`).join('\n')
+  t.match(rewrite(`FROM a AS s0\nENV ${words('aN= bN=')}\n${heirs}`)[0], /too long/, 'inherited variables count')
+})
+
+t.test('what 0.3.0 has accepted is still accepted', async t => {
+  for (const text of [
+    `FROM a\nUSER 1000:\${NB_GID}\nWORKDIR /a\nRUN b`,
+    `FROM a\nUSER \${NB_USER}-b\nWORKDIR /a\nRUN b`,
+    'FROM a\nUSER host$\nWORKDIR /a',
+    'ARG BUILDPLATFORM=linux/riscv64\nFROM --platform=$BUILDPLATFORM a',
+    `FROM a\nENV A=${'/bin:'.repeat(99)}\nENV A=\${A#/bin:}`,
+  ])
+    t.ok(checkDockerfile(text, {}).ok, text.slice(0, 60))
+  t.ok(checkDockerfile('FROM a\nUSER 1000:$NB_GID\nRUN --mount=type=cache,target=/a b', {}).ok)
+  t.equal(
+    rewrite('FROM a\nCOPY --from=composer /a /a\nFROM b AS composer\nCOPY --from=0 / /')[3],
+    'COPY --from=<composer> ["/a","/a"]',
+  )
+  const read = checkDockerfile('ARG K\nARG G=$K!\nFROM scratch\nARG K G\nARG L=$K', { K: 'x\nFROM other' })
+  const rendered = read.ok && renderDockerfile(read.value, { engine: 'docker', images: new Map(), mark: '', end: '' })
+  t.match(rendered, {
+    value: {
+      text: '\nARG K\nARG WAITER_VALUE_0\nARG G="$WAITER_VALUE_0"\nARG WAITER_VALUE_1\nARG L="$WAITER_VALUE_1"\n',
+      args: { K: 'x\nFROM other', WAITER_VALUE_0: 'x\nFROM other!', WAITER_VALUE_1: 'x\nFROM other' },
+    },
+  })
 })
 
 t.test('variables have the values that BuildKit gives them', async t => {
@@ -130,6 +172,8 @@ t.test('variables have the values that BuildKit gives them', async t => {
     ['@{V#v} ', '1.2.3'],
     ['@{V%.*}@{V%%.*}@{V##*.}', 'v1.2v13'],
     ['@{V/./-}@{V//./}', 'v1-2.3v123'],
+    ['@{V%.*.*}@{V#??}@{V#[v]}', 'v1.2.3v1.2.3'],
+    ['@{V/1*./-}@{V//.?/a/b}', 'v-3v1a/ba/b'],
   ] as const)
     t.equal(stepsOf(`ENV V v1.2.3\nARG EMPTY= A=${word.replaceAll('@', '$')}`).at(-1), `ARG A="${value}"`, word)
   const stages = 'FROM a AS on-amd64\nARG TARGETARCH\nFROM b AS on-arm64\nADD http://example.com /\nFROM on-$TARGETARCH'
@@ -154,6 +198,9 @@ t.test('the engine gets no mount and no here-document', async t => {
   t.strictSame(stepsOf('RUN <<-EOF\n\t# one\n\n\tFROM $b \\\n\tEOF'), shell('# one\n\nFROM $b \\\n'))
   t.strictSame(stepsOf('RUN a <<A && b << "B"\n1\nA\n2\nB'), shell('a <<A && b << "B"\n1\nA\n2\nB'))
   t.strictSame(stepsOf('RUN echo " <<A" $((1<<2))'), shell('echo " <<A" $((1<<2))'))
+  for (const command of ['echo $(( 1 << n ))', '(( a = ((b) + 1) <<c ))', 'echo $(( 1<<n ))'])
+    t.strictSame(stepsOf(`RUN ${command}`), shell(command), 'a shift is no here-document')
+  t.strictSame(stepsOf('RUN a "((" $(( 1 << n )) <<A\n1\nA'), shell('a "((" $(( 1 << n )) <<A\n1\nA'))
   t.equal(stepsOf('SHELL ["bash", "-ec"]\nRUN <<A\nb\nA')[1], 'RUN ["bash","-ec","b\\n"]')
   t.strictSame(stepsOf('RUN --mount=type=secret,id=a --mount=type=ssh b'), ['RUN b'])
   const mounted = rewrite('FROM as-app\nRUN --mount=from=tools,src=/x,dst=$BIN/x b').slice(3, -1)

@@ -35,7 +35,7 @@ async function deploy(user: string, line: string) {
 }
 
 function build(user: string, token: string, lines: readonly string[], files: Files = {}) {
-  const settings = { mem: 64, cpus: 0.01, env: { GREETING: 'hello' } }
+  const settings = { mem: 64, cpus: 0.01, env: { GREETING: 'hello', LINES: 'one "$a\ntwo' } }
   writeFiles(join(cli.directory, token), { Dockerfile: lines.join('\n'), 'waiter-app.yaml': settings, ...files })
   return deploy(user, token)
 }
@@ -103,7 +103,8 @@ t.test('a Dockerfile is built once, in a network of its own, without the ignored
 t.test("a Dockerfile in BuildKit's dialect builds with BuildKit's meaning", async t => {
   const text = `# syntax=example.invalid/frontend
 FROM --platform=$BUILDPLATFORM ${IMAGES.shell} AS base
-ARG TARGETOS
+ARG TARGETOS TARGETARCH LINES
+ARG MORE="$LINES!"
 ARG QUOTED="it's \\$5 \\"a\\""
 COPY <<-EOF /etc/passwd
 \troot:x:0:0::/:/bin/sh
@@ -135,7 +136,8 @@ RUN <<EOF
 echo $TARGETOS $QUOTED * > /tmp/report
 cat A B script /cache/seen >> /tmp/report
 stat -c '%a %u' . /bin/tool passwd /tmp >> /tmp/report
-EOF`
+EOF
+RUN echo "$TARGETARCH $MORE" $(( 1 << 2 << NONE )) >> /tmp/report`
   const files = { tool: 'mounted\n', 'package.json': '{}', 'package-lock.json': '{}', '.dockerignore': '*.yaml' }
   const { code, stderr } = await build('alice', 'modern', [text], files)
   t.equal(code, 0, 'it is deployed', { stderr })
@@ -150,6 +152,8 @@ EOF`
     '750 1000',
     '700 0',
     '1777 0',
+    `${process.arch === 'x64' ? 'amd64' : process.arch} one "$a`,
+    'two! 4',
   ])
   await run('alice', 'delete modern')
 })

@@ -119,7 +119,7 @@ export class ImageBuilder implements EngineBuilder {
   }
 
   /** Writes the Dockerfile that the engine gets. */
-  async #render(order: DockerfileOrder, prepared: Prepared, archive: string, signal: AbortSignal): Promise<string> {
+  async #render(order: DockerfileOrder, prepared: Prepared, archive: string, signal: AbortSignal) {
     const { client, labels } = this.#parts
     const { dockerfile, bases, inputsHash } = prepared
     for (const { base } of dockerfile.stages)
@@ -154,14 +154,15 @@ export class ImageBuilder implements EngineBuilder {
 
   async #build(order: DockerfileOrder, prepared: Prepared, { progress, signal }: Build): Promise<BuildResult> {
     const { engine, client, host, images, labels, pidsMax } = this.#parts
-    const { dockerfile, inputsHash } = prepared
+    const { inputsHash } = prepared
     const { token, source, user, memMb } = order
     host.log.info({ token, source, user }, 'starting a build')
     progress.start(host.hostId)
     const { path } = await host.releases.get(source, signal)
+    const { text, args } = await this.#render(order, prepared, path, signal)
     const built = await runEngineBuild(engine, {
-      context: writeBuildContext(readLazily(path), await this.#render(order, prepared, path, signal)),
-      args: dockerfile.args,
+      context: writeBuildContext(readLazily(path), text),
+      args,
       memMb,
       pidsMax,
       guardLabels: labels.forGuard,

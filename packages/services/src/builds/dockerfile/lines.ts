@@ -1,5 +1,5 @@
 import { err, ok, type Result } from '@waiter/base'
-import { expand, parseList, splitWords } from './words.ts'
+import { Budget, expand, parseList, splitWords } from './words.ts'
 
 export interface HereDocument {
   /** The word that announces it, such as `<<-"EOF"`. */
@@ -36,10 +36,14 @@ export interface DockerfileProblem {
 
 /** Engines read lines of at most 64 KiB, and a character takes up to three bytes. */
 const INSTRUCTION_CHARS_MAX = 20_000
+/** Each here-document of a `COPY` repeats its flags and its target. */
+const DOCUMENTS_MAX = 64
 const DIRECTIVE = /^#\s*([a-z]+)\s*=\s*(\S+)\s*$/i
 /** The characters at which an engine might split words or lines differently. */
 const AMBIGUOUS = /[\0\r\v\f\x85]/
 const OPENING = /^\d*<<(-?)\s*(["'A-Za-z_\\][^<]*)$/
+/** Finds parentheses, `<<`, and the escaped or quoted text in which those mean nothing. */
+const SHELL_SIGNS = /\\.|"(?:\\.|[^"\\])*"|'[^']*'|\(\(?|\)|<</g
 
 /** Splits a Dockerfile into its instructions. No instruction has a line break, or ends with the escape character. */
 export function splitDockerfile(text: string): Result<DockerfileLines, DockerfileProblem> {
@@ -56,7 +60,10 @@ export function splitDockerfile(text: string): Result<DockerfileLines, Dockerfil
     const [written = ''] = joined.split(/\s/, 1)
     const [keyword, rest] = [written.toUpperCase(), joined.slice(written.length).trim()]
     const documents: HereDocument[] = []
-    for (const word of findOpenings(keyword, rest)) {
+    const openings = findOpenings(keyword, rest)
+    if (openings.length > DOCUMENTS_MAX)
+      return err({ line, message: `An instruction may have at most ${DOCUMENTS_MAX} here-documents.` })
+    for (const word of openings) {
       const document = readDocument(word, unread)
       if (document === undefined) return err({ line, message: 'The here-document has no line that ends it.' })
       documents.push(document)
@@ -81,14 +88,24 @@ function joinContinued(first: string, unread: Unread, escapeChar: string): strin
 
 function findOpenings(keyword: string, rest: string): readonly string[] {
   if (!['RUN', 'COPY', 'ADD'].includes(keyword) || !rest.includes('<<') || parseList(rest) !== undefined) return []
-  return splitWords(rest, '\\')
+  return splitWords(withoutShifts(rest), '\\')
     .map((word, at, words) => (/^\d*<<-?$/.test(word) ? `${word} ${words[at + 1] ?? ''}` : word))
     .filter(word => OPENING.test(word))
 }
 
+/** Within `(( … ))`, the shell takes `<<` for a shift of bits. */
+function withoutShifts(command: string): string {
+  let depth = 0
+  return command.replaceAll(SHELL_SIGNS, sign => {
+    if (sign === '((' || (sign === '(' && depth > 0)) depth += sign.length
+    else if (sign === ')' && depth > 0) depth--
+    return sign === '<<' && depth > 0 ? '' : sign
+  })
+}
+
 function readDocument(word: string, unread: Unread): HereDocument | undefined {
   const [, dash, written = ''] = OPENING.exec(word) ?? []
-  const name = expand(written, { variables: new Map(), escapeChar: '\\' })
+  const name = expand(written, { variables: new Map(), escapeChar: '\\', budget: new Budget() })
   let content = ''
   for (const [, whole] of unread) {
     const line = dash === '' ? whole : whole.replace(/^\t+/, '')

@@ -1,6 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
 import { type DockerfileProblem, type Instruction, splitDockerfile } from './lines.ts'
-import { atLine, ELSEWHERE, expand, Refusal, show, splitAssignment, splitWords } from './words.ts'
+import { atLine, Budget, ELSEWHERE, expand, Refusal, show, splitAssignment, splitWords } from './words.ts'
 
 export const DOCKERFILE_CHARS_MAX = 65_536
 /** The limit on the different images that one Dockerfile names. */
@@ -60,6 +60,8 @@ const FLAGS: Readonly<Record<string, RegExp>> = {
 }
 const MOUNT_ALIASES: Readonly<Record<string, string>> = { src: 'source', dst: 'target', destination: 'target' }
 const ARCHITECTURE_ALIASES: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' }
+/** These name the host's platform in `FROM`, even if an `ARG` gives them a default for builders that lack them. */
+const OWN_PLATFORM = /^\$\{?(?:BUILD|TARGET)PLATFORM\}?$/
 /** What is left of an image's name if a variable in it has no value. */
 const INCOMPLETE_NAME = /^$|^[/:@]|[/:@]$|\$/
 
@@ -104,6 +106,7 @@ class StageReader {
   readonly #env: Readonly<Record<string, string>>
   readonly #architecture: string
   readonly #escapeChar: string
+  readonly #budget = new Budget()
   readonly #args = new Map<string, string>()
   /** Only these variables may be part of an image's name. */
   readonly #globals = new Map<string, string>()
@@ -162,7 +165,7 @@ class StageReader {
 
   #readBase(from: Instruction, number: number): Source | undefined {
     const { flags, rest } = this.#splitFlags(from)
-    for (const [, platform] of flags) this.#requireOwnPlatform(this.#expand(platform))
+    for (const [, platform] of flags) if (!OWN_PLATFORM.test(platform)) this.#requireOwnPlatform(this.#expand(platform))
     const [written = '', as = 'as', , ...more] = rest.split(/\s+/)
     if (as.toLowerCase() !== 'as' || more.length > 0) throw new Refusal('Write FROM IMAGE or FROM IMAGE AS NAME.')
     const reference = this.#expand(written)
@@ -186,7 +189,10 @@ class StageReader {
     const { flags, rest } = this.#splitFlags(instruction)
     const { from, chown, chmod } = Object.fromEntries(flags)
     const mounts = flags.flatMap(([name, value]) => (name === 'mount' ? this.#readMount(value, number) : []))
-    return { ...instruction, rest, from: this.#readSource(from, number), chown, chmod, mounts }
+    // To the engines, the name of a later stage is that of an image, as in `COPY --from=composer`.
+    const isImage = from !== undefined && this.#findStage(this.#expand(from)) > number
+    const source = isImage ? this.#use(this.#expand(from)) : this.#readSource(from, number)
+    return { ...instruction, rest, from: source, chown, chmod, mounts }
   }
 
   #readMount(text: string, number: number): readonly Mount[] {
@@ -236,7 +242,7 @@ class StageReader {
   }
 
   #expand(word: string): string {
-    return expand(word, { variables: this.#globals, escapeChar: this.#escapeChar })
+    return expand(word, { variables: this.#globals, escapeChar: this.#escapeChar, budget: this.#budget })
   }
 
   /** Returns the flags without their quotes. What follows them does not begin with `--`. */

@@ -5,10 +5,13 @@ import { catchRefusal, type Dockerfile, readDockerfile, type Source, type Stage,
 import { rewriteCopy } from './rewrite-copy.ts'
 import { rewriteRun } from './rewrite-run.ts'
 import { type BaseImage, Scope } from './scope.ts'
-import { atLine, LINE_BYTES_MAX, parseList, Refusal, renderList, splitAssignment, splitWords } from './words.ts'
+import { atLine, Budget, parseList, Refusal, renderList, splitAssignment, splitWords, TOO_LONG } from './words.ts'
 import { PREPARED, renderCopy, renderScript, type Writing } from './writing.ts'
 
+/** Engines read lines of at most 64 KiB. */
+const LINE_BYTES_MAX = 65_000
 const RENDERED_BYTES_MAX = 1024 * 1024
+const LINE_BREAK = /[\n\r\v\f\x85]/
 /** Only the host knows its architecture, so the first check accepts what would build on one of these. */
 const ARCHITECTURES = ['amd64', 'arm64']
 
@@ -24,8 +27,17 @@ export interface Rendering {
   readonly end: string
 }
 
+export interface RenderedDockerfile {
+  readonly text: string
+  /** The values that the engine gets apart from the text, so that they may have line breaks. */
+  readonly args: Readonly<Record<string, string>>
+}
+
 /** Writes the Dockerfile for the engine, in instructions that Docker's classic builder and Buildah both have. */
-export function renderDockerfile(dockerfile: Dockerfile, rendering: Rendering): Result<string, DockerfileProblem> {
+export function renderDockerfile(
+  dockerfile: Dockerfile,
+  rendering: Rendering,
+): Result<RenderedDockerfile, DockerfileProblem> {
   return catchRefusal(() => new Renderer(dockerfile, rendering).render())
 }
 
@@ -60,6 +72,9 @@ class Renderer {
   readonly #lines: string[] = []
   /** The images in which the Dockerfile runs a shell, so that they have one. */
   readonly #shellImages: readonly string[]
+  /** The name of a further argument for each computed value that has line breaks. */
+  readonly #carriers = new Map<string, string>()
+  readonly #budget = new Budget()
   #helpers = 0
   #bytes = 0
 
@@ -76,16 +91,19 @@ class Renderer {
       .flatMap(({ number }) => this.#roots.get(number) ?? [])
   }
 
-  render(): string {
-    const { escapeChar, stages } = this.#dockerfile
+  render(): RenderedDockerfile {
+    const { escapeChar, stages, args } = this.#dockerfile
     for (const stage of stages) this.#renderStage(stage, stage === stages.at(-1))
-    return [`# escape=${escapeChar}`, ...this.#lines, this.#rendering.end, ''].join('\n')
+    return {
+      text: [`# escape=${escapeChar}`, ...this.#lines, this.#rendering.end, ''].join('\n'),
+      args: { ...args, ...Object.fromEntries([...this.#carriers].map(([value, name]) => [name, value])) },
+    }
   }
 
   #renderStage({ number, line, base, steps }: Stage, isLast: boolean): void {
     const { engine, images, mark } = this.#rendering
     const inherited = typeof base === 'string' ? images.get(base) : this.#scopes.get(base)
-    const scope = new Scope(this.#dockerfile.escapeChar, inherited)
+    const scope = atLine(line, () => new Scope(this.#dockerfile.escapeChar, inherited, this.#budget))
     this.#scopes.set(number, scope)
     const writing: Writing = {
       scope,
@@ -95,7 +113,7 @@ class Renderer {
       countMatches: this.#countMatches,
     }
     const from = `FROM ${base === undefined ? 'scratch' : this.#nameOf(base)} AS ${this.#nameOf(number)}`
-    const declare = (): readonly string[] => [...scope.args.keys()].map(name => this.#renderArg(name, scope))
+    const declare = (): readonly string[] => [...scope.args.keys()].flatMap(name => this.#renderArg(name, scope))
     const lines = [
       ...atLine(line, () => this.#admit([from, mark, ...declare()])),
       ...steps.flatMap(step => atLine(step.line, () => this.#admit(this.#renderStep(step, number, writing)))),
@@ -139,7 +157,7 @@ class Renderer {
     // The engines accept any word as a name, such as the # of what looks like a comment.
     return declared
       .filter(([name]) => /^[\w.-]+$/.test(name))
-      .map(([name, written]) => {
+      .flatMap(([name, written]) => {
         const given = Object.hasOwn(args, name) ? args[name] : undefined
         const value = given ?? (written === undefined ? globals.get(name) : scope.expand(written))
         if (value !== undefined) scope.args.set(name, value)
@@ -147,16 +165,20 @@ class Renderer {
       })
   }
 
-  /** The engine gets the token's values apart from the Dockerfile, so they may have line breaks. */
-  #renderArg(name: string, scope: Scope): string {
+  #renderArg(name: string, scope: Scope): readonly string[] {
     const value = scope.args.get(name)
-    if (value === undefined || Object.hasOwn(this.#dockerfile.args, name)) return `ARG ${name}`
-    return `ARG ${name}="${scope.protect(value).replaceAll(`${scope.escapeChar}'`, "'")}"`
+    if (value === undefined || Object.hasOwn(this.#dockerfile.args, name)) return [`ARG ${name}`]
+    const written = scope.protect(value).replaceAll(`${scope.escapeChar}'`, "'")
+    if (!LINE_BREAK.test(value)) return [`ARG ${name}="${written}"`]
+    const carrier = this.#carriers.get(value) ?? `WAITER_VALUE_${this.#carriers.size}`
+    this.#carriers.set(value, carrier)
+    return [`ARG ${carrier}`, `ARG ${name}="$${carrier}"`]
   }
 
   /** The engines give a new working directory to root, and BuildKit gives it to the user. */
   #createForUser(path: string, stage: number, scope: Scope): readonly string[] {
-    const user = scope.findUser()
+    // With a name that cannot be written into a line, the folder is left to the engine.
+    const user = scope.hasPlainUser ? scope.findUser() : undefined
     if (user === undefined) return []
     if (this.#rendering.engine === 'podman') {
       if (!this.#shellImages.includes(this.#roots.get(stage) ?? '')) return []
@@ -195,9 +217,8 @@ class Renderer {
       // A character beyond ASCII takes up to three bytes.
       const bytes = line.length + 2 * (line.match(/[^ -~]/g)?.length ?? 0)
       this.#bytes += bytes
-      if (bytes > LINE_BYTES_MAX || this.#bytes > RENDERED_BYTES_MAX)
-        throw new Refusal('With its values and here-documents, the Dockerfile is too long. Move text into files.')
-      if (/[\0\n\r\v\f\x85]/.test(line) || line.trimEnd().endsWith(this.#dockerfile.escapeChar))
+      if (bytes > LINE_BYTES_MAX || this.#bytes > RENDERED_BYTES_MAX) throw new Refusal(TOO_LONG)
+      if (LINE_BREAK.test(line) || line.includes('\0') || line.trimEnd().endsWith(this.#dockerfile.escapeChar))
         throw new Refusal('A value in this instruction has a line break or a control character. Remove it.')
     }
     return lines

@@ -1,3 +1,5 @@
+import { applyPattern } from './patterns.ts'
+
 /** Thrown for an instruction that Waiter does not build. `atLine` turns it into a `DockerfileProblem`. */
 export class Refusal extends Error {
   line: number | undefined
@@ -10,13 +12,24 @@ export interface Variables {
 }
 
 export const ELSEWHERE = 'or build the image yourself and use waiter deploy --image'
-/** No line for an engine may be longer. The limit also stops values that double in each line. */
-export const LINE_BYTES_MAX = 65_000
+export const TOO_LONG = 'With its values and here-documents, the Dockerfile is too long. Move text into files.'
+const VALUE_CHARS_MAX = 1024 * 1024
 const NESTING_MAX = 16
 const SHOWN_CHARS_MAX = 60
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(\}|:?[-+?]|##?|%%?|\/\/?))/y
-/** A pattern is tried at each position of a value. */
-const MATCHED_CHARS_MAX = 256
+
+/**
+ * Counts the characters that variables add to one Dockerfile. A short word can stand for a long value, and a router
+ * checks a Dockerfile between its requests, so they are counted before any line is made of them.
+ */
+export class Budget {
+  #chars = 0
+
+  readonly spend = (chars: number): void => {
+    this.#chars += chars
+    if (this.#chars > VALUE_CHARS_MAX) throw new Refusal(TOO_LONG)
+  }
+}
 
 /** Gives the refusals of `work` a line, unless they have one. */
 export function atLine<T>(line: number, work: () => T): T {
@@ -46,12 +59,13 @@ export function splitWords(text: string, escapeChar: string): string[] {
 export interface Expansion {
   readonly variables: Variables
   readonly escapeChar: string
+  readonly budget: Budget
   /** In a here-document, quotes are ordinary characters. */
   readonly keepsQuotes?: boolean
 }
 
 /** Replaces variables, and removes quotes and escapes. */
-export function expand(word: string, { variables, escapeChar, keepsQuotes = false }: Expansion): string {
+export function expand(word: string, { variables, escapeChar, budget, keepsQuotes = false }: Expansion): string {
   let at = 0
   const readVariable = (depth: number): string => {
     VARIABLE.lastIndex = at - 1
@@ -59,7 +73,12 @@ export function expand(word: string, { variables, escapeChar, keepsQuotes = fals
     if (whole === undefined || depth > NESTING_MAX) return '$'
     at += whole.length - 1
     const value = variables.get(bare ?? braced)
-    return operator === '}' ? (value ?? '') : choose(value, operator, readUntil('}', depth + 1))
+    budget.spend(value?.length ?? 0)
+    if (operator === '}') return value ?? ''
+    const other = readUntil('}', depth + 1)
+    return /^[#%/]/.test(operator)
+      ? applyPattern(value ?? '', operator, other, budget.spend)
+      : choose(value, operator, other)
   }
   const readPiece = (char: string, end: string, depth: number): string => {
     if (end === "'") return char
@@ -70,42 +89,18 @@ export function expand(word: string, { variables, escapeChar, keepsQuotes = fals
   const readEscaped = (): string => word[at++] ?? ''
   const readUntil = (end: string, depth: number): string => {
     let text = ''
-    for (let char = word[at++]; char !== undefined && char !== end; char = word[at++]) {
-      const piece = readPiece(char, end, depth)
-      if (text.length <= LINE_BYTES_MAX) text += piece
-    }
+    for (let char = word[at++]; char !== undefined && char !== end; char = word[at++])
+      text += readPiece(char, end, depth)
     return text
   }
   return readUntil('', 0)
 }
 
 function choose(value: string | undefined, operator: string, other: string): string {
-  if (/^[#%/]/.test(operator)) return applyPattern(value ?? '', operator, other)
   const isSet = value !== undefined && (value !== '' || !operator.startsWith(':'))
   if (operator.endsWith('+')) return isSet ? other : ''
   if (isSet) return value
   return operator.endsWith('-') ? other : ''
-}
-
-/** Removes a prefix (`#`) or a suffix (`%`), or replaces text (`/`). A doubled operator takes as much as it can. */
-function applyPattern(value: string, operator: string, pattern: string): string {
-  const [start = '', end, ...more] = pattern.split('*')
-  const replaces = operator.startsWith('/')
-  if (value.length > MATCHED_CHARS_MAX || /[?[]/.test(pattern) || more.length > 0 || (replaces && end !== undefined))
-    throw new Refusal(`The pattern ${show(pattern)} is not supported for this value. Compute the value in a RUN step.`)
-  if (replaces) {
-    const [old = '', ...replacement] = pattern.split('/')
-    const replace = (): string => replacement.join('/').slice(0, MATCHED_CHARS_MAX)
-    return operator === '/' ? value.replace(old, replace) : value.replaceAll(old, replace)
-  }
-  const matches = (text: string): boolean =>
-    end === undefined ? text === start : text.startsWith(start) && text.slice(start.length).endsWith(end)
-  const isPrefix = operator.startsWith('#')
-  const lengths = Array.from({ length: value.length + 1 }, (_, length) => length).filter(length =>
-    matches(isPrefix ? value.slice(0, length) : value.slice(value.length - length)),
-  )
-  const removed = lengths.at(operator.length === 1 ? 0 : -1) ?? 0
-  return isPrefix ? value.slice(removed) : value.slice(0, value.length - removed)
 }
 
 /** Escapes a value, so that the engine's own expansion gives it back. */
