@@ -11,12 +11,15 @@ export interface FixedPort {
 
 /** A taken port fails requests only after this time. Until then it may become free, or the leader tries another host. */
 const PATIENCE_MS = 5_000
+/** An update and its rollback stop first. A neighbour that waits for the port must not get it in between. */
+const KEPT_MS = 15_000
 
 const OTHER_PORT = 'or make the application listen on $PORT and remove fixed-port.'
 const REFUSALS: Readonly<Record<PortRefusal, readonly [fact: string, remedy: string]>> = {
   foreign: ['is in use by another program on this host', 'Stop that program,'],
   used: ['is in use by an instance of another service on this host', 'Stop that service,'],
   resting: ['has just been lost by another service, whose requests may still arrive there', 'Wait two minutes,'],
+  kept: ['is kept for a moment for another service, which may start again', 'Wait a few seconds,'],
   forbidden: ['needs a privilege that Waiter lacks on this host', 'Choose a port above 1023,'],
 }
 
@@ -34,7 +37,8 @@ export async function reservePorts(pool: PortPool, definition: ServiceDefinition
   const fixed = fixedPortOf(definition)
   if (fixed === undefined) return await pool.reserve(definition.effective.ports)
   const refused = await pool.claim(fixed.port, fixed.holder)
-  if (refused !== undefined) throw describeRefusal(fixed.port, refused.reason, refused.forMs >= PATIENCE_MS)
+  if (refused !== undefined)
+    throw describeRefusal(fixed.port, refused.reason, refused.reason !== 'kept' && refused.forMs >= PATIENCE_MS)
   try {
     return [fixed.port, ...(await pool.reserve(definition.effective.ports - 1))]
   } catch (error) {
@@ -59,12 +63,12 @@ export function releasePorts(
   sinceMs?: number,
 ): void {
   // An instance that was never healthy got no requests.
-  if (healthyAtMs === null) {
-    pool.releaseUnused([port, ...extraPorts])
-    return
-  }
-  // Routers give an instance up before it is stopped on request. So the next token need not wait for a fixed port.
-  if (fixed !== undefined && state === 'killed' && endCause === undefined) pool.releaseUnused([port])
+  const isUnused = healthyAtMs === null
+  // Routers give an instance up before it is stopped on request. So the next token need not wait long for a fixed port.
+  const isGivenUp = state === 'killed' && endCause === undefined
+  if (fixed !== undefined && (isUnused || isGivenUp)) pool.keepFor(port, fixed.holder, KEPT_MS, sinceMs)
+  else if (isUnused) pool.releaseUnused([port])
   else pool.release([port], sinceMs, fixed?.holder)
-  pool.release(extraPorts, sinceMs)
+  if (isUnused) pool.releaseUnused(extraPorts)
+  else pool.release(extraPorts, sinceMs)
 }

@@ -18,8 +18,11 @@ export interface PortPoolOptions {
   readonly isFree?: (port: number) => Promise<boolean>
 }
 
-/** Why a given port cannot be had: an instance or another program has it, it rests, or binding it is not permitted. */
-export type PortRefusal = 'used' | 'foreign' | 'resting' | 'forbidden'
+/**
+ * Why a given port cannot be had: an instance or another program has it, it rests, it is kept for its last holder, or
+ * binding it is not permitted.
+ */
+export type PortRefusal = 'used' | 'foreign' | 'resting' | 'kept' | 'forbidden'
 
 /** Refusals of one port with at most this pause between them count as one. */
 const REFUSAL_PAUSE_MS_MAX = 10_000
@@ -34,8 +37,8 @@ export class PortPool {
   #options: PortPoolOptions
   readonly #used = new Set<number>()
   readonly #restsUntilMs = new Map<number, number>()
-  /** Who may claim a port although it rests. */
-  readonly #lastHolders = new Map<number, string>()
+  /** Who may claim a port although it rests, and what others are told. */
+  readonly #lastHolders = new Map<number, { readonly holder: string; readonly reason: PortRefusal }>()
   readonly #refusals = new Map<number, { readonly sinceMs: Millis; readonly lastMs: Millis }>()
   #next: number
 
@@ -95,7 +98,8 @@ export class PortPool {
   async #tryClaim(port: number, holder: string): Promise<PortRefusal | undefined> {
     if (this.#used.has(port)) return 'used'
     const rests = (this.#restsUntilMs.get(port) ?? Number.NEGATIVE_INFINITY) > this.#options.nowMs()
-    if (rests && this.#lastHolders.get(port) !== holder) return 'resting'
+    const last = this.#lastHolders.get(port)
+    if (rests && last?.holder !== holder) return last?.reason ?? 'resting'
     this.#used.add(port) // before the await, so that no other call tries this port
     const error = await tryBind(port)
     if (error === undefined) {
@@ -122,11 +126,21 @@ export class PortPool {
   release(ports: readonly number[], sinceMs: number = this.#options.nowMs(), holder?: string): void {
     for (const port of ports) {
       if (holder === undefined) this.#lastHolders.delete(port)
-      else this.#lastHolders.set(port, holder)
-      this.#used.delete(port)
-      this.#restsUntilMs.delete(port) // kept in the order of release
-      this.#restsUntilMs.set(port, sinceMs + this.#options.quarantineMs)
+      else this.#lastHolders.set(port, { holder, reason: 'resting' })
+      this.#rest(port, sinceMs + this.#options.quarantineMs)
     }
+  }
+
+  /** Releases a port at which no request will arrive. Only `holder` can have it until `forMs` after `sinceMs`. */
+  keepFor(port: number, holder: string, forMs: number, sinceMs: number = this.#options.nowMs()): void {
+    this.#lastHolders.set(port, { holder, reason: 'kept' })
+    this.#rest(port, sinceMs + forMs)
+  }
+
+  #rest(port: number, untilMs: number): void {
+    this.#used.delete(port)
+    this.#restsUntilMs.delete(port) // kept in the order of release
+    this.#restsUntilMs.set(port, untilMs)
   }
 
   /** Releases ports that were never used. They can be reused at once. */

@@ -91,8 +91,8 @@ t.test('two tokens take turns at one port', async t => {
     nowMs: () => nowMs,
   })
   const reserve = (id: string) => reservePorts(pool, define(id, ''))
-  const end = (holder: string, state: string): void =>
-    releasePorts(pool, { port: PORT, extraPorts: [], healthyAtMs: 1, state } as never, { port: PORT, holder })
+  const end = (holder: string, state: string, healthyAtMs: number | null = 1): void =>
+    releasePorts(pool, { port: PORT, extraPorts: [], healthyAtMs, state } as never, { port: PORT, holder })
   t.strictSame(await reserve('a'), [PORT])
   const early = await reserve('b').catch(error => error)
   t.match(early, { code: 'WTR_PORT_TAKEN', message: /instance of another service/ })
@@ -100,7 +100,15 @@ t.test('two tokens take turns at one port', async t => {
   nowMs += 5_000
   await t.rejects(reserve('b'), { details: { problem: { code: 'port-taken' } } }, 'later they fail')
   end('a', 'killed')
-  t.strictSame(await reserve('b'), [PORT], 'after a stop, the port is free')
+  const kept = await reserve('b').catch(error => error)
+  t.match(kept, { code: 'WTR_PORT_TAKEN', message: /kept for a moment/ }, 'the gap of an update is closed')
+  t.equal(kept.details.problem, undefined, 'requests wait for its end')
+  t.strictSame(await reserve('a'), [PORT])
+  end('a', 'failed', null)
+  nowMs += 14_999
+  await t.rejects(reserve('b'), /kept for a moment/, 'so is the gap before a rollback')
+  nowMs += 1
+  t.strictSame(await reserve('b'), [PORT])
   end('b', 'failed')
   await t.rejects(reserve('a'), /requests may still arrive/, 'after a crash, it rests')
   nowMs += 120_000
