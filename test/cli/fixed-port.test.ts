@@ -72,3 +72,11 @@ t.test('the printed command undoes a guess that has taken a port for metrics', L
   t.match(await run(['deploy', 'late']), { code: 0 })
   await eventually(async () => (await get('late')) === 'late' || undefined, 'the right port')
 })
+
+t.test('the port of a sleeping token is not given to a new one', LONG, async t => {
+  const create = `create sleeper --cmd true --cpus 0.1 --mem 64 --version 1 --single-instance true --fixed-port ${port + 4}`
+  t.match(await run(create.split(' ')), { code: 0 })
+  write('neighbour', listen('neighbour', port + 4))
+  const { stderr } = await run(['deploy', 'neighbour', '--wait-timeout', '15'])
+  t.match(stderr, /^(?!.*sleeper).*Another token has that fixed port/s)
+})

@@ -2,10 +2,12 @@ import { WaiterError } from '@waiter/base'
 import type { DeploymentReport } from '@waiter/services/status'
 import t from 'tap'
 import { PortFinder, settleFixedPort } from '../src/deploy/fixed-port.ts'
+import type { Plan } from '../src/deploy/plan.ts'
+import { composeBody, composeImageBody } from '../src/deploy/token-body.ts'
 import type { JsonObject } from '../src/documents/json-document.ts'
 
 const BODY = { cmd: 'x', 'run-as-user': 'al' }
-const FIXED = { ...BODY, 'fixed-port': 3000, 'single-instance': true }
+const FIXED = { ...BODY, 'fixed-port': 3000, 'single-instance': true, 'deploy-keys': ['fixed-port.single-instance'] }
 const CLOSED = { state: 'starting', symptom: 'closed-port' } as const
 const OTHER = { state: 'starting', symptom: 'other-port', 'other-port': 3000 } as const
 
@@ -21,9 +23,11 @@ async function follow(reports: Reports, keys: JsonObject = {}, refusal?: Error) 
     writes.push(body)
     return { etag: 'next' } as never
   }
+  const listTokens = async (query: unknown) =>
+    (query as JsonObject)['fixed-port'] === '4000' ? [{ token: 'secret' }] : []
   const tell = (text: string): void => void told.push(text)
   const finder = new PortFinder({
-    api: { writeToken },
+    api: { listTokens, writeToken },
     token: 'a',
     body: { ...BODY, ...keys },
     tell,
@@ -62,6 +66,13 @@ t.test('a token that others may use only gets advice', async t => {
   }
 })
 
+t.test('the port of another token is not set, and that token is not named', async t => {
+  const other = { ...OTHER, 'other-port': 4000 }
+  const { writes, told } = await follow({ 1: other, 12: other, 13: other })
+  t.strictSame([writes.length, told.length], [0, 1])
+  t.match(told[0], /^(?!.*secret).*Another token has that fixed port.*--port 4000/)
+})
+
 t.test('a wrong guess is taken back, and is not made again', async t => {
   const reports: Reports = {
     1: OTHER,
@@ -88,4 +99,33 @@ t.test('a fixed port brings single-instance, and does not pass to an image', asy
   t.equal(settleFixedPort({ ...FIXED, 'single-instance': false })['single-instance'], false, 'the cluster refuses it')
   t.equal(settleFixedPort({ ...FIXED, image: 'a' })['fixed-port'], undefined)
   t.equal(settleFixedPort({ ...FIXED, image: 'a' }, [FIXED])['fixed-port'], 3000, 'unless the user asks for both')
+})
+
+t.test('single-instance goes with the port that has brought it', async t => {
+  const plan: Plan = {
+    source: 'waiter-app.yaml',
+    start: { cmd: 'x' },
+    build: undefined,
+    defaults: {},
+    checksHostName: false,
+    notes: [],
+  }
+  const folder = (stored: JsonObject, fileKeys: JsonObject = {}) =>
+    composeBody({ token: 'a', plan, fileKeys, stored, user: 'al', routerUrl: 'http://localhost' })
+  const image = (stored: JsonObject) => composeImageBody({ image: 'a', version: '1', flagKeys: {}, stored, user: 'al' })
+  const PORT = { 'fixed-port': 3000 }
+  const SINGLE = { 'single-instance': true }
+  const filed = folder({}, PORT)
+  const found = settleFixedPort({ ...folder({}), ...PORT })
+  t.strictSame([folder(filed, PORT), folder(found)], [filed, found], 'a second deployment changes nothing')
+  t.strictSame(folder(filed), folder({}), 'the port has left the file')
+  t.strictSame(image(found), image(folder({})), 'an image replaces the folder')
+  for (const [reason, body] of Object.entries({
+    'a data directory': folder({ ...filed, 'data-directory': true }),
+    'the data directory of an image': image({ ...found, 'data-directory': true }),
+    'an earlier update': folder(folder(SINGLE, PORT)),
+    'the file': image(folder(filed, { ...PORT, ...SINGLE })),
+    'an update that has removed only the port': folder({ ...BODY, ...SINGLE, 'deploy-keys': FIXED['deploy-keys'] }),
+  }))
+    t.strictSame([body['fixed-port'], body['single-instance']], [undefined, true], `it stays for ${reason}`)
 })

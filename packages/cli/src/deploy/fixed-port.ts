@@ -3,8 +3,12 @@ import { quoteWord, WaiterError } from '@waiter/base'
 import type { DeploymentReport } from '@waiter/services/status'
 import type { JsonObject } from '../documents/json-document.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
+import { RECORD, readRecord } from './deploy-keys.ts'
 
 export const FIXED_PORT = 'fixed-port'
+const SINGLE = 'single-instance'
+/** This entry of the record says that only the port has asked for `single-instance`, and no user or data directory. */
+const FOR_PORT = `${FIXED_PORT}.${SINGLE}`
 /** A server may open a port for metrics or a debugger some time before `$PORT`. */
 const CLOSED_MS_MIN = 10_000
 const COST = 'It runs once at a time, so an update stops it first.'
@@ -14,11 +18,23 @@ export function settleFixedPort(body: JsonObject, given: readonly JsonObject[] =
   const { [FIXED_PORT]: port, ...rest } = body
   if (port === undefined) return body
   const isLeftOver = body['image'] !== undefined && given.every(keys => keys[FIXED_PORT] === undefined)
-  return isLeftOver ? rest : { 'single-instance': true, ...body }
+  if (isLeftOver) return rest
+  return body[SINGLE] === undefined
+    ? { ...body, [SINGLE]: true, [RECORD]: [...readRecord(body), FOR_PORT].toSorted() }
+    : body
+}
+
+/** Takes back from a stored token what `settleFixedPort` has added, so that it comes again only if the port stays. */
+export function unsettleFixedPort(stored: JsonObject): JsonObject {
+  const recorded = readRecord(stored)
+  if (!recorded.includes(FOR_PORT)) return stored
+  const { [SINGLE]: _single, ...rest } = stored
+  // Whoever has removed the port with `waiter update` has also decided about the other key.
+  return { ...(stored[FIXED_PORT] === undefined ? stored : rest), [RECORD]: recorded.filter(key => key !== FOR_PORT) }
 }
 
 export interface PortFinderOptions {
-  readonly api: Pick<WaiterApi, 'writeToken'>
+  readonly api: Pick<WaiterApi, 'listTokens' | 'writeToken'>
   readonly token: string
   /** The new token, as this deployment has written it. */
   readonly body: JsonObject
@@ -52,7 +68,7 @@ export class PortFinder {
   }
 
   async #set(port: number, etag: string): Promise<string | undefined> {
-    const { token, body, tell } = this.#options
+    const { api, token, body, tell } = this.#options
     const seen = `It listens on port ${port}, and not on $PORT.`
     // The port may be that of a debugger or an administrator's page, which nobody should publish by accident.
     if (
@@ -62,12 +78,20 @@ export class PortFinder {
       tell(`${seen} Others may use this token, so that port is used only if you deploy with --port ${port}.`)
       return undefined
     }
+    // The other token may be asleep, and could not wake while this one runs.
+    const others = await this.#ask(seen, () => api.listTokens({ [FIXED_PORT]: String(port) }))
+    if (others === undefined) return undefined
+    if (others.length > 0) {
+      const advice = `Make the application listen on $PORT, or deploy with --port ${port} to take turns with that token.`
+      tell(`${seen} Another token has that fixed port, and only one of them could run on a host. ${advice}`)
+      return undefined
+    }
     const written = await this.#write(settleFixedPort({ ...body, [FIXED_PORT]: port }), etag, seen)
     if (written === undefined) return undefined
     this.port = port
     tell(`${seen} The token now has ${FIXED_PORT}: ${port} and single-instance: true. ${COST}`)
     // Nothing tells the two apart at this moment: the port for metrics of a slow server passes the health check too.
-    const added = [FIXED_PORT, 'single-instance'].filter(key => body[key] === undefined)
+    const added = [FIXED_PORT, SINGLE].filter(key => body[key] === undefined)
     const undo = `waiter update ${quoteWord(token)} ${added.map(key => `--unset ${key}`).join(' ')}`
     tell(`If it opens $PORT later, and ${port} is for something else such as metrics, undo this: ${undo}`)
     return written
@@ -83,12 +107,16 @@ export class PortFinder {
   }
 
   async #write(body: JsonObject, etag: string, seen: string): Promise<string | undefined> {
-    const { api, token, tell } = this.#options
+    const { api, token } = this.#options
+    return (await this.#ask(seen, () => api.writeToken(token, body, etag)))?.etag
+  }
+
+  async #ask<Answer>(seen: string, request: () => Promise<Answer>): Promise<Answer | undefined> {
     try {
-      return (await api.writeToken(token, body, etag)).etag
+      return await request()
     } catch (error) {
       if (!(error instanceof WaiterError)) throw error
-      tell(`${seen} ${FIXED_PORT} could not be changed: ${error.message}`)
+      this.#options.tell(`${seen} ${FIXED_PORT} could not be changed: ${error.message}`)
       return undefined
     }
   }

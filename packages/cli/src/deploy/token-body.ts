@@ -2,7 +2,8 @@ import { quoteWord } from '@waiter/base'
 import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
-import { settleFixedPort } from './fixed-port.ts'
+import { RECORD, readRecord } from './deploy-keys.ts'
+import { settleFixedPort, unsettleFixedPort } from './fixed-port.ts'
 import { IMAGE_DEFAULTS, PLAN_RECORD, type Plan, RELEASE_CMD } from './plan.ts'
 
 export interface BodyInput {
@@ -25,8 +26,6 @@ export const STATIC_SERVER = '.waiter/serve.mjs'
 
 /** The maps whose entries are kept or removed one by one. Other values are replaced as a whole. */
 const MERGED_MAPS = ['env', 'metadata']
-/** The token key that lists the keys which the folder has set. It is no service parameter, so it restarts nothing. */
-const RECORD = 'deploy-keys'
 const PORT = 'env.PORT'
 /** The defaults in which sites and servers differ. */
 const SITE_DEFAULTS = { 'concurrency-level': [200], cpus: [0.1], mem: [256] }
@@ -67,7 +66,7 @@ export function composeBody({
     release: _release,
     version: _version,
     ...kept
-  } = withoutKeys(withoutSystemKeys(stored), [
+  } = withoutKeys(unsettleFixedPort(withoutSystemKeys(stored)), [
     RECORD,
     ...readRecord(stored),
     ...replaced,
@@ -115,14 +114,15 @@ export function composeImageBody({
   stored,
   user,
 }: ImageBodyInput): JsonObject {
-  const before = readRecord(stored)
+  const own = unsettleFixedPort(withoutSystemKeys(stored))
+  const before = readRecord(own)
   // A port that the last deployment took from an image does not apply to this one. A file's port is recorded alike.
   const isPortStale = port !== undefined && before.includes(PORT)
   const replaced = [
     ...(stored['release'] === undefined ? [] : ['release', 'cmd', RELEASE_CMD]),
     ...(isPortStale ? [PORT] : []),
   ]
-  const kept = withoutKeys(withoutSystemKeys(stored), replaced)
+  const kept = withoutKeys(own, replaced)
   const defaults = { ...IMAGE_DEFAULTS, ...chooseCommonDefaults(kept, user) }
   const imageKeys = {
     image,
@@ -190,11 +190,6 @@ function listKeys(body: JsonObject): readonly string[] {
   return Object.entries(body).flatMap(([key, value]) =>
     MERGED_MAPS.includes(key) && isMap(value) ? Object.keys(value).map(name => `${key}.${name}`) : [key],
   )
-}
-
-/** Lists the keys that the last deployment took from the folder or the image. */
-function readRecord({ [RECORD]: recorded }: JsonObject): readonly string[] {
-  return Array.isArray(recorded) ? recorded.map(String) : []
 }
 
 /** @param keys in the form of `listKeys` */
