@@ -1,3 +1,4 @@
+import type { ArchiveContent } from './entry-rules.ts'
 import type { Bytes } from './read-archive.ts'
 import type { ReleaseId } from './release-id.ts'
 import type { BuildFacts, ReleaseRecord } from './release-record.ts'
@@ -22,10 +23,11 @@ export interface HostReleases {
    * Checks and stores the result of a build. It resolves when most voters have the archive on disk and the record is
    * written. The archive must contain `build.directoryName` in some file, so that other inputs give another id.
    *
+   * @param content the totals, if Waiter has packed the archive itself, and has thus checked its entries
    * @throws WaiterError WTR_RELEASE_INVALID, WTR_RELEASE_TOO_LARGE, WTR_RELEASE_QUOTA, WTR_RELEASE_UNAVAILABLE or
    * WTR_NO_SPACE
    */
-  addBuilt(archive: Bytes, owner: string, build: BuildFacts): Promise<ReleaseId>
+  addBuilt(archive: Bytes, owner: string, build: BuildFacts, content?: ArchiveContent): Promise<ReleaseId>
   /** Finds the result of an earlier build with the same inputs, adds the owner to it, and renews its grace period. */
   findBuilt(directoryName: string, owner: string): Promise<ReleaseId | undefined>
   /**

@@ -3,10 +3,11 @@ import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync, r
 import { join } from 'node:path'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { createGzip } from 'node:zlib'
+import { crc32, createGzip } from 'node:zlib'
 import { Header } from 'tar/header'
 import { Pax } from 'tar/pax'
 import { type ArchiveContent, type Entry, EntryRules, refuseEntry } from './entry-rules.ts'
+import { CUT, GZIP_LEVEL, gzipMembers, MEMBER_BYTES } from './gzip-members.ts'
 import type { ArchiveLimits } from './limits.ts'
 import { type Bytes, limitBytes } from './read-archive.ts'
 import { type ReleaseId, toReleaseId } from './release-id.ts'
@@ -29,8 +30,8 @@ export interface ArchiveFacts extends ArchiveContent {
 const BLOCK_BYTES = 512
 export const TAR_END: Uint8Array = Buffer.alloc(2 * BLOCK_BYTES)
 const PIECE_BYTES = 256 * 1024
-/** Higher levels take several times as long, and save about a tenth. */
-const GZIP_LEVEL = 3
+/** How many small entries share a gzip member on average. */
+const ENTRIES_PER_MEMBER = 128
 const FIXED_TIME = new Date('2000-01-01T00:00:00Z')
 const TYPES = { file: 'File', directory: 'Directory', symlink: 'SymbolicLink', hardlink: 'Link' } as const
 
@@ -54,6 +55,18 @@ export async function packFiles(options: PackOptions, output: Writable): Promise
   const gzip = createGzip({ level: GZIP_LEVEL, chunkSize: PIECE_BYTES })
   await pipeline(joinPieces(writeTar(options, rules)), gzip, measure, output)
   return { id: toReleaseId(hash), bytes, ...rules.content }
+}
+
+/**
+ * Like `packFiles`, but copies the parts that an earlier archive has too, instead of compressing them again. The result
+ * is complete by itself, and the same with any earlier archive or none.
+ *
+ * @param earlier the descriptor of an archive that this function has written, and that nobody else could change
+ */
+export async function repackFiles(options: PackOptions, output: Writable, earlier?: number): Promise<ArchiveContent> {
+  const rules = new EntryRules(options.limits)
+  await pipeline(limitBytes(gzipMembers(writeTar(options, rules), earlier), options.limits.bytesMax), output)
+  return rules.content
 }
 
 /** Lists all files, links and directories below a directory for `packFiles`. Sockets, pipes and devices are left out. */
@@ -84,6 +97,7 @@ function* writeTar({ directory, paths, extraFiles = {} }: PackOptions, rules: En
     return { entry: rules.admit(entry), extra }
   })
   for (const { entry, extra } of entries) {
+    if (entry.bytes >= MEMBER_BYTES || crc32(entry.path) % ENTRIES_PER_MEMBER === 0) yield CUT
     yield* writeHeader(entry)
     if (extra !== undefined) yield extra
     else if (entry.kind === 'file') yield* readContent(directory, entry)

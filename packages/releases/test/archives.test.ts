@@ -1,8 +1,12 @@
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import {
   chmodSync,
+  closeSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -14,9 +18,17 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { gzipSync } from 'node:zlib'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { createPrng, WaiterError } from '@waiter/base'
-import { BUILD_LIMITS, checkArchive, listFiles, packFiles, UPLOAD_LIMITS, unpackArchive } from '@waiter/releases'
+import {
+  BUILD_LIMITS,
+  checkArchive,
+  listFiles,
+  packFiles,
+  repackFiles,
+  UPLOAD_LIMITS,
+  unpackArchive,
+} from '@waiter/releases'
 import t, { type Test } from 'tap'
 import { idOf, inPieces, makeArchive, makeTar, type RawEntry } from './make-archive.ts'
 
@@ -38,6 +50,15 @@ async function pack(directory: string, limits = UPLOAD_LIMITS, extraFiles = {}) 
     output.toArray(),
   ])
   return { facts, archive: Buffer.concat(pieces) }
+}
+
+async function repack(t: Test, directory: string, earlier: Buffer = Buffer.alloc(0)) {
+  const path = join(makeFolder(t), 'earlier')
+  writeFileSync(path, earlier)
+  const [file, output, limits] = [openSync(path, 'r'), new PassThrough({ objectMode: true }), BUILD_LIMITS]
+  const packing = repackFiles({ directory, paths: listFiles(directory, limits), limits }, output, file)
+  const [content, pieces] = await Promise.all([packing, output.toArray()]).finally(() => closeSync(file))
+  return { content, archive: Buffer.concat(pieces), members: pieces as Buffer[] }
 }
 
 const link = (path: string, linkpath: string): RawEntry => ({ path, type: 'SymbolicLink', linkpath })
@@ -153,6 +174,31 @@ t.test('bytes that are not one complete tar.gz archive are refused', async t => 
     makeArchive(repeated),
   ])
     await t.rejects(checkArchive(inPieces(bytes), UPLOAD_LIMITS), { message: /not a valid tar.gz archive/ })
+})
+
+t.test('a repacked archive copies what is unchanged, and is the same with any earlier one', async t => {
+  const small = Array.from({ length: 300 }, (_, index) => [`modules/${index}.js`, `export default ${index}`])
+  const large = randomBytes(1_200_000).toString('hex')
+  const folder = makeFolder(t, { ...Object.fromEntries(small), app: 'one', 'modules/large': large })
+  const first = await repack(t, folder)
+  writeFileSync(join(folder, 'app'), 'longer'.repeat(1000))
+  writeFileSync(join(folder, 'added'), '')
+  const { archive, content, members } = await repack(t, folder)
+  const plain = (await pack(folder)).archive
+  for (const earlier of [first.archive, first.archive.subarray(0, -5), plain])
+    t.ok((await repack(t, folder, earlier)).archive.equals(archive))
+
+  // A member whose last byte is marked keeps the mark only if it is copied.
+  const marked = first.members.map(member => Buffer.concat([member.subarray(0, -1), Buffer.of(0xff)]))
+  const copied = (await repack(t, folder, Buffer.concat(marked))).members.map(member => member.at(-1) === 0xff)
+  t.strictSame(copied, [false, ...members.slice(1).map(() => true)])
+  t.ok(copied.length > 4)
+
+  t.ok(gunzipSync(archive).equals(gunzipSync(plain)))
+  t.match(execFileSync('tar', ['-tz'], { input: archive, encoding: 'utf8' }), /^added\n.*modules\/large\n$/s)
+  // The pieces end before, at and after the end of a member.
+  for (const offset of [-1, 0, 1])
+    t.strictSame(await checkArchive(inPieces(archive, members[0]!.length + offset), BUILD_LIMITS), content)
 })
 
 t.test('an archive with random damage is accepted or refused with a code', async t => {

@@ -1,6 +1,7 @@
 import { WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
 import {
+  type ArchiveContent,
   type ArchiveDirectory,
   type BuildFacts,
   type Bytes,
@@ -60,8 +61,8 @@ export class ReleaseStore implements ClusterReleases, HostReleases {
     }
   }
 
-  async addBuilt(archive: Bytes, owner: string, build: BuildFacts): Promise<ReleaseId> {
-    return (await this.#store({ owner, build }, archive)).id
+  async addBuilt(archive: Bytes, owner: string, build: BuildFacts, content?: ArchiveContent): Promise<ReleaseId> {
+    return (await this.#store({ owner, build }, archive, content)).id
   }
 
   async find(ids: readonly ReleaseId[]): Promise<ReadonlyMap<ReleaseId, ReleaseRecord>> {
@@ -106,7 +107,11 @@ export class ReleaseStore implements ClusterReleases, HostReleases {
   }
 
   /** Writes the record last, so that every record names an archive that was checked and is on a majority of voters. */
-  async #store(release: NewRelease, archive: Bytes): Promise<{ id: ReleaseId; record: ReleaseRecord }> {
+  async #store(
+    release: NewRelease,
+    archive: Bytes,
+    checked?: ArchiveContent,
+  ): Promise<{ id: ReleaseId; record: ReleaseRecord }> {
     const { records, directory, archives, address } = this.#options
     const limits = limitsOf(release)
     await records.requireQuota(release)
@@ -114,7 +119,7 @@ export class ReleaseStore implements ClusterReleases, HostReleases {
     const { id, bytes, signature } = staged
     if (release.id !== undefined && release.id !== id)
       throw invalidArchive(`The uploaded bytes have the hash ${id}, not ${release.id}.`)
-    const content = await checkArchive(staged.read(), limits)
+    const content = checked ?? (await checkArchive(staged.read(), limits))
     await records.requireQuota({ ...release, id, bytes })
     await archives.publish(staged, address())
     return { id, record: await records.add({ id, bytes, signature, ...content }, release) }

@@ -67,8 +67,8 @@ t.test("a build runs with the rights of the service's user, and with nothing of 
   writeFileSync(secret, 'top secret', { mode: 0o600 })
   const command = `id -u; id -G; nice; cat ${secret} 2>/dev/null || echo denied; ln -s ${secret} link; echo $(compgen -e)`
   const { output, release } = await host.build({ source: await upload('rights'), command, env: { OWN: '1' } })
-  const names = 'CI HOME LOGNAME OWN PATH PWD PYTHONUNBUFFERED SHLVL USER WAITER_MEM_MB WAITER_NODE WAITER_SANDBOX'
-  t.equal(output, `65534\n65534\n10\ndenied\n${names} WAITER_TOKEN https_proxy\n`)
+  const names = 'CI HOME LOGNAME OWN PATH PWD PYTHONUNBUFFERED SHLVL USER WAITER_BUILD_CACHE WAITER_MEM_MB WAITER_NODE'
+  t.equal(output, `65534\n65534\n10\ndenied\n${names} WAITER_SANDBOX WAITER_TOKEN https_proxy\n`)
   t.notMatch(gunzipSync(readFileSync((await releases.get(release)).path)).toString(), 'top secret')
 })
 
@@ -165,6 +165,19 @@ t.test('a build gets the caches of the last one of its token, owner and user, an
   const others = [{ token: 'other' }, { owner: 'bob' }, { user: 'bob' }]
   for (const other of others)
     t.match(await host.build({ ...order, command: MARK, ...other }), { kind: 'built', output: /^$/ })
+})
+
+t.test('a build changes no file of an earlier release, also not through a hard link in the cache', async t => {
+  const [host, other] = [openHost(t, releases), openHost(t, releases)]
+  const source = await upload('linked')
+  const command = 'mkdir -p ~/.cache; echo $A >> $WAITER_BUILD_CACHE/file; ln ~/.cache/file file; seq 400000 > large'
+  const build = async (A: string) => (await host.build({ source, command, env: { A } })).release
+  const [first, second] = [await build('1'), await build('2')]
+  for (const one of [host, other]) {
+    const read = async (release: string) =>
+      readFileSync(join((await one.prepare(release)).workingDirectory!, 'file'), 'utf8')
+    t.strictSame([await read(first), await read(second)], ['1\n', '1\n2\n'])
+  }
 })
 
 t.test('a cache outlasts one failed build but not two, and serves one build at a time', async t => {

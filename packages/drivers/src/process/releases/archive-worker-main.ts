@@ -7,7 +7,7 @@
  */
 import { createReadStream, createWriteStream, lstatSync } from 'node:fs'
 import { WaiterError } from '@waiter/base'
-import { type ArchiveLimits, listFiles, packFiles, unpackArchive } from '@waiter/releases'
+import { type ArchiveContent, type ArchiveLimits, listFiles, repackFiles, unpackArchive } from '@waiter/releases'
 import type { UserIdentity } from '../accounts.ts'
 import { dropRights } from '../become-user.ts'
 import { dependsOnPath } from './path-dependence.ts'
@@ -18,10 +18,17 @@ export type ArchiveTask = { readonly identity: UserIdentity | null; readonly lim
 )
 
 export type ArchiveOutcome =
-  | { readonly kind: 'done'; readonly dependsOnPath: boolean; readonly isSkipped?: true }
+  | {
+      readonly kind: 'done'
+      readonly dependsOnPath: boolean
+      readonly isSkipped?: true
+      readonly content?: ArchiveContent
+    }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly status?: number }
 
 const ARCHIVE = { fd: 3 }
+/** The descriptor of an earlier archive, from which packing copies. Without one it is `/dev/null`. */
+const EARLIER = 4
 
 async function run(task: ArchiveTask): Promise<ArchiveOutcome> {
   const { identity, limits } = task
@@ -35,8 +42,9 @@ async function run(task: ArchiveTask): Promise<ArchiveOutcome> {
   const { ifChangedSinceMs: sinceMs } = task
   if (sinceMs !== undefined && ['.', ...paths].every(path => lstatSync(path).ctimeMs <= sinceMs))
     return { kind: 'done', dependsOnPath: false, isSkipped: true }
-  await packFiles({ directory: '.', paths, extraFiles: task.extraFiles, limits }, createWriteStream('', ARCHIVE))
-  return { kind: 'done', dependsOnPath: dependsOnPath(directory, paths) }
+  const options = { directory: '.', paths, extraFiles: task.extraFiles, limits }
+  const content = await repackFiles(options, createWriteStream('', ARCHIVE), EARLIER)
+  return { kind: 'done', dependsOnPath: dependsOnPath(directory, paths), content }
 }
 
 function describeFailure(error: NodeJS.ErrnoException): ArchiveOutcome {

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { open } from 'node:fs/promises'
+import { devNull } from 'node:os'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { WaiterError } from '@waiter/base'
@@ -12,6 +13,8 @@ export interface ArchiveJob {
   readonly task: ArchiveTask
   /** The path of the archive. For packing, it must not exist yet. */
   readonly archive: string
+  /** The path of an archive that was packed for the same token, owner and user. It makes packing quicker. */
+  readonly earlier?: string | undefined
   readonly directory: string
   readonly claim: Claim
   readonly signal: AbortSignal
@@ -26,12 +29,13 @@ export interface ArchiveJob {
 export async function runArchiveJob(job: ArchiveJob): Promise<Extract<ArchiveOutcome, { kind: 'done' }>> {
   const { task, signal } = job
   await using archive = await open(job.archive, task.kind === 'pack' ? 'wx' : 'r', 0o600)
+  await using earlier = await open(job.earlier ?? devNull).catch(() => open(devNull))
   signal.throwIfAborted()
   const program = fileURLToPath(new URL('archive-worker-main.ts', import.meta.url))
   const child = spawn(process.execPath, [program, JSON.stringify(task)], {
     cwd: job.directory,
     env: { WAITER_SANDBOX: job.claim.sandbox },
-    stdio: ['ignore', 'pipe', 'ignore', archive.fd],
+    stdio: ['ignore', 'pipe', 'ignore', archive.fd, earlier.fd],
   })
   if (child.pid === undefined) throw (await once(child, 'error'))[0]
   const kill = (): void => void child.kill('SIGKILL')

@@ -2,7 +2,17 @@
  * A process that moves a build's caches into place, or takes them back. The task is the first argument, as JSON. It
  * prints the size of what it has kept. Like the archive worker, it becomes the build's user before it touches a file.
  */
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import {
+  constants,
+  copyFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  type Stats,
+  utimesSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 
@@ -49,7 +59,7 @@ function run({ kind, identity, home, folder, keptHome, keptFolder }: CacheTask):
   }
   for (const path of HOME_CACHES) if (isDirectory(join(home, path))) move(join(home, path), join(keptHome, path))
   moveProjectCaches(folder, keptFolder, () => true)
-  return measure(keptHome) + measure(keptFolder)
+  return settle(keptHome) + settle(keptFolder)
 }
 
 function moveProjectCaches(from: string, to: string, isWanted: (project: string) => boolean): void {
@@ -79,11 +89,22 @@ function isDirectory(path: string): boolean {
   return existsSync(path) && lstatSync(path).isDirectory()
 }
 
-function measure(path: string): number {
+/** Makes the cache the only holder of its files, and returns their size. */
+function settle(path: string): number {
   const stats = lstatSync(path)
+  if (stats.isFile() && stats.nlink > 1) replaceByCopy(path, stats)
   const below = stats.isDirectory() ? readdirSync(path) : []
   // Some file systems report no blocks.
-  return below.reduce((sum, name) => sum + measure(join(path, name)), stats.blocks * BLOCK_BYTES || stats.size)
+  return below.reduce((sum, name) => sum + settle(join(path, name)), stats.blocks * BLOCK_BYTES || stats.size)
+}
+
+/** pnpm, Bun and uv install by hard links. Through those, a later build could change the files of a running release. */
+function replaceByCopy(path: string, { atime, mtime }: Stats): void {
+  const copy = join(dirname(path), '.waiter-copy')
+  copyFileSync(path, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE)
+  // pnpm checks the content of a file whose time has changed.
+  utimesSync(copy, atime, mtime)
+  renameSync(copy, path)
 }
 
 process.stdout.write(String(run(JSON.parse(process.argv[2] ?? ''))))

@@ -74,6 +74,11 @@ export class BuildCaches {
     }).catch(err => this.#warn(err))
   }
 
+  /** Returns the result of the last build that has succeeded with this order's cache. */
+  findRelease(order: CachedBuild['order']): ReleaseId | undefined {
+    return this.#readMarker(nameCache(order))?.release
+  }
+
   /** Removes the caches that are incomplete, unused or beyond the limits, and those of deleted releases. */
   async sweep(isDeleted: (release: ReleaseId) => Promise<boolean>): Promise<void> {
     const { directories, clock } = this.#host

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import {
   type BuildOrder,
@@ -117,7 +118,7 @@ async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<
       ...host.readDownloadSettings(),
       CI: 'true',
       PYTHONUNBUFFERED: '1',
-      ...(home !== undefined && { HOME: home }),
+      ...(home !== undefined && { HOME: home, WAITER_BUILD_CACHE: join(home, '.cache') }),
       ...own,
       ...(await offerNode(host.directories, { identity, path, signal })),
       LOGNAME: order.user,

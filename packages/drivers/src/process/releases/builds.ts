@@ -183,13 +183,15 @@ export class Builds {
     const onOutput = (text: string): void => progress.print(text)
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const
-    const { dependsOnPath } = await directories.disk.watch(signal, async signal => {
+    const { dependsOnPath, content } = await directories.disk.watch(signal, async signal => {
       const cached = { order, held, signal, tell: (line: string) => progress.print(`${line}\n`) }
       await this.#caches.use(cached, home => this.#tasks.run({ order, held, home, signal, onOutput }))
-      return await runArchiveJob({ task, archive, directory, claim, signal })
+      const last = this.#caches.findRelease(order)
+      const earlier = last && (await releases.get(last, signal).catch(() => undefined))?.path
+      return await runArchiveJob({ task, archive, earlier, directory, claim, signal })
     })
     const facts = { source, directoryName: inputsHash, architecture, ...(dependsOnPath && { path: directory }) }
-    const release = await releases.addBuilt(readLazily(archive), order.owner, facts)
+    const release = await releases.addBuilt(readLazily(archive), order.owner, facts, content)
     directories.markReady(held, release)
     log.info({ token, source, release }, 'built a release')
     await this.#caches.noteRelease(order, release)

@@ -74,12 +74,12 @@ export class StepFiles {
       throw new WaiterError(`The host ${hostId} has restarted since.`, { code: 'WTR_RELEASE_UNAVAILABLE', status: 503 })
     const [directory, archive] = [directories.pathOf(name), join(claim.path, 'result.tar.gz')]
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: {}, ifChangedSinceMs } as const
-    const { dependsOnPath, isSkipped } = await directories.disk.watch(this.#host.signal, signal =>
+    const { dependsOnPath, isSkipped, content } = await directories.disk.watch(this.#host.signal, signal =>
       runArchiveJob({ task, archive, directory, claim, signal }),
     )
     if (isSkipped) return undefined
     const facts = { ...origin, architecture, ...(dependsOnPath && { path: directory }) }
-    const release = await releases.addBuilt(readLazily(archive), owner, facts)
+    const release = await releases.addBuilt(readLazily(archive), owner, facts, content)
     directories.markReady(held, release)
     log.info({ token, source: origin.source, release }, 'kept the files of a release step')
     return release
