@@ -23,6 +23,7 @@ export const TOOLS = {
     'no-tuning': ['benchmarks/no-tuning/main.ts', 'timely answers without settings, beside the best fixed settings'],
     proxy: ['benchmarks/proxy/main.ts', 'CPU per request beside nginx and HAProxy'],
     'proxy-counts': ['benchmarks/proxy-counts/main.ts', 'instructions, allocations and system calls per request'],
+    redeploy: ['benchmarks/redeploy/main.ts', 'how long a change of one line to a Next.js project takes'],
     standby: ['benchmarks/standby/main.ts', 'how much waiting a memory budget for standby saves'],
     step: ['benchmarks/step/main.ts', 'how soon the leader reacts to a burst'],
     turns: ['benchmarks/turns/main.ts', 'how long requests wait when only one of two services fits'],

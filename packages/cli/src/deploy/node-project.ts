@@ -16,6 +16,7 @@ interface PackageManager {
   install(program: string): string
 }
 
+export const NPM_CI = 'npm ci --include=dev --no-audit --no-fund'
 const YARN_REGISTRY = 'https://registry.yarnpkg.com'
 /** A shell expression for the registry that npm uses on the host, without a final slash. */
 const NPM_REGISTRY = "$(npm config get registry | sed 's,/$,,')"
@@ -48,6 +49,12 @@ export function needsInstall(manifest: JsonObject): boolean {
     DEPENDENCY_KEYS.some(key => Object.keys(manifest[key] ?? {}).length > 0) ||
     INSTALL_SCRIPTS.some(name => scriptOf(manifest, name) !== undefined)
   )
+}
+
+/** Whether npm runs a script of the package itself when it installs the dependencies. */
+export function runsAtInstall(manifest: JsonObject): boolean {
+  const names = [...INSTALL_SCRIPTS, 'prepublish', 'preprepare', 'postprepare', 'dependencies']
+  return names.some(name => scriptOf(manifest, name) !== undefined)
 }
 
 /** Returns the command that installs the dependencies and runs the `build` script, or undefined if neither is needed. */
@@ -86,7 +93,7 @@ export function choosePackageManager(
   // `npm ci` refuses a lock file that lacks a package. `npm install` adds the package and keeps all locked versions.
   return {
     name: 'npm',
-    install: () => (hasNpmLock ? `npm ci --include=dev --no-audit --no-fund || ${install}` : install),
+    install: () => (hasNpmLock ? `${NPM_CI} || ${install}` : install),
   }
 }
 

@@ -5,6 +5,7 @@ import { findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
 import { BUILT_SERVER, requireSite } from './made-by-build.ts'
 import { findNode } from './node.ts'
+import { reuseNodeModules } from './npm-reuse.ts'
 import { findOtherLanguage } from './other-languages.ts'
 import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
 import { findPython } from './python.ts'
@@ -51,7 +52,7 @@ export function detectPlan(project: Project, source: Source): Detected {
   const plan: Plan = {
     ...base,
     provider: main?.name ?? ('static' in base.start ? 'Site' : 'Command'),
-    script: base.build && composeScript(base.build, findings, path, check),
+    script: base.build && composeScript(reuseNodeModules(base.build, source), findings, path, check),
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
