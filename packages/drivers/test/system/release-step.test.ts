@@ -72,8 +72,8 @@ t.test('a damaged archive gives an error and leaves nothing behind', async t => 
   const { prepare, dataDir } = openHost(t, releases)
   await t.rejects(prepare(id), { code: 'WTR_RELEASE_INVALID' })
   const list = () => readdirSync(join(dataDir, 'releases'), { recursive: true }).sort()
-  await eventually(() => list().length === 3 || undefined, 'the removal')
-  t.strictSame(list(), ['claims', 'ready', 'trash'])
+  await eventually(() => list().length === 4 || undefined, 'the removal')
+  t.strictSame(list(), ['caches', 'claims', 'ready', 'trash'])
 })
 
 t.test("a small archive is not unpacked if its files would use up the disk's reserve", async t => {
