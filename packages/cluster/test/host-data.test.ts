@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import { createMemoryStore } from '@waiter/store'
@@ -8,8 +8,10 @@ import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
 import { DataRecords } from '../src/data/data-records.ts'
 import { HostData } from '../src/data/host-data.ts'
+import { seal } from '../src/data/sealed-directory.ts'
 
 const env = { WAITER_CONFIG_TOKEN: 'shop', WAITER_PRIVATE_OWNER: 'alice' }
+const KEEPS = { image: 'shop', keep: ['/data'] }
 const claim = { token: 'shop', owner: 'alice', user: 'alice' }
 
 async function openHost(t: Test) {
@@ -23,8 +25,13 @@ async function openHost(t: Test) {
     records.stop()
   })
   const leader = await records.openForLeader(1)
-  const start = async (user = 'alice', identity = null) => {
-    const definition = createExampleDefinition('s', 'true', { 'data-directory': true, env, 'run-as-user': user })
+  const start = async (user = 'alice', identity = null, more = {}) => {
+    const definition = createExampleDefinition('s', 'true', {
+      'data-directory': true,
+      env,
+      'run-as-user': user,
+      ...more,
+    })
     return (await host.prepare({ definition, identity })).environment['WAITER_DATA']!
   }
   return { store, root, folder, records, start, plan: (hostId = 'a') => leader.claim(claim, () => hostId) }
@@ -76,4 +83,31 @@ t.test('a removal deletes the files and then the record, and follows no link', a
   t.strictSame([readdirSync(folder), existsSync(join(root, 'outside'))], [[], true])
   await plan()
   t.not(await start(), path, 'the next directory has another name')
+})
+
+t.test('the files of a directory survive its sealing for an image, and a crash at each step', async t => {
+  const crashes: Record<string, (path: string) => unknown> = {
+    none: () => undefined,
+    'before the move': path => mkdirSync(`${path}.kept/paths`, { recursive: true, mode: 0o700 }),
+    'before the record': seal,
+  }
+  for (const [name, crash] of Object.entries(crashes))
+    await t.test(name, async t => {
+      const { records, start, plan } = await openHost(t)
+      await plan()
+      const path = await start()
+      writeFileSync(join(path, 'notes'), 'milk')
+      await crash(path)
+      for (const more of [{}, KEEPS, {}])
+        t.equal(readFileSync(join(await start('alice', null, more), 'notes'), 'utf8'), 'milk')
+      t.match(await records.read(claim), { path: `${path}.kept` })
+    })
+})
+
+t.test("no process gets a directory that was open to an image's users", async t => {
+  const { start, plan } = await openHost(t)
+  await plan()
+  const path = await start('alice', null, KEEPS)
+  t.strictSame([statSync(path).mode & 0o777, statSync(join(path, '..')).mode & 0o777], [0o777, 0o700])
+  await t.rejects(start(), /no process gets it/)
 })

@@ -10,6 +10,7 @@ export { type ArchiveLimits, BUILD_LIMITS, formatBytes, UPLOAD_LIMITS } from './
 export { type ArchiveFacts, listFiles, type PackOptions, packFiles, repackFiles } from './pack-files.ts'
 export { type Bytes, checkArchive, limitBytes } from './read-archive.ts'
 export { readImageConfig } from './read-image-config.ts'
+export { readFirstName, renderDirectoryEntry } from './plain-tar.ts'
 export { hashOf, isReleaseId, type ReleaseId, shortReleaseId, toReleaseId } from './release-id.ts'
 export { type BuildFacts, limitsOf, type NewRelease, type ReleaseRecord } from './release-record.ts'
 export { unpackArchive } from './unpack-archive.ts'

@@ -12,7 +12,7 @@ export interface BuildFacts {
   /** The absolute path of that directory, if the result works only there. */
   readonly path?: string
   /** Set if the archive is a container image, as `docker save` writes it. `port` is the one that it exposes. */
-  readonly image?: { readonly id: string; readonly port?: number }
+  readonly image?: { readonly id: string; readonly port?: number; readonly volumes?: readonly string[] }
 }
 
 /** The store's record of an archive. It is written when most voters have the archive on disk. */

@@ -27,6 +27,7 @@ t.test('keep refuses paths that leave their place, belong to Waiter, or overlap'
     'a%b',
     'a\n',
     '/proc',
+    '/a:b',
     '/waiter/data',
   ]
   for (const path of [...wrong, '.waiter-kept/a', 'a'.repeat(100)]) t.match(check(path), /^keep cannot have/, path)

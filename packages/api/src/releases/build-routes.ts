@@ -68,7 +68,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description:
-            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`, and the `port` that an image exposes) or `failed` (`code`, `message`, `retryable`).',
+            'One JSON event per line, of the `kind` `waiting`, `started` (`host`) or `output` (`text`). The last is `built` (`release`, `cached`, and the `port` and `volumes` of an image) or `failed` (`code`, `message`, `retryable`).',
           media: [LINES],
         },
       },
@@ -103,7 +103,7 @@ export function addBuildRoutes(endpoints: Endpoints, parts: ApiParts): void {
       answers: {
         200: {
           description:
-            'Events as for `/builds`. The last is `pulled` (`image` with its digest, `port`), `failed`, or `unchecked` (`pods`) if another platform runs the image.',
+            'Events as for `/builds`. The last is `pulled` (`image` with its digest, `port`, `volumes`), `failed`, or `unchecked` (`pods`) if another platform runs the image.',
           media: [LINES],
         },
       },

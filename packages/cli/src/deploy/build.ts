@@ -28,12 +28,14 @@ export interface Built {
   readonly isCached: boolean
   /** The port that a built image exposes. */
   readonly port: number | undefined
+  readonly volumes: readonly string[] | undefined
 }
 
 export interface CheckedImage {
   /** The reference, with its digest if Waiter's hosts run the image. */
   readonly image: string
   readonly port: number | undefined
+  readonly volumes: readonly string[] | undefined
   readonly runsAsPods: boolean
 }
 
@@ -56,7 +58,7 @@ export async function runBuild(api: WaiterApi, request: BuildRequest, listener: 
   const last = await withRetries(listener.tell, () => follow(api, '/builds', request, listener))
   const { release, cached } = last
   if (!isReleaseId(release)) throw cliError('unreachable', 'The build ended without a release.')
-  return { release, isCached: cached === true, port: portOf(last) }
+  return { release, isCached: cached === true, port: portOf(last), volumes: volumesOf(last) }
 }
 
 /** Has one of Waiter's hosts pull an image, unless another platform will run it. */
@@ -66,7 +68,16 @@ export async function checkImage(
   listener: BuildListener,
 ): Promise<CheckedImage> {
   const last = await withRetries(listener.tell, () => follow(api, '/image-check', request, listener))
-  return { image: textOf(last, 'image') || request.image, port: portOf(last), runsAsPods: last['pods'] === true }
+  return {
+    image: textOf(last, 'image') || request.image,
+    port: portOf(last),
+    volumes: volumesOf(last),
+    runsAsPods: last['pods'] === true,
+  }
+}
+
+function volumesOf({ volumes }: Json): readonly string[] | undefined {
+  return Array.isArray(volumes) ? volumes.map(String) : undefined
 }
 
 function portOf({ port }: Json): number | undefined {

@@ -18,6 +18,7 @@ import { composeFor } from './publish.ts'
 import type { ReadProject } from './read-project.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { warnOfSplitSessions } from './session-packages.ts'
+import { withVolumes } from './volumes.ts'
 import { openTarget } from './write-version.ts'
 
 const ENV_FILES_SHOWN_MAX = 5
@@ -72,11 +73,11 @@ export async function deployFolder(
     reportPlan(report, target.plan)
     Object.assign(report, made)
     return {
-      compose: body => ({
+      compose: withVolumes(target, made.volumes ?? [], body => ({
         version: shortReleaseId(made.release),
         ...composeFor(target, body, made.port),
         release: made.release,
-      }),
+      })),
       listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(plan, body, symptom)),
     }
   }

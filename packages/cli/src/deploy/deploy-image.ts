@@ -6,6 +6,7 @@ import { readFlagKeys } from './flag-keys.ts'
 import { nameImageVersion, parseImageName, tokenNameOf } from './image-name.ts'
 import { type DeployOptions, type NewVersion, type Report, serve } from './serve.ts'
 import { composeImageBody, type ImageBodyInput } from './token-body.ts'
+import { withVolumes } from './volumes.ts'
 import { openTarget } from './write-version.ts'
 
 /** Runs an image from a registry. Returns the exit code. */
@@ -26,18 +27,20 @@ export async function deployImage(
     target.fitToCluster(composeImageBody({ ...input, flagKeys, user }), { stored: input.stored, given: [flagKeys] })
   const description = composeFor({ image: given, version: '1', stored: target.stored })
   const prepare = async (): Promise<NewVersion> => {
-    const { image, port, runsAsPods } = await checkImage(
-      api,
-      { token, image: given, description },
-      { tell, show: tell },
-    )
+    const {
+      image,
+      port,
+      volumes = [],
+      runsAsPods,
+    } = await checkImage(api, { token, image: given, description }, { tell, show: tell })
     report['image'] = image
     const version = nameImageVersion(parseImageName(image), new Date())
     // Without a policy, a node of Kubernetes asks the registry again only for the tag `latest`.
     const mayBeStale = runsAsPods && name.hash === undefined && (name.tag ?? 'latest') !== 'latest'
     return {
-      compose: stored =>
+      compose: withVolumes(target, volumes, stored =>
         composeFor({ image, version, port, stored, pullsAlways: mayBeStale && stored['image'] === image }),
+      ),
       listHints: listImageHints,
     }
   }

@@ -23,6 +23,7 @@ export interface MadeRelease {
   readonly built: boolean
   /** The port that a built image exposes. */
   readonly port?: number | undefined
+  readonly volumes?: readonly string[] | undefined
 }
 
 const BAD_REQUEST = 400
@@ -53,12 +54,12 @@ export async function makeRelease(target: FolderTarget, stored: JsonObject): Pro
   // A router of 0.3.0 refuses the key, even with an empty list.
   const secrets = buildSecrets?.length ? buildSecrets : undefined
   const request = { token, source: archive.id, ...recipe, description, mem, secrets }
-  const { release, isCached, port } = await runBuild(api, request, {
+  const { release, isCached, port, volumes } = await runBuild(api, request, {
     tell,
     show: line => io.err(`  | ${line}`.trimEnd()),
   })
   tell(isCached ? 'These files are built already.' : 'The build succeeded.')
-  return { release, uploaded, built: !isCached, port }
+  return { release, uploaded, built: !isCached, port, volumes }
 }
 
 /** Returns an error if the token's platform cannot run the release. The upload reports every other problem with the cluster. */

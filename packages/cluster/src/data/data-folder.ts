@@ -22,7 +22,11 @@ export async function createDirectory(path: string, account: Account | null): Pr
   await mkdir(path, { recursive: true, mode: DIRECTORY_MODE })
   await openFolder(folder)
   if (account !== null) await chown(path, account.uid, account.gid)
-  for (const directory of [path, folder, dirname(folder)]) {
+  await flushDirectories([path, folder, dirname(folder)])
+}
+
+export async function flushDirectories(directories: readonly string[]): Promise<void> {
+  for (const directory of directories) {
     await using handle = await open(directory, 'r')
     await handle.sync()
   }

@@ -12,9 +12,24 @@ import {
 import { CONTAINER_DATA_PATH, expandDataVariable } from '@waiter/services/data'
 import { type Account, createDirectory, deleteDirectory, findDirectoryOwner, openFolder } from './data-folder.ts'
 import type { DataRecords } from './data-records.ts'
+import {
+  isHalfSealed,
+  locateFormer,
+  locatePaths,
+  provideOpenDirectory,
+  SEALED_SUFFIX,
+  seal,
+} from './sealed-directory.ts'
 
 /** The delay before a failed removal is repeated. */
 const RETRY_MS = 5_000
+
+/** The fields of a start step's result that describe the data directory. */
+interface ProvidedData {
+  readonly dataDirectory: string
+  readonly keptFolder?: string
+  readonly isOpenToImageUser?: true
+}
 
 export interface HostDataOptions {
   readonly hostId: string
@@ -57,26 +72,64 @@ export class HostData {
     readonly definition: ServiceDefinition
     readonly identity: Account | null
     readonly earlier?: { readonly environment?: Readonly<Record<string, string>> }
-  }): Promise<{ readonly environment: Readonly<Record<string, string>>; readonly dataDirectory: string }> {
+  }): Promise<ProvidedData & { readonly environment: Readonly<Record<string, string>> }> {
     const { definition, identity: account } = start
     const claim = dataClaimOf(definition)
     if (claim === undefined) throw notAssigned(definition.id)
     const record = this.#requireOwn(await this.#read(claim), claim)
-    const path = join(this.#options.folder, record.name)
-    try {
-      if (record.state === 'planned') await createDirectory(path, account)
-      else await this.#checkDirectory(record, path, account)
-    } catch (error) {
-      if (error instanceof WaiterError) throw error
-      const problem = `Cannot prepare the data directory ${path}: ${(error as NodeJS.ErrnoException).code}.`
-      throw schedulerError('WTR_START_FAILED', `${problem} Check the free space and permissions of that disk.`, error)
-    }
-    if (record.state === 'planned' || record.path !== path) await this.#confirm(record, claim, path)
+    const provided = await this.#provide(record, claim, definition, account)
+    const path = provided.dataDirectory
     const { env, image } = definition.effective
     // An earlier step may have added to a value, such as PATH.
     const own = Object.entries(env).map(([name, value]) => [name, start.earlier?.environment?.[name] ?? value])
     const expanded = expandDataVariable(Object.fromEntries(own), image === undefined ? path : CONTAINER_DATA_PATH)
-    return { environment: { ...expanded, WAITER_DATA: path }, dataDirectory: path }
+    return { environment: { ...expanded, WAITER_DATA: path }, ...provided }
+  }
+
+  async #provide(
+    record: DataRecord,
+    claim: DataClaim,
+    definition: ServiceDefinition,
+    account: Account | null,
+  ): Promise<ProvidedData> {
+    const { image, keep = [] } = definition.effective
+    const path = join(this.#options.folder, record.name)
+    if (record.name.endsWith(SEALED_SUFFIX))
+      return await onDisk(path, () => this.#openSealed(record, claim, definition, account))
+    const wasSealing = record.state === 'created' && (await onDisk(path, () => isHalfSealed(path)))
+    if (!wasSealing) {
+      await onDisk(path, () =>
+        record.state === 'planned' ? createDirectory(path, account) : this.#checkDirectory(record, path, account),
+      )
+      if (record.state === 'planned' || record.path !== path) await this.#confirm(record, claim, record.name)
+      if (image === undefined || keep.length === 0) return { dataDirectory: path }
+    }
+    await onDisk(path, () => seal(path))
+    const sealed = await this.#confirm(record, claim, record.name + SEALED_SUFFIX)
+    return await this.#provide(sealed, claim, definition, account)
+  }
+
+  async #openSealed(
+    record: DataRecord,
+    claim: DataClaim,
+    { effective }: ServiceDefinition,
+    account: Account | null,
+  ): Promise<ProvidedData> {
+    const path = join(this.#options.folder, record.name)
+    const [keptFolder, former] = [locatePaths(path), locateFormer(path)]
+    for (const directory of [path, keptFolder]) {
+      const uid = await findDirectoryOwner(directory)
+      if (uid === undefined) throw dataUnavailable(DATA_PROBLEMS.missing(record, directory))
+      if (uid !== process.getuid?.()) throw dataUnavailable(DATA_PROBLEMS.notSealed(record, directory))
+    }
+    if (record.path !== path) await this.#confirm(record, claim, record.name)
+    if ((await findDirectoryOwner(former)) !== undefined) {
+      await this.#checkDirectory(record, former, account)
+      return { dataDirectory: former, keptFolder }
+    }
+    // A container of root may have left a set-uid program there.
+    if (effective.image === undefined) throw dataUnavailable(DATA_PROBLEMS.onlyForImages(record, keptFolder))
+    return { dataDirectory: await provideOpenDirectory(path), keptFolder, isOpenToImageUser: true }
   }
 
   /** Returns the path of a service's directory, if the cached record says that this host has it. */
@@ -84,7 +137,9 @@ export class HostData {
     const { records, hostId, folder } = this.#options
     const claim = dataClaimOf(definition)
     const record = claim && records.find(claim)
-    return record?.state === 'created' && record.host === hostId ? join(folder, record.name) : undefined
+    if (record?.state !== 'created' || record.host !== hostId) return undefined
+    const path = join(folder, record.name)
+    return record.name.endsWith(SEALED_SUFFIX) ? locateFormer(path) : path
   }
 
   /** Falls back to the cache without a quorum, so that a crashed instance restarts while the cluster has no leader. */
@@ -116,13 +171,15 @@ export class HostData {
   }
 
   /** Records that the directory exists. No instance may write to it before, because the leader could still move it. */
-  async #confirm({ name, host }: DataRecord, claim: DataClaim, path: string): Promise<void> {
+  async #confirm({ name, host }: DataRecord, claim: DataClaim, newName: string): Promise<DataRecord> {
+    const path = join(this.#options.folder, newName)
     const isSame = (record: DataRecord | undefined): record is DataRecord =>
-      record?.name === name && record.host === host && record.state !== 'removing'
+      record?.host === host && [name, newName].includes(record.name) && record.state !== 'removing'
     const stored = await this.#options.records.update(claim, record =>
-      isSame(record) ? { ...record, state: 'created', path } : record,
+      isSame(record) ? { ...record, state: 'created', name: newName, path } : record,
     )
     if (!isSame(stored)) throw notAssigned(claim.token)
+    return stored
   }
 
   /** Removes this host's directories that are marked for removal, one at a time. */
@@ -154,9 +211,20 @@ export class HostData {
       record?.name === name && record.state === 'removing' && record.host === hostId
     // The cache of a node that replays its log shows old states, so confirm the order before deleting anything.
     if (!isDue(await records.read(cached))) return
-    await deleteDirectory(join(folder, name))
+    // A crash may have left the files under the name of a sealed directory.
+    for (const one of [name, name + SEALED_SUFFIX]) await deleteDirectory(join(folder, one))
     await records.update(cached, record => (isDue(record) ? undefined : record))
     log.info({ token, owner, name }, 'removed a data directory')
+  }
+}
+
+async function onDisk<T>(path: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work()
+  } catch (error) {
+    if (error instanceof WaiterError) throw error
+    const problem = `Cannot prepare the data directory ${path}: ${(error as NodeJS.ErrnoException).code}.`
+    throw schedulerError('WTR_START_FAILED', `${problem} Check the free space and permissions of that disk.`, error)
   }
 }
 

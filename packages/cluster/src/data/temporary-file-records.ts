@@ -54,6 +54,11 @@ export class TemporaryFileRecords {
     return (await this.#readToken(token))?.keep
   }
 
+  peekKeep(token: string): readonly string[] | undefined {
+    const text = this.#peek(STORE_PREFIXES.tokens + token) ?? '{}'
+    return (JSON.parse(text) as Partial<TokenRecord>).keep
+  }
+
   find(tenant: Tenant): TemporaryFilesRecord | undefined {
     return this.#mirror.find(nameOf(tenant))
   }

@@ -1,6 +1,7 @@
 /** Runs services as processes of this machine, and adopts them after a restart. Start with `process-scheduler.ts`. */
 export { findAccount, type UserIdentity } from './accounts.ts'
 export type { InstanceObserver } from './instance-observer.ts'
+export type { FileNotes } from './kept/file-notes.ts'
 export { FileWatch } from './kept/file-watch.ts'
 export { KeepStep } from './kept/keep-step.ts'
 export { readMachineSize } from './machine-size.ts'

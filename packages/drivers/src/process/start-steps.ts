@@ -26,6 +26,11 @@ export interface StartAdditions {
   readonly workingDirectory?: string
   /** The path of the service's data directory, which a container gets as a mount. */
   readonly dataDirectory?: string
+  /** True if any user of a container can write to `dataDirectory`, so that the container keeps its image's `USER`. */
+  readonly isOpenToImageUser?: true
+  /** The folder for the kept paths of a container. Only Waiter can enter it. */
+  readonly keptFolder?: string
+  readonly keptMounts?: readonly { readonly source: string; readonly target: string }[]
   /** The id of the image in the host's container engine, such as `sha256:…`. A service with `image` needs it. */
   readonly image?: string
   /** Fields for the `extra` of the instances' records. Unlike the rest, they are stored and reported. */

@@ -137,10 +137,11 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       : (await import('./open-host-containers.ts')).openHostContainers(
           message,
           { ...engineSettings, socket: engineSettings.socket },
-          imageParts,
+          { ...imageParts, notes: fileRecords },
         )
   const keepStep = new KeepStep(runner.host, message.schedulerDirectory, fileRecords)
-  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, keepStep, secrets.startStep]
+  const keepSteps = containers === undefined ? [keepStep] : [keepStep, containers.keepStep]
+  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, ...keepSteps, secrets.startStep]
   const observer = new FileWatch({
     host: runner.host,
     notes: fileRecords,

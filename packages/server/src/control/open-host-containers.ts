@@ -1,12 +1,21 @@
 import {
+  ContainerFiles,
   ContainerTasks,
   type HostEngine,
   type HostImages,
+  KeptMountsStep,
   openHostEngine,
   openImageBuilds,
   prepareContainers,
 } from '@waiter/drivers/containers'
-import type { BuildOffer, OpenContainers, ReleaseRunner, StartStep, TaskDriver } from '@waiter/drivers/process'
+import type {
+  BuildOffer,
+  FileNotes,
+  OpenContainers,
+  ReleaseRunner,
+  StartStep,
+  TaskDriver,
+} from '@waiter/drivers/process'
 import type { ContainerSettings } from '../config/containers-schema.ts'
 import type { ControlStart } from '../process/messages.ts'
 import { type ImageParts, openHostImages } from './open-host-images.ts'
@@ -20,17 +29,23 @@ export interface HostContainers {
   readonly tasks: TaskDriver
   /** The steps that provide the image of a service. */
   readonly startSteps: readonly StartStep[]
+  /** The step for kept paths, which follows the one for the data directory. */
+  readonly keepStep: StartStep
 }
 
 /** Builds the parts for containers. This module is loaded only if `scheduler-config.containers` is set. */
 export function openHostContainers(
   message: ControlStart,
   settings: ContainerSettings & { readonly socket: string },
-  parts: ImageParts & { readonly runner: ReleaseRunner },
+  parts: ImageParts & { readonly runner: ReleaseRunner; readonly notes: FileNotes },
 ): HostContainers {
   const engine = openHostEngine(settings.socket, { hostId: message.host.hostId, directory: message.schedulerDirectory })
   const images = openHostImages(message, settings, engine, parts)
+  const [{ host }, { notes }, dataDir] = [parts.runner, parts, message.schedulerDirectory]
+  const files = new ContainerFiles(engine.client, host, dataDir, notes)
+  const keepStep = new KeptMountsStep({ engine, host, files, notes, dataDir })
   const open = prepareContainers(engine, {
+    files,
     publishesPorts: settings['publish-ports'],
     pidsMax: settings['pids-max'],
     clusterName: message.settings['cluster-config'].name,
@@ -39,5 +54,5 @@ export function openHostContainers(
   const { builder, startStep } = openImageBuilds(engine, parts.runner.host, options)
   const buildOffer = { builder, allowsCommands: settings['allow-commands'] }
   const tasks = new ContainerTasks(engine, settings['pids-max'])
-  return { engine, images, open, buildOffer, tasks, startSteps: [images.startStep, startStep] }
+  return { engine, images, open, buildOffer, tasks, keepStep, startSteps: [images.startStep, startStep] }
 }

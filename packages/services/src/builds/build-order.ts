@@ -33,9 +33,15 @@ export type HostOrder = BuildOrder | EngineOrder
 
 export type BuildResult =
   /** `cached` is true if an earlier build had the same inputs, so that nothing ran. `port` is the one that an image exposes. */
-  | { readonly kind: 'built'; readonly release: string; readonly cached: boolean; readonly port?: number }
+  | {
+      readonly kind: 'built'
+      readonly release: string
+      readonly cached: boolean
+      readonly port?: number
+      readonly volumes?: readonly string[]
+    }
   /** `image` is the reference with its digest. */
-  | { readonly kind: 'pulled'; readonly image: string; readonly port?: number }
+  | { readonly kind: 'pulled'; readonly image: string; readonly port?: number; readonly volumes?: readonly string[] }
   | { readonly kind: 'failed'; readonly code: string; readonly message: string; readonly retryable: boolean }
 
 /** One line of the response to `POST /builds` or `POST /image-check`. */

@@ -7,7 +7,8 @@ const COPIES_SHOWN_MAX = 8
 /** The files that earlier instances have left under a path, in one home directory or one release. */
 export interface Copy {
   readonly id: string
-  readonly files: number
+  /** Unknown for the archive of a container. */
+  readonly files?: number
   readonly bytes: number
   /** The time of the latest change, in the form of ISO 8601. */
   readonly changedAt: string
@@ -46,7 +47,7 @@ export function chooseCopy<One extends Copy>(input: CopyChoice<One>): CopyDecisi
 
 function askForChoice({ token, path, copies, otherHosts }: CopyChoice<Copy>): DataProblem {
   const describe = ({ id, files, bytes, changedAt }: Copy): string =>
-    `${id} (${countOf(files, 'file')}, ${countOf(bytes, 'byte')}, ${changedAt})`
+    `${id} (${files === undefined ? '' : `${countOf(files, 'file')}, `}${countOf(bytes, 'byte')}, ${changedAt})`
   const listed = [
     ...copies.slice(0, COPIES_SHOWN_MAX).map(describe),
     ...otherHosts.map(host => `one on the host ${host}, which Waiter cannot fetch`),

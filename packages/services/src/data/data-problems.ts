@@ -73,6 +73,26 @@ export const DATA_PROBLEMS = {
       `${token} has kept ${earlier} before, so ${path} would begin without those files.`,
       `Write ${earlier} in keep again. If you no longer need its files, move ${place} elsewhere.`,
     ),
+  noDirectory: (token: string, path: string): DataProblem =>
+    problem(
+      `${token} cannot keep ${path}, because ${path} is no directory in the image.`,
+      'Write a real directory in keep, and not a file or a symbolic link.',
+    ),
+  innerVolume: (token: string, path: string, volume: string): DataProblem =>
+    problem(
+      `${token} cannot keep ${path}, because the image has the VOLUME ${volume} in it, whose files would be lost.`,
+      `Remove that VOLUME from the image, or write ${volume} in keep instead of ${path}.`,
+    ),
+  notSealed: ({ token, host }: DataRecord, path: string): DataProblem =>
+    problem(
+      `The data directory of ${token} has kept paths of an image, but does not belong to the account that runs Waiter.`,
+      `On the host ${host}, restore ${path} with its original owners, as rsync -a does for root.`,
+    ),
+  onlyForImages: ({ token }: DataRecord, path: string): DataProblem =>
+    problem(
+      `The data directory of ${token} has the files of an image's users, so no process gets it.`,
+      `Use an image again. Or save the files in ${path}, and start with an empty directory: waiter data remove ${quoteWord(token)} --in-use.`,
+    ),
   tooMany: ({ owner }: PrivateIdentity): DataProblem =>
     problem(
       `${owner} has ${DATA_DIRECTORIES_PER_OWNER_MAX} data directories, which is the limit.`,

@@ -20,4 +20,4 @@ export {
   temporaryFilesKeyOf,
   type WrittenPlace,
 } from './temporary-files.ts'
-export { isCacheDirectory, isScratchFile, placeBesideCode, placeInImage } from './written-files.ts'
+export { isCacheDirectory, isScratchFile, listLastingVolumes, placeBesideCode, placeInImage } from './written-files.ts'

@@ -12,6 +12,8 @@ export const KEPT_PATHS_MAX = 20
 /** A path becomes the name of a directory, and of an entry in a plain tar header. */
 const PATH_BYTES_MAX = 99
 const RESERVED = /^(?:\/(?:proc|sys|dev|waiter)|\.waiter[^/]*|HOME)(?:\/|$)/
+/** An engine splits the description of a mount at these characters. */
+const SPLITS_MOUNT = /^\/.*[:,]/s
 const DATA_VARIABLE = /\$(?:WAITER_DATA\b|\{WAITER_DATA\})/g
 
 export const checkKeep: TypedCheck<readonly string[]> = withSchema(TEXT_LIST_SCHEMA, (value, name) => {
@@ -32,7 +34,8 @@ export function isKeepable(path: string): boolean {
   if (path === KEPT_HOME) return true
   const names = path.replace(/^\/|\/$/g, '').split('/')
   const isPlain = names.every(name => /^(?!\.\.?$|~$)[^\p{Cc}%$]+$/u.test(name))
-  return isPlain && path.isWellFormed() && utf8Length(path) <= PATH_BYTES_MAX && !RESERVED.test(path)
+  const isFree = !RESERVED.test(path) && !SPLITS_MOUNT.test(path)
+  return isPlain && isFree && path.isWellFormed() && utf8Length(path) <= PATH_BYTES_MAX
 }
 
 /** Returns true if the path is the entry of `keep`, or lies in it. */

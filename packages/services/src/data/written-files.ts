@@ -1,4 +1,5 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
+import { withoutSlash } from './kept-paths.ts'
 import type { WrittenPlace } from './temporary-files.ts'
 
 /** Directories that tools and frameworks fill by themselves, and can fill again. */
@@ -13,6 +14,7 @@ const SCRATCH_FILE =
   /\.(?:log(?:\.\d+)?|pid|lock|sock|tmp|pyc|tsbuildinfo)$|-(?:shm|journal)$|^(?:core|nohup\.out|\.\w+_history)$/
 /** The directories of an image in which only the system and its packages write. */
 const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|lock|spool|lib\/(?:nginx|apt|dpkg)))\//
+const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
 /** A directory with such a file cannot be kept, because no later release could change the file. */
 const CODE = /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl)$|^package\.json$/
 
@@ -23,6 +25,12 @@ export function isCacheDirectory(name: string): boolean {
 
 export function isScratchFile(name: string): boolean {
   return SCRATCH_FILE.test(name) || name.startsWith('.waiter')
+}
+
+/** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */
+export function listLastingVolumes(volumes: readonly string[]): readonly string[] {
+  const paths = [...new Set(volumes.map(withoutSlash))]
+  return paths.filter(path => !RUNTIME.test(path) && !isCacheDirectory(nameOf(path)))
 }
 
 /**

@@ -24,7 +24,7 @@ import type { HostImages } from '../images/host-images.ts'
 import type { BuildLabels } from './build-labels.ts'
 import type { BuiltImages } from './built-images.ts'
 import { runEngineBuild } from './engine-build.ts'
-import { choosePort, inspectImage } from './image-facts.ts'
+import { choosePort, inspectImage, listVolumes } from './image-facts.ts'
 import { Triggers } from './triggers.ts'
 
 /** The lowest level is several times faster than the default, and a deployment waits for it. */
@@ -74,8 +74,8 @@ export class ImageBuilder implements EngineBuilder {
     const findEarlier = async (): Promise<BuildResult | undefined> => {
       const release = await releases.findBuilt(prepared.inputsHash, order.owner)
       if (release === undefined) return undefined
-      const port = (await findRecord(release))?.build?.image?.port
-      return { kind: 'built', release, cached: true, ...(port !== undefined && { port }) }
+      const { id: _, ...declared } = (await findRecord(release))?.build?.image ?? {}
+      return { kind: 'built', release, cached: true, ...declared }
     }
     return (
       (await findEarlier()) ??
@@ -85,7 +85,7 @@ export class ImageBuilder implements EngineBuilder {
 
   async #resolve({ user, image }: PullOrder, build: Build): Promise<BuildResult> {
     const { pinned, facts } = await this.#pull(user, image, build)
-    return { kind: 'pulled', image: pinned, ...choosePort(facts) }
+    return { kind: 'pulled', image: pinned, ...choosePort(facts), ...listVolumes(facts) }
   }
 
   async #pull(owner: string, reference: string, { progress, signal }: Build) {
@@ -178,16 +178,16 @@ export class ImageBuilder implements EngineBuilder {
         `The image has ${formatBytes(bytes)}, but may have at most ${formatBytes(BUILD_LIMITS.unpackedBytesMax)}. Make it smaller.`,
       )
     progress.print(`Storing the image (${formatBytes(bytes)}).\n`)
-    const port = choosePort(facts)
+    const declared = { ...choosePort(facts), ...listVolumes(facts) }
     const release: ReleaseId = await host.releases.addBuilt(this.#save(id, signal), order.owner, {
       source,
       directoryName: inputsHash,
       architecture: prepared.architecture,
-      image: { id, ...port },
+      image: { id, ...declared },
     })
     await images.provide(release, signal)
     host.log.info({ token, source, release }, 'built a release')
-    return { kind: 'built', release, cached: false, ...port }
+    return { kind: 'built', release, cached: false, ...declared }
   }
 
   /** Yields the image as a compressed archive. It is saved by its id, so that loading it adds no tag. */

@@ -7,6 +7,7 @@ export interface ImageFacts {
   readonly RepoTags?: readonly string[] | null
   readonly Config?: {
     readonly ExposedPorts?: Readonly<Record<string, unknown>> | null
+    readonly Volumes?: Readonly<Record<string, unknown>> | null
     readonly User?: string
     readonly Env?: readonly string[] | null
     readonly Shell?: readonly string[] | null
@@ -18,6 +19,8 @@ export interface ImageFacts {
 const HTTP_PORTS = [8080, 80, 3000, 8000, 5000]
 const HTTPS_PORT = 443
 const PORT_MAX = 65_535
+/** The record of a release has the volumes, so an image must not make it large. */
+const VOLUMES = { countMax: 50, charsMax: 256 }
 
 /** @param name an id, or a name that Waiter or its operator has chosen @throws EngineError */
 export function inspectImage(client: EngineClient, name: string, signal?: AbortSignal): Promise<ImageFacts> {
@@ -32,4 +35,9 @@ export function choosePort({ Config }: Pick<ImageFacts, 'Config'>): { readonly p
     .sort((a, b) => a - b)
   const port = HTTP_PORTS.find(one => ports.includes(one)) ?? ports.find(one => one !== HTTPS_PORT) ?? ports[0]
   return port === undefined ? {} : { port }
+}
+
+export function listVolumes({ Config }: Pick<ImageFacts, 'Config'>): { readonly volumes?: readonly string[] } {
+  const volumes = Object.keys(Config?.Volumes ?? {}).filter(path => path.length <= VOLUMES.charsMax)
+  return volumes.length === 0 ? {} : { volumes: volumes.slice(0, VOLUMES.countMax) }
 }

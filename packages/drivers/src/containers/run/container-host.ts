@@ -11,7 +11,13 @@ import { hasStatus, unlessGone } from '../api/engine-error.ts'
 import type { HostEngine } from '../host-engine.ts'
 import { ContainerAddresses } from './container-addresses.ts'
 import { createContainerSpec, type HostDirectory, OWNER_LABEL } from './container-spec.ts'
-import { type ContainerSetup, type ContainerShared, ContainerWorkload, removeContainer } from './container-workload.ts'
+import {
+  type ContainerFileHooks,
+  type ContainerSetup,
+  type ContainerShared,
+  ContainerWorkload,
+  removeContainer,
+} from './container-workload.ts'
 import { type EngineFacts, listEngineWarnings } from './engine-facts.ts'
 import { EngineWatch } from './engine-watch.ts'
 import { KernelKills } from './kernel-facts.ts'
@@ -25,6 +31,7 @@ export interface ContainerSettings {
   readonly pidsMax: number
   /** The value of `WAITER_CLUSTER`. Default: `waiter`. */
   readonly clusterName?: string
+  readonly files?: ContainerFileHooks
 }
 
 /** Returns the option with which a host's scheduler runs services with an `image` on this engine. */
@@ -76,6 +83,7 @@ class ContainerHost implements ContainerRuntime {
     this.#shared = {
       client,
       context,
+      files: parts.settings.files,
       hasKernelKilled: () => this.#isPodman && this.#kills.hasRecent,
       isShuttingDown: () => this.#isShuttingDown,
       onRefusal: () => this.#addresses.doubtNetwork(),
@@ -257,9 +265,13 @@ export function findDirectories({ additions }: ContainerStart): readonly HostDir
     ['data', additions.dataDirectory],
     ['release', additions.workingDirectory],
   ] as const
-  return paths.flatMap(([kind, path]) => {
+  const owned = paths.flatMap(([kind, path]): HostDirectory[] => {
     if (path === undefined) return []
     const { uid, gid } = statSync(path)
-    return [{ kind, path: realpathSync(path), uid, gid }]
+    return [{ kind, path: realpathSync(path), ...(!(kind === 'data' && additions.isOpenToImageUser) && { uid, gid }) }]
   })
+  const kept = (additions.keptMounts ?? []).map(
+    ({ source, target }) => ({ kind: 'kept', path: source, target }) as const,
+  )
+  return [...owned, ...kept]
 }

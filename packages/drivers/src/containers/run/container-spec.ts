@@ -1,5 +1,6 @@
 import { carryDottedNames, computeStopGraceMs } from '@waiter/schedulers/driver'
 import { containerPortsOf, type ServiceDefinition, type TaskOrder } from '@waiter/services'
+import { CONTAINER_DATA_PATH } from '@waiter/services/data'
 import type { EngineFacts } from './engine-facts.ts'
 
 export const OWNER_LABEL = 'waiter.owner'
@@ -16,13 +17,13 @@ export type ContainerNetwork =
   | { readonly kind: 'direct'; readonly name: string; readonly address: string }
   | { readonly kind: 'published'; readonly address: string; readonly ports: readonly number[] }
 
-/** A directory that Waiter has made for the service. No path in it comes from a token. */
-export interface HostDirectory {
-  readonly kind: 'data' | 'release'
+/** A directory that Waiter has made for the service. A token cannot choose its place on the host. */
+export type HostDirectory = {
   readonly path: string
-  readonly uid: number
-  readonly gid: number
-}
+  /** Absent if any user can write to the directory. */
+  readonly uid?: number
+  readonly gid?: number
+} & ({ readonly kind: 'data' | 'release' } | { readonly kind: 'kept'; readonly target: string })
 
 export interface ContainerSpecInput {
   readonly definition: ServiceDefinition
@@ -40,11 +41,11 @@ export interface ContainerSpecInput {
 type CommonInput = Omit<ContainerSpecInput, 'instanceId' | 'network'>
 
 /** The places of host directories inside a container. A release is where a pod has it. */
-const TARGETS = { data: '/waiter/data', release: '/waiter/release' } as const
+const TARGETS = { data: CONTAINER_DATA_PATH, release: '/waiter/release' } as const
 
 /**
  * Creates the body of `POST /containers/create`. `cmd`, `env` and the ports mean what they mean for a pod. Nothing of the
- * token reaches `HostConfig` except numbers.
+ * token reaches `HostConfig` except numbers and the targets of kept paths.
  */
 export function createContainerSpec(input: ContainerSpecInput): object {
   const { definition, network } = input
@@ -91,7 +92,7 @@ function renderCommon(input: CommonInput, cmd: string, label: object) {
     command: cmd,
     variables: { ...input.environment, ...(has('data') && { WAITER_DATA: TARGETS.data }) },
   })
-  const [directory] = directories
+  const directory = directories.find(({ uid }) => uid !== undefined)
   return {
     Image: input.image,
     ...(command !== '' && { Entrypoint: ['/bin/sh', '-c'], Cmd: [command] }),
@@ -111,11 +112,11 @@ function renderCommon(input: CommonInput, cmd: string, label: object) {
       CapDrop: ['NET_RAW'],
       ...renderMounts(
         facts,
-        directories.map(({ kind, path }) => ({
+        directories.map(one => ({
           Type: 'bind',
-          Source: path,
-          Target: TARGETS[kind],
-          ReadOnly: kind === 'release',
+          Source: one.path,
+          Target: one.kind === 'kept' ? one.target : TARGETS[one.kind],
+          ReadOnly: one.kind === 'release',
         })),
       ),
       ...renderLimits(input),

@@ -2,6 +2,7 @@ import { sleep } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { computeRetryDelayMs, waitAtMost } from '@waiter/schedulers/driver'
 import { containerPortsOf, type ServiceDefinition, type StartFindings } from '@waiter/services'
+import type { WrittenPlace } from '@waiter/services/data'
 import type { CpuActivity } from '../../process/cpu/cpu-activity.ts'
 import { inspectStart } from '../../process/inspect-start.ts'
 import type { InstanceContext } from '../../process/instance.ts'
@@ -23,10 +24,23 @@ const LAST_OUTPUT_MS_MAX = 2_000
 const STOP_SLACK_MS = 15_000
 const STATS_MS_MAX = 4_000
 
+export interface NamedContainer {
+  readonly name: string
+  readonly definition: ServiceDefinition
+}
+
+/** The port through which the files of containers are noticed and saved. */
+export interface ContainerFileHooks {
+  list(container: NamedContainer): Promise<readonly WrittenPlace[]>
+  /** Saves the files that a later version keeps, and may list those that are lost. While it fails, the container stays. */
+  beforeRemoval(container: NamedContainer): Promise<readonly WrittenPlace[]>
+}
+
 /** The parts that all containers of a scheduler share. */
 export interface ContainerShared {
   readonly client: EngineClient
   readonly context: InstanceContext
+  readonly files?: ContainerFileHooks | undefined
   hasKernelKilled(): boolean
   /** Whether Waiter is about to exit, so that a stop must not wait for the engine to return. */
   isShuttingDown(): boolean
@@ -72,6 +86,8 @@ export class ContainerWorkload implements Workload {
   #hasRun: boolean
   #isEnding = false
   #wasCutOff = false
+  /** The files that the container had when it was removed. */
+  #written: readonly WrittenPlace[] | undefined
   #exitCode: number | null = null
   /** Whether the container has been seen to listen on all its ports. */
   #isListening = false
@@ -136,6 +152,18 @@ export class ContainerWorkload implements Workload {
     return { ...inspectStart({ listened, sandbox, ports }), container }
   }
 
+  async listWritten(): Promise<readonly WrittenPlace[]> {
+    return this.#written ?? (await this.#shared.files?.list(this.#named)) ?? []
+  }
+
+  get #named(): NamedContainer {
+    return { name: this.#setup.container.name, definition: this.#setup.definition }
+  }
+
+  async #saveFiles(): Promise<void> {
+    this.#written ??= this.#hasRun ? await this.#shared.files?.beforeRemoval(this.#named) : []
+  }
+
   /** The kernel ends all processes of a container with its first one. */
   async hasSurvivors(): Promise<boolean> {
     return false
@@ -182,6 +210,7 @@ export class ContainerWorkload implements Workload {
         const wasRunning = !this.#isEnding
         await this.#end(graceMs)
         if (wasRunning && this.#exitCode === KILLED_CODE && context.clock.nowMs() - beganMs >= graceMs) onForce()
+        if (!context.isClosed()) await this.#saveFiles()
         return !context.isClosed() && (await this.#remove())
       } catch (error) {
         const { name } = this.#setup.container

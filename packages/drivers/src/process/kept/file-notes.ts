@@ -7,6 +7,8 @@ export interface FileNotes {
   tokenOf(definition: ServiceDefinition): string | undefined
   /** Returns the `keep` of a token's latest version. */
   readKeep(token: string): Promise<readonly string[] | undefined>
+  /** Returns it from this node's copy of the store, which needs no leader. */
+  peekKeep(token: string): readonly string[] | undefined
   /** Returns the cached record, which may be behind the store. */
   find(tenant: Tenant): TemporaryFilesRecord | undefined
   read(tenant: Tenant): Promise<TemporaryFilesRecord | undefined>

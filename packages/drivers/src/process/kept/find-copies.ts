@@ -34,7 +34,7 @@ export async function listHome(sandbox: string): Promise<readonly ListedFile[]> 
  * finds what nobody has noticed, as after a crash or under an earlier release.
  */
 export async function findCopies(sources: CopySources, tenant: Tenant, path: string): Promise<readonly FoundCopy[]> {
-  const instances = await readInstances(sources, tenant)
+  const instances = (await readInstances(sources, tenant)).filter(({ container }) => container === undefined)
   const copies: FoundCopy[] = []
   const add = (directory: string, files: readonly ListedFile[], users: readonly StoredInstance[]): void => {
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
@@ -63,8 +63,11 @@ function isRunning({ pid, startTicks, bootId }: StoredInstance): boolean {
   return pid !== null && startTicks !== null && bootId === readBootId() && isAlive(pid, startTicks)
 }
 
-/** Reads the state files of a tenant's processes. The scheduler may belong to another control process. */
-async function readInstances({ dataDir, tokenOf }: CopySources, tenant: Tenant): Promise<readonly StoredInstance[]> {
+/** Reads the state files of a tenant's instances. The scheduler may belong to another control process. */
+export async function readInstances(
+  { dataDir, tokenOf }: Omit<CopySources, 'directories'>,
+  tenant: Tenant,
+): Promise<readonly StoredInstance[]> {
   const found: StoredInstance[] = []
   const folder = join(dataDir, 'instances')
   for (const service of await unlessGone(readdir(folder), []))
@@ -75,7 +78,7 @@ async function readInstances({ dataDir, tokenOf }: CopySources, tenant: Tenant):
       if (stored === undefined) continue
       const { definition } = stored
       if (definition.effective['run-as-user'] !== tenant.user || tokenOf(definition) !== tenant.token) break
-      if (stored.container === undefined) found.push(stored)
+      found.push(stored)
     }
   return found
 }
