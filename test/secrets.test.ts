@@ -111,6 +111,17 @@ t.test('secrets come before the first deployment, and the named ones are inputs 
   await succeed(t, 'delete early --in-use')
 })
 
+t.test('a first deployment for another owner says that it removes the secrets', async t => {
+  const folder = join(root, 'given')
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'code'), '')
+  writeFileSync(join(folder, 'waiter-app.yaml'), JSON.stringify({ cmd: SERVE, owner: 'team', mem: 128, cpus: 0.1 }))
+  await succeed(t, 'secrets set given KEY --create', 'plain-text-5')
+  t.match(await succeed(t, `deploy ${folder} --watch-secs 0`), /another owner now, so its secrets are removed/)
+  t.match(await succeed(t, 'secrets list given'), /has no secrets/)
+  await succeed(t, 'delete given --in-use')
+})
+
 t.test('no response, file or log has a value', async t => {
   const paths = ['/token?token=shop&include=metadata', '/token-history?token=shop', '/token-secrets?token=shop']
   const apps = (await waiter.api('/apps')).map((app: { 'service-id': string }) => `/apps/${app['service-id']}`)

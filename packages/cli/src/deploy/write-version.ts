@@ -113,7 +113,7 @@ export async function writeVersion(
     const shown = changes.filter(({ path }) => !UNSHOWN.includes(path[0]))
     for (const change of shown)
       if (before !== undefined || change.path[0] !== 'cmd') io.err(`  ${renderChange(change)}`)
-    for (const warning of warnings) tell(warning)
+    for (const warning of [...warnings, ...warnOfLostSecrets(stored, body, user)]) tell(warning)
     if (changes.some(({ path, to }) => path[0] === 'data-directory' && to === true))
       tell('The data directory, $WAITER_DATA, is on one host and is not replicated. Back it up yourself.')
     return { result: before === undefined ? 'created' : 'updated', etag, body, clusterUrl }
@@ -128,6 +128,12 @@ export async function writeVersion(
 function withCommit({ [COMMIT]: _, ...body }: JsonObject, commit: GitCommit | undefined): JsonObject {
   const { release } = body
   return commit === undefined || release === undefined ? body : { ...body, [COMMIT]: { ...commit, release } }
+}
+
+/** Warns if a first deployment gives the token to another owner, who does not get the secrets that were set before. */
+function warnOfLostSecrets(stored: StoredToken | undefined, { owner }: JsonObject, user: string): readonly string[] {
+  if (stored === undefined || bodyOf(stored, user) !== undefined || (owner ?? user) === user) return []
+  return ['The token has another owner now, so its secrets are removed. Set them again with waiter secrets set.']
 }
 
 /** Returns undefined for a new token. One that only holds secrets for its first deployment counts as new. */
