@@ -37,12 +37,14 @@ void t.test('a visitor carries cookies and values from step to step, and follows
     answer('<input value="a+b">', 200, { 'set-cookie': ['session=1; Path=/'] }),
     answer('', 303, { location: 'done?new' }),
     answer('a+b'),
+    answer(''),
   ]
   const requests: Request[] = []
   const visitor = new Visitor(SITE, async request => answers[requests.push(request) - 1] as Answer, 'M')
   const problem = await visitor.run([
     { path: '/', expect: 'value="(?<csrf>[^"]+)"' },
     { path: '/notes/add', form: { csrf: '{csrf}', text: '{marker}' }, expect: '^{csrf}$' },
+    { path: '/files', type: 'text/csv', body: '{marker},1' },
   ])
   t.equal(problem, undefined)
   t.strictSame(
@@ -51,8 +53,10 @@ void t.test('a visitor carries cookies and values from step to step, and follows
       [undefined, '/', undefined, undefined],
       ['POST', '/notes/add', 'session=1', 'csrf=a%2Bb&text=M'],
       [undefined, '/notes/done?new', 'session=1', undefined],
+      ['POST', '/files', 'session=1', 'M,1'],
     ],
   )
+  t.equal(requests.at(-1)?.headers?.['content-type'], 'text/csv')
 })
 
 void t.test('a visitor says what is wrong with an answer', async t => {

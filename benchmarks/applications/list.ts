@@ -9,6 +9,8 @@ export interface Step {
   readonly body?: string
   readonly form?: Readonly<Record<string, string>>
   readonly json?: Readonly<Record<string, string>>
+  /** The media type of `body`; `text/plain` by default. */
+  readonly type?: string
   /** The status after all redirects; 200 by default. */
   readonly status?: number
   /** A regular expression for the body. Its named groups become values. */
@@ -21,7 +23,7 @@ export type Settings = Readonly<Record<string, unknown>>
 export interface Application {
   readonly name: string
   readonly kind: string
-  /** `OWNER/NAME`. The checkout is the folder `NAME`. */
+  /** `OWNER/NAME`. The checkout is the folder `OWNER/NAME`, or else `NAME`. */
   readonly repository: string
   readonly commit: string
   readonly licence: string
@@ -50,6 +52,7 @@ const steps = (minItems: number) => ({
   items: only(['path'], {
     path: TEXT,
     body: TEXT,
+    type: TEXT,
     form: FIELDS,
     json: FIELDS,
     status: { type: 'integer' },

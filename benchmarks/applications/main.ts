@@ -1,9 +1,9 @@
 /** `npm run bench -- applications`: whether other people's applications work at the first try, and keep their data. */
-import { existsSync, readFileSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { parseList } from './list.ts'
-import { useStage } from './stage.ts'
+import { findCheckout, useStage } from './stage.ts'
 import { type Result, runTrial, summarize } from './trial.ts'
 
 const { values } = parseArgs({
@@ -25,7 +25,7 @@ const list = parseList(readFileSync(values.list, 'utf8'))
 const applications = (values.only?.split(',') ?? list.map(({ name }) => name)).map(
   wanted => list.find(({ name }) => name === wanted) ?? refuse(`The list has no ${wanted}.`),
 )
-const missing = applications.filter(({ repository }) => !existsSync(join(checkouts, basename(repository))))
+const missing = applications.filter(({ repository }) => findCheckout(checkouts, repository) === undefined)
 if (missing.length > 0) refuse(`${checkouts} has no checkout of ${missing.map(each => each.repository).join(', ')}.`)
 
 const wheels = values.wheels === undefined ? undefined : resolve(values.wheels)

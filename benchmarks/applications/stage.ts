@@ -1,6 +1,6 @@
 /** A real Waiter and a copy of one checkout, used through the command line. */
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { eventually, startWaiter } from '@waiter/testkit'
@@ -73,11 +73,16 @@ export async function useStage<T>(
   return await use({ deploy, sleep, run: async args => void (await run(args)), send: waiter.request })
 }
 
+/** Several owners may use one name, so the folder with the owner comes first. */
+export function findCheckout(checkouts: string, repository: string): string | undefined {
+  return [repository, basename(repository)].map(path => join(checkouts, path)).find(path => existsSync(path))
+}
+
 /** The copy is a repository at the listed commit, whatever state the checkout is in. @returns the folder to deploy */
 function copyCheckout({ repository, commit, folder = '.' }: Application, checkouts: string, copy: string): string {
   mkdirSync(copy)
   const git = (...args: string[]) => execFileSync('git', args, { cwd: copy, stdio: 'pipe' })
-  git('clone', '--quiet', '--shared', '--no-checkout', join(checkouts, basename(repository)), '.')
+  git('clone', '--quiet', '--shared', '--no-checkout', findCheckout(checkouts, repository)!, '.')
   git('checkout', '--quiet', '--detach', commit)
   return join(copy, folder)
 }

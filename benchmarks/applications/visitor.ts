@@ -69,11 +69,11 @@ export class Visitor {
     return answer
   }
 
-  #encode({ body, form, json }: Step): Content | undefined {
+  #encode({ body, type = 'text/plain', form, json }: Step): Content | undefined {
     const fields = Object.fromEntries(Object.entries(form ?? json ?? {}).map(([key, text]) => [key, this.#fill(text)]))
     if (form !== undefined) return { type: 'application/x-www-form-urlencoded', body: `${new URLSearchParams(fields)}` }
     if (json !== undefined) return { type: 'application/json', body: JSON.stringify(fields) }
-    return body === undefined ? undefined : { type: 'text/plain', body: this.#fill(body) }
+    return body === undefined ? undefined : { type, body: this.#fill(body) }
   }
 
   #judge({ status = 200, expect = '' }: Step, answer: Answer): void {
