@@ -34,7 +34,10 @@ t.test('an image runs on Kubernetes under its own name', async t => {
 
 t.test('without an engine, a folder is read as if it had no Dockerfile', async t => {
   writeFiles(join(directory, 'site'), { Dockerfile: 'FROM nginx', 'index.html': '' })
-  t.match(await run(['deploy', 'site', '--dry-run']), { code: 0, stderr: /Found index.html.*Dockerfile is not used/s })
+  t.match(await run(['deploy', 'site', '--dry-run']), {
+    code: 0,
+    stderr: /Found index.html.*Dockerfile is not used. A Dockerfile needs/s,
+  })
   const unasked = await run(['deploy', 'site', '--dry-run'], { url: `${waiter.url}/absent` })
   t.match(unasked, { code: 0, stderr: /Found index.html.*did not say/s }, 'so it is without an answer')
   writeFiles(join(directory, 'site'), { 'waiter-app.yaml': { dockerfile: 'Dockerfile' } })

@@ -321,3 +321,23 @@ t.test('a folder that Waiter cannot run by itself gets the lines to write, and t
   const { notes } = await planFiles(t, { 'config.ru': '', Procfile: 'web: puma' })
   t.match(notes.join(), /does not build Ruby.*build: bundle/s)
 })
+
+t.test('a note has the line that builds a front end which the build leaves out', async t => {
+  const client = { 'client/package.json': manifest('vite', { build: 'vite build' }) }
+  const server = (scripts: object): Files => ({ ...node('express', { start: 'node a.js', ...scripts }), ...client })
+  const lineOf = async (files: Files): Promise<string | undefined> =>
+    /client\/package.json does not run.*\n {2}(build: .*)/.exec((await planFiles(t, files)).notes.join('\n'))?.[1]
+  const line = (await lineOf(server({}))) ?? ''
+  t.match(line, /^build: \(cd client && npm install .* && npm run build\) \|\| exit; npm install /)
+  t.match(await lineOf({ ...GO, 'main.go': MAIN, ...client }), /\|\| exit; go build /)
+  const followed = { ...server({}), 'waiter-app.yaml': line }
+  t.equal(`build: ${(await planFiles(t, followed)).build}`, line)
+  const quiet: readonly Files[] = [
+    followed,
+    server({ build: 'npm run build --prefix client' }),
+    server({ postinstall: 'cd client && npm run build' }),
+    { ...server({}), 'client/package.json': manifest('', {}) },
+    { 'index.html': '', ...client },
+  ]
+  for (const files of quiet) t.equal(await lineOf(files), undefined, JSON.stringify(files))
+})

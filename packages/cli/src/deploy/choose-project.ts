@@ -80,5 +80,6 @@ async function askCluster(
 ): Promise<string | undefined> {
   const target = await openTarget(context, token)
   const refusal = await findPlatformRefusal(target, { ...target.stored, ...keys, image: BUILT_IMAGE }, true)
-  return refusal?.message
+  // Nothing has failed for the user, so the words before the reason are left out.
+  return refusal?.message.replace(/^.*Validation failed for token:\n/, '')
 }

@@ -113,7 +113,7 @@ export function planDeployment(project: Project, found?: Found): Plan {
     unused.length > 0 && `Waiter runs only the web and release lines of the Procfile, not: ${unused.join(', ')}.`,
     hasDjangoDatabaseInRelease(folder, django) &&
       file.keys['keep'] === undefined &&
-      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote. To keep it, write keep: [${django}db.sqlite3] in ${APP_FILE}.`,
+      `Django keeps db.sqlite3 beside the code, so each release loses what the last one wrote, unless the token keeps it. For that, write keep: [${django}db.sqlite3] in ${APP_FILE}.`,
     'cmd' in start &&
       found === undefined &&
       file.build === undefined &&

@@ -3,6 +3,7 @@ import { APP_FILE } from '../app-file.ts'
 import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
 import { findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
+import { noteUnbuiltFrontEnd } from './front-end.ts'
 import { BUILT_SERVER, requireSite } from './made-by-build.ts'
 import { findNode } from './node.ts'
 import { reuseNodeModules } from './npm-reuse.ts'
@@ -56,7 +57,11 @@ export function detectPlan(project: Project, source: Source): Detected {
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
-    notes: [...((other === undefined ? isGiven : file.build !== undefined) ? [] : (main?.notes ?? [])), ...base.notes],
+    notes: [
+      ...((other === undefined ? isGiven : file.build !== undefined) ? [] : (main?.notes ?? [])),
+      ...noteUnbuiltFrontEnd(project, source, base),
+      ...base.notes,
+    ],
   }
   return { plan, mayBeWrong: other !== undefined || (!isGiven && node?.isTentative === true) }
 }

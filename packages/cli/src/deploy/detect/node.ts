@@ -161,7 +161,7 @@ function listWorkspaces(source: Source): readonly (readonly [string, JsonObject]
 }
 
 /** A broken manifest is left to the package manager, which reports it. */
-function parseMember(text: string): JsonObject {
+export function parseMember(text: string): JsonObject {
   try {
     return mapAt(JSON.parse(text))
   } catch {
