@@ -5,7 +5,7 @@ import { type Result, runTrial, type Stage, summarize } from '../benchmarks/appl
 import { type Answer, type Request, Visitor } from '../benchmarks/applications/visitor.ts'
 
 const SITE = 'http://notes.localhost:9091/'
-const WARNING = "Run: waiter data keep notes 'my notes'"
+const WARNING = "Run: waiter data keep notes \\\n     'my notes'"
 const NOTES: Application = {
   name: 'notes',
   kind: 'Node',
