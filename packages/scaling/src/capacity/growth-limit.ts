@@ -37,8 +37,6 @@ export interface GrowthFacts {
   readonly coldSeconds: number
   /** For how long no request has waited. */
   readonly emptySeconds: number
-  /** The time since the last queue that was more than a moment's. */
-  readonly sinceBacklogSeconds: number
   readonly now: number
 }
 
@@ -80,9 +78,8 @@ export function limitGrowth(facts: GrowthFacts): GrowthLimit | undefined {
 }
 
 /** Soon after a queue, a service keeps what its highest arrivals need. The policy would take the queue for a habit. */
-function countAfterQueue(facts: GrowthFacts): number {
-  const { seen, estimate, arrivals, level, emptySeconds, sinceBacklogSeconds } = facts
-  const isDue = emptySeconds > SETTLED_SECONDS && sinceBacklogSeconds < AFTER_QUEUE_SECONDS
+function countAfterQueue({ seen, estimate, arrivals, level, emptySeconds }: GrowthFacts): number {
+  const isDue = emptySeconds > SETTLED_SECONDS && emptySeconds < AFTER_QUEUE_SECONDS
   const isKnown = seen.control === 'level' && estimate !== undefined && estimate.baseSeconds <= KNOWN_SECONDS_MAX
   if (!isDue || !isKnown) return Number.POSITIVE_INFINITY
   const busy = Math.max(estimate.instancesFor(arrivals.peak).high, seen.pending / level)

@@ -30,8 +30,6 @@ const CATCH_UP_SECONDS = 2
 const INSIDE_WAIT_SECONDS = 0.5
 /** Nobody notices that a request waits inside an instance for one that is shorter than this. */
 const BRIEF_SECONDS = 0.06
-/** Fewer slots are tried if they can hold this share of the pending requests. */
-const SPREAD_SHARE = 0.7
 /** Pending requests beyond this multiple of the slots are left over from a higher ceiling. */
 const DRAINING_FACTOR = 1.15
 /** The shares of the belief that a routine test, clients that leave, and a long silence take back. */
@@ -68,8 +66,6 @@ export class ServiceCapacity {
   #queuedAt: number = Number.NEGATIVE_INFINITY
   #pressedAt: number = Number.NEGATIVE_INFINITY
   #emptyAt = 0
-  /** When a queue last was more than a moment's. */
-  #backlogAt: number = Number.NEGATIVE_INFINITY
   #coldSeconds = 0
   /** The time that requests have spent at instances before the first answer. */
   #unansweredSeconds = 0
@@ -141,7 +137,6 @@ export class ServiceCapacity {
       requestSeconds,
       coldSeconds: this.#coldSeconds,
       emptySeconds: this.#now - this.#queuedAt,
-      sinceBacklogSeconds: this.#now - this.#backlogAt,
       now: this.#now,
     })
     this.#healthy = seen.healthy
@@ -166,7 +161,6 @@ export class ServiceCapacity {
     if (waiting > 0) this.#queuedAt = now
     if ((waiting > 0 && this.#healthy > 0) || work.dropped > 0) this.#pressedAt = now
     if (waiting === 0 || healthy === 0) this.#emptyAt = now
-    if (waiting > 0 && (healthy === 0 || now > this.#emptyAt + OVERDUE_SECONDS)) this.#backlogAt = now
     if (healthy === 0) this.#coldSeconds = waiting > 0 && this.#healthy === 0 ? this.#coldSeconds + seconds : 0
     if (healthy === 0 && model.hasAnswers) model.sleep()
     this.#isTakeover &&= healthy > 0
@@ -277,15 +271,8 @@ export class ServiceCapacity {
     if (this.control === 'level') this.level = this.#chooseLevel(seen, estimate, most / instances)
     // Without a queue, a spare slot would only make a request wait inside a busy instance while another one is idle.
     const isSpread = healthy > 1 && waiting === 0 && model.baseSeconds > BRIEF_SECONDS
-    const slots = Math.min(most, isSpread ? instances * this.#spreadLevel(instances, estimate) + this.#streams : NONE)
+    const slots = Math.min(most, isSpread ? instances * this.level + this.#streams : NONE)
     this.slots = slots < concurrencyLevel * instances ? slots : NONE
-  }
-
-  /** Requests that fill one instance after another do not show its workers. So they get fewer slots, if those may do. */
-  #spreadLevel(instances: number, estimate: Estimate | undefined): number {
-    const fewer = Math.round(HEADROOM * (estimate?.workers.low ?? NONE))
-    const mayDo = instances * fewer >= SPREAD_SHARE * (this.#model.last?.pending ?? NONE)
-    return this.control === 'level' && mayDo ? Math.min(this.level, fewer) : this.level
   }
 
   /** No second instance may start for requests that do not wait, because it would split the application's state. */
