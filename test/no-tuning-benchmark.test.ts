@@ -8,6 +8,7 @@ import { chooseBest, readSearch } from '../benchmarks/no-tuning/fixed-settings.t
 import { hasFallenBehind, judge } from '../benchmarks/no-tuning/goals.ts'
 import { HELD_OUT_CASES } from '../benchmarks/no-tuning/held-out-cases.ts'
 import { listen } from '../benchmarks/no-tuning/listen.ts'
+import { drawPlot, listSeconds } from '../benchmarks/no-tuning/plot.ts'
 import { SharedQueries } from '../benchmarks/no-tuning/stand-in-database.ts'
 import { drawArrivals, fitTo, reliefOf, speedAt } from '../benchmarks/no-tuning/timeline.ts'
 
@@ -43,6 +44,22 @@ void t.test('a shortened case keeps the proportions of its stall, relief and sic
   )
   t.equal(reliefOf(short), 10)
   t.equal(short.application.sickness?.atSeconds, 15)
+})
+
+void t.test('the plot counts a request in the second of its arrival', async t => {
+  const outcomes = [
+    { atSeconds: 0.9, kind: 'timely', seconds: 0.5 },
+    { atSeconds: 2.1, kind: 'left', seconds: 3 },
+  ]
+  const seconds = listSeconds(3, outcomes, [{ startedAt: 0 }, { startedAt: 1, endedAt: 2 }])
+  t.strictSame(seconds, [
+    { arrivals: 1, timely: 1, instances: 1, waitSeconds: 0.5 },
+    { arrivals: 0, timely: 0, instances: 2, waitSeconds: 0 },
+    { arrivals: 1, timely: 0, instances: 1, waitSeconds: 3 },
+  ])
+  const image = drawPlot([{ name: 'default', seconds }])
+  t.equal(image.match(/<polyline/g).length, 4)
+  t.notMatch(image, /NaN|undefined/)
 })
 
 void t.test('only an overload or a stall that ends has a relief', async t => {

@@ -1,8 +1,9 @@
 /**
  * `npm run bench -- no-tuning [-- --case NAME] [--contestant NAME] [--nodes 1] [--held-out] [--search] [--seconds N]
- * [--seed 1] [--trace] [--json]`: whether a service without settings answers as well as with the best fixed ones.
- * Method: README.md. Progress goes to stderr.
+ * [--seed 1] [--trace] [--plot FILE] [--json]`: whether a service without settings answers as well as with the best fixed
+ * ones. Method: README.md. Progress goes to stderr.
  */
+import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -11,6 +12,7 @@ import { CASES } from './cases.ts'
 import { chooseBest, readSearch, type Settings, writeSearch } from './fixed-settings.ts'
 import { type Goal, hasFallenBehind, judge } from './goals.ts'
 import { HELD_OUT_CASES } from './held-out-cases.ts'
+import { type Course, drawPlot } from './plot.ts'
 import { type Result, requirePrograms, runCase } from './run-case.ts'
 import { fitTo, secondsOf } from './timeline.ts'
 
@@ -27,6 +29,7 @@ const { values } = parseArgs({
     seconds: { type: 'string' },
     seed: { type: 'string', default: '1' },
     trace: { type: 'boolean', default: false },
+    plot: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 })
@@ -46,14 +49,18 @@ const caseNames = choose(
 const scenarios = cases
   .filter(({ name }) => caseNames.includes(name))
   .map(scenario => (seconds === undefined ? scenario : fitTo(scenario, seconds)))
+if (values.plot !== undefined && (scenarios.length !== 1 || values.search))
+  throw new Error('--plot needs one --case, and no --search')
 for (const scenario of scenarios) requirePrograms(scenario)
 
 const runs: ({ case: string; contestant: string } & Result)[] = []
+const courses: Course[] = []
 const goals: ({ case: string } & Goal)[] = []
 for (const scenario of scenarios) {
   if (values.search) await search(scenario)
   else await compare(scenario)
 }
+if (values.plot !== undefined) writeFileSync(values.plot, drawPlot(courses))
 const behind = runs.filter(hasFallenBehind).map(run => `${run.case} (${run.contestant})`)
 const passed = behind.length === 0 && goals.every(goal => goal.isMet || goal.isAim)
 if (values.json) console.log(toJson({ nodes: options.nodes, seed: options.seed, seconds, runs, goals, behind, passed }))
@@ -95,7 +102,8 @@ async function search(scenario: Scenario): Promise<void> {
 
 async function run(scenario: Scenario, contestant: string, settings: Settings): Promise<Result> {
   console.error(`${scenario.name}, ${contestant}: ${JSON.stringify(settings)}`)
-  const result = await runCase(scenario, settings, options)
+  const { seconds: course, ...result } = await runCase(scenario, settings, options)
+  courses.push({ name: contestant, seconds: course })
   console.error(`  ${toJson(result)}`)
   runs.push({ case: scenario.name, contestant, ...result })
   return result

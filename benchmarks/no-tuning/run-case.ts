@@ -7,9 +7,10 @@ import { Clients } from './clients.ts'
 import { deployAsleep, requireGunicorn, TOKEN } from './deploy.ts'
 import { computeFigures, type Figures } from './figures.ts'
 import type { Settings } from './fixed-settings.ts'
+import { listSeconds, type Second } from './plot.ts'
 import { startPostgres } from './postgres.ts'
 import { type Database, startStandIn } from './stand-in-database.ts'
-import { drawArrivals, speedAt } from './timeline.ts'
+import { drawArrivals, secondsOf, speedAt } from './timeline.ts'
 import { printDecisions, startTrace } from './trace.ts'
 
 const GUNICORN_CASE = 'one-worker'
@@ -26,6 +27,10 @@ export interface Result extends Figures {
   readonly elections: number
 }
 
+export interface Run extends Result {
+  readonly seconds: readonly Second[]
+}
+
 /** Counts seconds from the beginning of the load. */
 interface Stopwatch {
   reset(): void
@@ -39,7 +44,7 @@ export function requirePrograms({ name }: Scenario): void {
 }
 
 /** Runs one case with one contestant's settings, on a new Waiter and a new database. */
-export async function runCase(scenario: Scenario, settings: Settings, options: RunOptions): Promise<Result> {
+export async function runCase(scenario: Scenario, settings: Settings, options: RunOptions): Promise<Run> {
   const stopwatch = createStopwatch()
   using census = await startCensus(stopwatch.now)
   await using database = await startDatabase(scenario, stopwatch)
@@ -54,7 +59,7 @@ async function measure(
   scenario: Scenario,
   { waiter, census, stopwatch }: { waiter: StartedWaiter; census: Census; stopwatch: Stopwatch },
   { seed, isTraced }: RunOptions,
-): Promise<Result> {
+): Promise<Run> {
   const { patienceSeconds, retries = 0, application } = scenario
   const { now } = stopwatch
   const arrivals = drawArrivals(scenario, seed)
@@ -70,8 +75,12 @@ async function measure(
     await clients.run()
   }
   if (isTraced) printDecisions(waiter.log(), before.atMs)
-  const figures = computeFigures(scenario, clients.outcomes, census.lives.slice(before.lives))
-  return { ...figures, elections: Math.max(0, readTerm(waiter) - before.term) }
+  const lives = census.lives.slice(before.lives)
+  return {
+    ...computeFigures(scenario, clients.outcomes, lives),
+    elections: Math.max(0, readTerm(waiter) - before.term),
+    seconds: listSeconds(secondsOf(scenario), clients.outcomes, lives),
+  }
 }
 
 async function startDatabase(scenario: Scenario, { now }: Stopwatch): Promise<Database | undefined> {
