@@ -14,10 +14,10 @@ require('http').createServer((request, response) => {
   fs.appendFileSync(file, request.url === '/count' ? 'x' : '')
   response.end(JSON.stringify({ count: fs.statSync(file).size, path, version: process.env.V }))
 }).listen(process.env.PORT)`
-/** Adds a byte to a file in its HOME and to one beside its code for `/add`, and answers with both. It also fills a cache. */
+/** Adds a byte to a file in its HOME and to one beside its code for `/add`, and answers with both. It also writes a cache and a bundle. */
 const NOTES = `const fs = require('fs'), { HOME, AT, PORT } = process.env
 for (const name of ['var', HOME + '/.cache']) fs.mkdirSync(name, { recursive: true })
-fs.writeFileSync(HOME + '/.cache/a', 'a')
+for (const file of [HOME + '/.cache/a', 'bundle.js']) fs.writeFileSync(file, 'a')
 const read = file => fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
 require('http').createServer(({ url }, response) => {
   for (const file of { '/add': [HOME + '/notes', 'var/notes'], '/other': ['late.db'] }[url] ?? []) fs.appendFileSync(file, 'x')

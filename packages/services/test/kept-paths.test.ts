@@ -4,6 +4,7 @@ import {
   chooseCopy,
   describeTemporaryFiles,
   expandDataVariable,
+  isGeneratedAsset,
   placeBesideCode,
   placeInImage,
 } from '@waiter/services/data'
@@ -84,6 +85,12 @@ t.test('the suggested path has no code in it', async t => {
     ).map(({ path }) => path),
     [null, '/srv/notes', '/var/lib/x'],
   )
+})
+
+t.test('assets that a start writes are no data, but other files and later ones are', async t => {
+  for (const path of ['static/app.min.js', 'public/asset-manifest.json', 'a.css'])
+    t.strictSame([isGeneratedAsset(path, 1, 2), isGeneratedAsset(path, 3, 2)], [true, false], path)
+  for (const path of ['db.json', 'secret.key', 'db.sqlite3']) t.notOk(isGeneratedAsset(path, 1, 2), path)
 })
 
 t.test('a notice names the files that are not kept, and the command that keeps them', async t => {

@@ -20,4 +20,11 @@ export {
   temporaryFilesKeyOf,
   type WrittenPlace,
 } from './temporary-files.ts'
-export { isCacheDirectory, isScratchFile, listLastingVolumes, placeBesideCode, placeInImage } from './written-files.ts'
+export {
+  isCacheDirectory,
+  isGeneratedAsset,
+  isScratchFile,
+  listLastingVolumes,
+  placeBesideCode,
+  placeInImage,
+} from './written-files.ts'

@@ -1,4 +1,5 @@
 // Decides which of the files that an application has written are worth keeping, and which entry of `keep` keeps them.
+import type { Millis } from '@waiter/base'
 import { withoutSlash } from './kept-paths.ts'
 import type { WrittenPlace } from './temporary-files.ts'
 
@@ -17,6 +18,8 @@ const SYSTEM = /^\/(?:dev|proc|sys|run|etc|usr|bin|sbin|lib|waiter|var\/(?:run|l
 const RUNTIME = /^\/(?:var\/)?run(?:\/|$)/
 /** A directory with such a file cannot be kept, because no later release could change the file. */
 const CODE = /\.(?:[cm]?[jt]sx?|py|rb|php|go|rs|java|jar|sh|html?|css|vue|svelte|ejs|pug|hbs|erb|tmpl)$|^package\.json$/
+/** What a server bundles, compiles or lists from its code when it starts. */
+const ASSET = /\.(?:[cm]?js|css|map|html?|webmanifest)$|manifest\.json$/
 
 /** Returns true for a directory whose content is not looked at. Waiter's own begin with `.waiter`. */
 export function isCacheDirectory(name: string): boolean {
@@ -25,6 +28,14 @@ export function isCacheDirectory(name: string): boolean {
 
 export function isScratchFile(name: string): boolean {
   return SCRATCH_FILE.test(name) || name.startsWith('.waiter')
+}
+
+/**
+ * Returns true for a file that each start makes from the code. If it were kept, it could outlive its release. One that is
+ * written later may be a user's, such as a page of a wiki.
+ */
+export function isGeneratedAsset(path: string, changedAtMs: Millis, healthyAtMs: Millis): boolean {
+  return changedAtMs <= healthyAtMs && ASSET.test(path)
 }
 
 /** Returns those of an image's `VOLUME`s that are not for caches, logs or sockets. */

@@ -3,6 +3,7 @@ import type { ServiceDefinition } from '@waiter/services'
 import {
   addPlaces,
   describeTemporaryFiles,
+  isGeneratedAsset,
   KEPT_HOME,
   placeBesideCode,
   type Tenant,
@@ -113,9 +114,12 @@ export class FileWatch implements InstanceObserver {
     if (name === undefined) return []
     const files = await listFiles(directories.pathOf(name))
     const sinceMs = Math.max(record.startedAtMs + 1, directories.findCompletionMs(name) ?? 0)
-    const pathsOf = (isWritten: boolean): readonly string[] =>
-      files.filter(({ changedAtMs }) => changedAtMs > sinceMs === isWritten).map(({ path }) => path)
-    return placeBesideCode(pathsOf(true), pathsOf(false))
+    const { written = [], others = [] } = Object.groupBy(files, ({ path, changedAtMs }) => {
+      if (changedAtMs <= sinceMs) return 'others'
+      return isGeneratedAsset(path, changedAtMs, record.healthyAtMs ?? 0) ? 'generated' : 'written'
+    })
+    const pathsOf = (some: typeof files): readonly string[] => some.map(({ path }) => path)
+    return placeBesideCode(pathsOf(written), pathsOf(others))
   }
 
   /** Returns undefined for an instance that has never served, and for a service that no single token names. */
