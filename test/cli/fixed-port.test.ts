@@ -65,6 +65,18 @@ t.test('the port of a new token is found, and a wrong guess is taken back', LONG
   t.equal(await get('slow'), 'slow')
 })
 
+t.test('a new token that refuses /status is checked at /, unless it refuses that too', LONG, async t => {
+  const answer = (status: string, at: number | string): string =>
+    `require('http').createServer((q, s) => s.writeHead(${status}).end('picky')).listen(${at}, '127.0.0.1')`
+  write('picky', answer("q.url === '/' ? 200 : 422", port + 5))
+  write('hostile', answer('400', 'process.env.PORT'), { 'grace-period-secs': 2 })
+  const [picky, hostile] = await Promise.all([run(['deploy', 'picky']), run(['deploy', 'hostile'])])
+  t.match(picky, { code: 0, stderr: /now has fixed-port.*now has health-check-url: \/\n/s })
+  t.match(await run(['deploy', 'picky']), { code: 0, stderr: /Nothing has changed/ })
+  t.equal(await get('picky'), 'picky')
+  t.match(hostile, { code: 1, stderr: /The token is as before.*fails\. GET \/status on port \d+ answered 400/s })
+})
+
 t.test('the printed command undoes a guess that has taken a port for metrics', LONG, async t => {
   write('late', `${listen('metrics', port + 3)} setTimeout(() => { ${listen('late', 'process.env.PORT')} }, 13_000)`)
   const { stderr } = await run(['deploy', 'late'])

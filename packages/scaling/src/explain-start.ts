@@ -309,7 +309,8 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
   const request = `GET ${check.path.slice(0, PATH_CHARS_MAX)} on port ${check.port}`
   const grace = `grace-period-secs (${effective['grace-period-secs']})`
   const { status, problem } = check
-  const symptom = status === BAD_REQUEST ? 'bad-request' : undefined
+  const isClientError = status !== null && status >= CLIENT_ERROR && status < SERVER_ERROR
+  const symptom = status === BAD_REQUEST ? 'bad-request' : isClientError ? 'client-error' : undefined
   // The front page of a new release stands in for a missing health page.
   if (status !== null && effective.release !== undefined && check.path !== effective['health-check-url'])
     return {
@@ -325,7 +326,7 @@ function describeCheck(check: HealthCheckFinding, definition: ServiceDefinition)
       symptom: isDefault && status === PAGE_NOT_FOUND ? 'no-health-page' : symptom,
       text: `${request} answered ${status}${origin}.`,
       advice: adviceOnStatus(status, grace),
-      isCertain: status >= CLIENT_ERROR && status < SERVER_ERROR,
+      isCertain: isClientError,
     }
   }
   switch (problem) {

@@ -254,6 +254,7 @@ const ROWS: readonly Row[] = [
     service: { 'health-check-url': '/healthz' },
     text: 'GET /healthz on port 10169 answered 404.',
     advice: /Set health-check-url to a path/,
+    symptom: 'client-error',
     isCertain: true,
   },
   {

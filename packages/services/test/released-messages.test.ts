@@ -80,6 +80,7 @@ t.test('a deployment that a released router reports gets its symptom', async t =
   for (const [reason, symptom] of [
     ['GET /status on port 10000 answered 400.', 'bad-request'],
     ['GET /status on port 10000 answered 404; /status is the default of health-check-url.', 'no-health-page'],
+    ['GET /status on port 10000 answered 422; /status is the default of health-check-url.', 'client-error'],
     ['The process listens on port 3000, not on $PORT0 (10000).', 'other-port'],
     ['Nothing listens on $PORT0 (10000) yet.', 'closed-port'],
     ['The shell did not find the command (exit code 127).', null],

@@ -46,12 +46,15 @@ export interface PortFinderOptions {
 export class PortFinder {
   /** The port that has been set. */
   port: number | undefined
+  /** The token as it was last written. */
+  body: JsonObject
   readonly #options: PortFinderOptions
   #closedSinceMs: number | undefined
   #hasTried: boolean
 
   constructor(options: PortFinderOptions) {
     this.#options = options
+    this.body = options.body
     this.#hasTried = options.body[FIXED_PORT] !== undefined || options.body['image'] !== undefined
   }
 
@@ -108,7 +111,9 @@ export class PortFinder {
 
   async #write(body: JsonObject, etag: string, seen: string): Promise<string | undefined> {
     const { api, token } = this.#options
-    return (await this.#ask(seen, () => api.writeToken(token, body, etag)))?.etag
+    const written = await this.#ask(seen, () => api.writeToken(token, body, etag))
+    if (written !== undefined) this.body = body
+    return written?.etag
   }
 
   async #ask<Answer>(seen: string, request: () => Promise<Answer>): Promise<Answer | undefined> {

@@ -10,8 +10,9 @@ import { APP_FILE } from './app-file.ts'
 import { awaitCertificates } from './await-certificates.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
+import { HealthPathFinder } from './health-path.ts'
 import { withRetries } from './retry.ts'
-import { rollOut } from './roll-out.ts'
+import { type Rollout, rollOut } from './roll-out.ts'
 import { nameTemporaryFiles } from './temporary-files.ts'
 import { listUrls } from './token-body.ts'
 import { beginTurn, OVERTAKEN, type Turn } from './turn.ts'
@@ -92,11 +93,14 @@ async function follow(
   Object.assign(report, { result, version: body['version'] })
   const written = { api, token, etag, body, isFirst: result === 'created', isUnchanged: result === 'unchanged' }
   const hasFolder = options.image === undefined
-  const finder = written.isFirst
-    ? new PortFinder({ api, token, body, tell, nowMs: () => performance.now() })
+  const finding = { api, token, tell, nowMs: () => performance.now() }
+  const ports = new PortFinder({ ...finding, body })
+  const paths = new HealthPathFinder({ ...finding, body: () => ports.body })
+  const rewrite: Rollout['rewrite'] = written.isFirst
+    ? async state => (await ports.rewrite(state)) ?? (await paths.rewrite(state))
     : undefined
-  const outcome = await rollOut(io, { ...options, ...written, hasFolder, rewrite: finder?.rewrite }, tell)
-  const port = finder?.port ?? body[FIXED_PORT]
+  const outcome = await rollOut(io, { ...options, ...written, hasFolder, rewrite }, tell)
+  const port = ports.port ?? body[FIXED_PORT]
   if (port !== undefined) report['port'] = port
   await turn.end()
   report['deployment'] = outcome

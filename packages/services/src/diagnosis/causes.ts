@@ -30,6 +30,7 @@ export type EndCause =
  * - `closed-port`: nothing takes connections at that port.
  * - `bad-request`: it answers the health check with 400.
  * - `no-health-page`: it answers the default `health-check-url` with 404.
+ * - `client-error`: it answers the health check with any other 4xx status.
  */
-export const SYMPTOMS = ['other-port', 'closed-port', 'bad-request', 'no-health-page'] as const
+export const SYMPTOMS = ['other-port', 'closed-port', 'bad-request', 'no-health-page', 'client-error'] as const
 export type Symptom = (typeof SYMPTOMS)[number]

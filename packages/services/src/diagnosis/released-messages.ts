@@ -100,6 +100,7 @@ export function withCauses(facts: TroubleFacts): TroubleFacts {
 const SYMPTOM_PATTERNS: readonly (readonly [pattern: RegExp, symptom: Symptom])[] = [
   [/answered 400/, 'bad-request'],
   [/answered 404.* is the default of health-check-url/, 'no-health-page'],
+  [/on port \d+ answered 4\d\d/, 'client-error'],
   [/not on \$PORT/, 'other-port'],
   [/\$PORT|env\.PORT|listen|ECONNREFUSED/, 'closed-port'],
 ]
