@@ -3,6 +3,7 @@ import { momentOf, type ServiceId } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
 import { Cgroup } from './cgroup.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
+import type { EndedInstance } from './disk/ended-files.ts'
 import { endOrphans } from './end-orphans.ts'
 import { fixedPortOf, releasePorts } from './fixed-port.ts'
 import { Instance, type InstanceContext } from './instance.ts'
@@ -28,6 +29,8 @@ export interface Adoption {
   readonly adopted: readonly Instance[]
   /** Instances that ended while no scheduler watched them. */
   readonly lost: readonly InstanceRecord[]
+  /** All instances that do not run any more, also those of deleted services. */
+  readonly ended: readonly EndedInstance[]
   /** The services whose deletion an earlier Waiter began, and whose containers may still run. */
   readonly doomed: readonly ServiceState[]
 }
@@ -65,7 +68,11 @@ export async function adoptServices(context: InstanceContext, containers: Contai
   await endOrphans(context, adopted, others)
   const unended = new Set(others.filter(({ hasEnded }) => !hasEnded).map(({ record }) => record.instanceId))
   const lost = [...services.values()].flatMap(({ ended }) => ended.filter(({ instanceId }) => unended.has(instanceId)))
-  return { services, adopted, lost, doomed }
+  const ended = others.map(({ definition, record, hasEnded }) => {
+    const sandbox = context.files.sandboxes.find(record.serviceId, record.instanceId)
+    return { definition, record, sandbox, isLost: !hasEnded }
+  })
+  return { services, adopted, lost, ended, doomed }
 }
 
 function mayRunContainer(context: InstanceContext, { container, hasEnded, bootId }: StoredInstance): boolean {

@@ -27,6 +27,7 @@ import { openCgroups } from './cgroups.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { CpuShares } from './cpu/cpu-shares.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
+import { EndedFiles } from './disk/ended-files.ts'
 import { HostStandby } from './host-standby.ts'
 import { HostUsage } from './host-usage.ts'
 import type { Instance, InstanceContext } from './instance.ts'
@@ -79,6 +80,7 @@ const OBSERVATIONS_MS_MAX = 3_000
 /** The scheduler that runs services as processes or containers of this machine; made by {@link createProcessScheduler}. */
 export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly name: string
+  readonly endedFiles: EndedFiles
   readonly #options: ResolvedProcessOptions
   readonly #log: Logger
   readonly #hub: EventHub
@@ -104,6 +106,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#hub = new EventHub(() => this.#list(), { describeEngine: () => this.#containers?.status })
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
+    const folder = this.#files.sandboxes.directory
+    this.endedFiles = new EndedFiles({ folder, log: options.log, isClosed: () => !this.#checkOwner() })
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
     this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })
@@ -120,10 +124,11 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
 
   /** Adopts existing instances and starts scheduling. Called once, by {@link createProcessScheduler}. */
   async open(): Promise<void> {
-    const { services, adopted, lost, doomed } = await adoptServices(this.#context, this.#containers)
+    const { services, adopted, lost, ended, doomed } = await adoptServices(this.#context, this.#containers)
     this.#services = services
     this.#context.cgroups?.services?.removeUnused()
     await this.#openOutput(adopted, lost)
+    void this.endedFiles.add(ended)
     for (const { record } of adopted) this.#adoptedIds.add(record.instanceId)
     for (const service of services.values())
       for (const instance of service.running.values()) this.#launcher.adopt(service, instance)
@@ -550,6 +555,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     const { record } = instance
     this.#output?.finish(record)
     this.#observe(instance)
+    void this.endedFiles.add([{ definition: instance.setup.definition, record, sandbox: instance.setup.sandbox }])
     const service = this.#services.get(record.serviceId)
     if (!service?.running.delete(record.instanceId)) return
     this.#publishService(service)
