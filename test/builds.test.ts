@@ -21,12 +21,16 @@ const description = { cmd: 'exec "$WAITER_NODE" server.js', cpus: 0.1, mem: 256,
 const hosts = createHosts(t)
 chmodSync(hosts.root, 0o711)
 const config = join(hosts.root, 'config.json')
-const keys = [{ user: USER, sha256: createHash('sha256').update(key).digest('hex') }]
+const keyOf = (user: string): string => (user === USER ? key : `${user}-${key}`)
+const keys = [USER, 'bob', 'carol'].map(user => ({
+  user,
+  sha256: createHash('sha256').update(keyOf(user)).digest('hex'),
+}))
 writeFileSync(
   config,
   JSON.stringify({
     'authenticator-config': { kind: 'api-keys', 'api-keys': { keys } },
-    'entitlement-config': { simple: { administrators: [USER] } },
+    'entitlement-config': { simple: { administrators: [USER, 'carol'] } },
   }),
 )
 
@@ -58,6 +62,20 @@ async function build(waiter: StartedWaiter, command: string) {
     .map(line => JSON.parse(line))
   return { output: events.map(event => event.text ?? '').join(''), ...events.at(-1) }
 }
+
+t.test('an administrator sees a running build and stops it, and another user cannot', async t => {
+  const ask = (user: string, method: string, path: string) =>
+    b.request({ method, path, headers: { authorization: `Bearer ${keyOf(user)}` } })
+  const list = async (user: string) => JSON.parse((await ask(user, 'GET', '/tasks')).text)
+  const result = build(a, 'sleep 600')
+  const running = await eventually(async () => (await list('carol')).tasks[0], 'the build to be listed')
+  t.match(running, { kind: 'build', token: 'shop', 'started-by': USER })
+  t.strictSame(await list('bob'), { tasks: [], 'silent-hosts': [] })
+  t.equal((await ask('bob', 'DELETE', `/tasks?id=${running.id}`)).status, 404)
+  t.equal((await ask('carol', 'DELETE', `/tasks?id=${running.id}`)).status, 200)
+  t.match(await result, { kind: 'failed', message: /stopped, because carol asked for that/, retryable: false })
+  t.strictSame((await list('carol')).tasks, [])
+})
 
 t.test('on three hosts the build runs once, and a host that joins later gets the release by itself', async t => {
   const runs = join(hosts.root, 'runs')

@@ -220,6 +220,8 @@ t.test('status and deployments', async t => {
   const task = `/tasks/${JSON.parse((await check(t, post('/tasks', { token: 'shown' }))).text).id}`
   await check(t, { ...post(task, { token: 'shown', command: 'cat' }), method: 'PUT' })
   await check(t, { path: `${task}?wait-ms=1000` })
+  const [running] = JSON.parse((await check(t, { path: '/tasks' })).text).tasks
+  await check(t, { method: 'DELETE', path: `/tasks?id=${running.id}` })
   await check(t, post(`${task}/input`, { signal: 'SIGKILL' }))
   await check(t, { ...post('/release-check', { description: {} }), status: 204 })
   await check(t, { path: `/release-archives/${build.source}`, status: 404 })

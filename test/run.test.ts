@@ -120,3 +120,15 @@ t.test('a command runs once and goes on if all control processes are killed, and
   child.kill('SIGINT')
   t.strictSame(await ended, { code: 7, printed: 'begun\ngot this\n' })
 })
+
+t.test('a running command is listed, and can be stopped', async t => {
+  const { until, ended } = begin('shop', '--', 'echo begun; cat')
+  await until(/begun/)
+  const line = /(run-\w+) +command +running +shop /g
+  const listIds = async () =>
+    Array.from((await cli.runHere(['tasks', 'list'])).stdout.matchAll(line), found => found[1]!)
+  // The command of the previous test is listed until the leader has seen its end.
+  const [id] = await eventually(() => listIds().then(ids => (ids.length === 1 ? ids : undefined)), 'one command')
+  t.match(await cli.runHere(['tasks', 'stop', id!]), { code: 0, stdout: /Stopping the command of shop/ })
+  t.match(await ended, { code: 143, printed: /stopped, because .+ asked for that/ })
+})

@@ -227,7 +227,12 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['`schedule`', `${SCHEDULE_ENTRIES_MAX} entries, calls of ${count(CALL_TIMEOUT_SECS_MAX)} s`, '400', FIXED],
-      ['running scheduled calls', `${count(RUNNING_CALLS_MAX)} for each router process`, 'the call waits', FIXED],
+      [
+        'running scheduled calls',
+        `${count(RUNNING_CALLS_MAX)} for each router process, shared`,
+        'the call waits',
+        FIXED,
+      ],
       ['`cors-rules`', `${CORS_RULES_MAX} rules, patterns of ${PATTERN_CHARS_MAX} characters`, '400', FIXED],
     ],
   },
@@ -282,7 +287,7 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       [
         'starts that compute at once on one host',
-        'its free cores, at least 1',
+        'its free cores, at least 1, shared',
         'the next ones [start later](sharing.md#the-cores-of-a-host)',
         FIXED,
       ],
@@ -295,7 +300,7 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       [
         '[logs](../operations/logs.md#retention) on a host',
-        `${bytes(numberOf('instance-logs.host-bytes-max'))}, ${count(SEGMENTS_MAX)} files`,
+        `${bytes(numberOf('instance-logs.host-bytes-max'))}, ${count(SEGMENTS_MAX)} files, shared`,
         'the oldest are deleted',
         linkTo('instance-logs.host-bytes-max'),
       ],
@@ -311,7 +316,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['pods or tasks in one log', count(PLATFORM_INSTANCES_MAX), 'the newest are shown', FIXED],
       [
         'lines that a host forwards in a second',
-        count(FORWARDED_LINES_PER_SECOND_MAX),
+        `${count(FORWARDED_LINES_PER_SECOND_MAX)}, shared`,
         'dropped, with a warning',
         FIXED,
       ],
@@ -369,7 +374,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['path in a release', `${bytes(PATH_BYTES_MAX)}; each name ${bytes(NAME_BYTES_MAX)}`, '400', FIXED],
       ['archives of one owner', bytes(defaultOf(RELEASE_QUOTA) as number), '403', linkTo(RELEASE_QUOTA)],
       ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
-      ['uploads at once', `${UPLOADS_MAX}; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
+      ['uploads at once', `${UPLOADS_MAX}, shared; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
       [
         'open deployments',
         `${OPEN_DEPLOYMENTS_MAX} of one token; one user at ${count(QUEUES_PER_USER_MAX)} tokens`,
@@ -403,12 +408,12 @@ export const LIMITS: readonly LimitSection[] = [
       ['response of an identity provider', bytes(PROVIDER_BODY_BYTES_MAX), 'the login fails', FIXED],
       [
         'watchers of tokens at a router process',
-        count(TOKEN_WATCHERS_MAX),
+        `${count(TOKEN_WATCHERS_MAX)}, shared`,
         '503 `WTR_TOO_MANY_WATCHERS`; ask another router',
         FIXED,
       ],
-      ['watchers of instances at a router process', count(WATCHERS_MAX), 'the same', FIXED],
-      ['viewers of the dashboard at a router process', count(VIEWERS_MAX), 'the same', FIXED],
+      ['watchers of instances at a router process', `${count(WATCHERS_MAX)}, shared`, 'the same', FIXED],
+      ['viewers of the dashboard at a router process', `${count(VIEWERS_MAX)}, shared`, 'the same', FIXED],
       ['messages that wait for a watcher of tokens', count(STREAM_PENDING_MAX), 'it is disconnected', FIXED],
       [
         'log file in one answer',

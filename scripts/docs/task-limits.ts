@@ -18,7 +18,7 @@ export const TASK_SECTION: LimitSection = {
     ],
     ['time of `waiter run` without its client', duration(TASK_CLIENT_SILENT_MS_MAX), 'it is stopped', FIXED],
     ['output of `waiter run` that nobody has read', bytes(TASK_OUTPUT_BYTES_KEPT), 'the command waits', FIXED],
-    ['tasks in the cluster', `${count(TASKS_MAX)}; ${TASKS_PER_USER_MAX} per user`, 'the others wait', FIXED],
-    ['tasks on a host', count(TASKS_RUNNING_MAX), 'another host takes them, or 503', FIXED],
+    ['tasks in the cluster', `${count(TASKS_MAX)}, shared; ${TASKS_PER_USER_MAX} per user`, 'the others wait', FIXED],
+    ['tasks on a host', `${TASKS_RUNNING_MAX}, shared`, 'another host takes them, or 503', FIXED],
   ],
 }

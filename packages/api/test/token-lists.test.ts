@@ -131,6 +131,7 @@ t.test('limits the number of watchers, and the backlog of a slow one', async t =
   if (!query.ok) throw new Error('a query without parameters is fine')
   const stops = Array.from({ length: TOKEN_WATCHERS_MAX }, () => watchers.add({ query: query.value, send: () => {} }))
   t.throws(() => watchers.add({ query: query.value, send: () => {} }), { status: 503, code: 'WTR_TOO_MANY_WATCHERS' })
+  t.doesNotThrow(() => watchers.add({ query: query.value, requester: 'alice', send: () => {} })(), 'a share is left')
   stops[0]?.()
   t.equal(watchers.size, TOKEN_WATCHERS_MAX - 1)
 

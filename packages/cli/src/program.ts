@@ -19,6 +19,7 @@ import { addServerCommands } from './server-commands.ts'
 import { addSimulate } from './simulate-command.ts'
 import { addStatusCommands, withWait } from './status-commands.ts'
 import { addSyncer } from './syncer-commands.ts'
+import { addTaskCommands } from './task-commands.ts'
 import { addMaintenance, addTokenCommands } from './token-commands.ts'
 import { VERSION } from './version.ts'
 
@@ -119,6 +120,7 @@ export function createProgram(io: Io, finish: (exitCode: number) => void): Comma
   for (const command of addDataCommands(program, add)) addGlobals(command)
   for (const command of addSecretCommands(program, add)) addGlobals(command)
   for (const command of addRegistryCommands(program, add)) addGlobals(command)
+  for (const command of addTaskCommands(program, add)) addGlobals(command)
   addCluster(program, add)
   addOwnLogs(program, io, finish)
   addServerCommands(program, io)

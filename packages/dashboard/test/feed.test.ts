@@ -103,7 +103,7 @@ function start(t: Test, first: readonly StatusRow[]) {
   const watch = async (query = '', requester = 'alice'): Promise<Viewer> => {
     const viewer = new Viewer()
     const visitor = { requester, isAdministrator: requester === 'root', baseUrl: 'http://localhost' }
-    feed.add(parseView(new URLSearchParams(query), visitor), true, () => viewer)
+    feed.add(requester, parseView(new URLSearchParams(query), visitor), true, () => viewer)
     await new Promise(setImmediate)
     return viewer
   }
@@ -208,7 +208,7 @@ t.test('viewers are limited, streams end, and the feed then goes idle', async t 
   const { watch, listeners } = start(t, [rowOf('a')])
   const viewers = await Promise.all(Array.from({ length: VIEWERS_MAX }, () => watch()))
   await t.rejects(watch(), { code: 'WTR_TOO_MANY_WATCHERS' })
-  for (const viewer of viewers) viewer.onClosed?.()
+  for (const viewer of [...viewers, await watch('', 'bob')]) viewer.onClosed?.()
   const last = await watch()
   await tick(STREAM_MESSAGES + 20)
   t.strictSame([last.hasEnded, listeners.size], [true, 0])

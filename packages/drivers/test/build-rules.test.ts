@@ -34,7 +34,7 @@ t.test('secrets are masked wherever the output is cut', async t => {
 
 t.test('a host keeps the build caches that were used last, as far as they fit', async t => {
   const select = (sizes: number[], freeBytes: number) => {
-    const caches = new Map(sizes.map((bytes, usedAtMs) => [String(usedAtMs), { bytes, usedAtMs }]))
+    const caches = new Map(sizes.map((bytes, usedAtMs) => [String(usedAtMs), { owner: 'alice', bytes, usedAtMs }]))
     return [...selectKeptCaches(caches, { freeBytes, wallMs: 0 })].map(Number)
   }
   t.strictSame(select([10, 10, 10], 90), [2, 1, 0])
@@ -42,4 +42,21 @@ t.test('a host keeps the build caches that were used last, as far as they fit', 
   t.strictSame(select([1, 90], 9), [0])
   t.strictSame(select([1, BUILD_CACHES_BYTES_MAX], Number.MAX_SAFE_INTEGER), [1])
   t.equal(select(Array(BUILD_CACHES_MAX + 1).fill(0), 0).length, BUILD_CACHES_MAX)
+})
+
+t.test("one owner's build caches displace no older cache of another, by their size or by their number", async t => {
+  for (const [count, bytes] of [
+    [5, BUILD_CACHES_BYTES_MAX / 5],
+    [BUILD_CACHES_MAX, 1],
+  ] as const) {
+    const caches = new Map(
+      Array.from({ length: count }, (_, n) => [`bob${n}`, { owner: 'bob', bytes, usedAtMs: n + 1 }]),
+    )
+    caches.set('alice', { owner: 'alice', bytes: 1_000_000, usedAtMs: 0 })
+    const kept = selectKeptCaches(caches, { freeBytes: Number.MAX_SAFE_INTEGER, wallMs: 0 })
+    t.strictSame(
+      [...caches.keys()].filter(name => !kept.has(name)),
+      ['bob0'],
+    )
+  }
 })

@@ -86,8 +86,8 @@ function readArchivedLines(directory: string): string[] {
     .flatMap(line => JSON.parse(line).text.split('\n'))
 }
 
-function append(archive: OutputArchive, serviceId: string, text: string): void {
-  archive.append({ serviceId, instanceId: `${serviceId}.1`, stream: 'stdout', timeMs: NOW_MS, text })
+function append(archive: OutputArchive, serviceId: string, text: string, owner = 'alice'): void {
+  archive.append({ serviceId, instanceId: `${serviceId}.1`, stream: 'stdout', timeMs: NOW_MS, text }, owner)
 }
 
 t.test('output outlives the working directory, with its times and the cause of the end', async t => {
@@ -355,6 +355,37 @@ t.test('retention by the size of a service, the size of a host, and age', async 
   t.not(readdirSync(directory).length, 0, 'the next process keeps recent files')
   await new OutputArchive(directory, retention, () => Date.now() + 2 * RETENTION.ageMsMax).prune(() => false)
   t.strictSame(readdirSync(directory), [])
+})
+
+t.test("an owner's many services displace only their own logs, also after a restart", async t => {
+  const directory = makeDirectory(t)
+  let nowMs = NOW_MS
+  const open = () => new OutputArchive(directory, { ...RETENTION, hostBytesMax: 6_000 }, () => nowMs++)
+  const before = open()
+  append(before, 'a', 'quiet')
+  for (const { first } of before.segmentsOf('a'))
+    utimesSync(join(directory, `a.${first.toString(36)}.jsonl`), NOW_MS / 1000, NOW_MS / 1000)
+  for (let line = 0; line < 200; line++) append(before, `noisy${line}`, 'x', 'bob')
+  const archive = open()
+  await archive.prune(() => false)
+  t.strictSame(linesOf(await readArchive(archive, 's', ALL)), ['quiet'])
+  const bytes = readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0)
+  t.ok(bytes > 5_800 && bytes <= 6_000, 'the noisy owner has all the rest')
+})
+
+t.test('owners take turns in copying, however many instances each has', async t => {
+  const { directory, open, write } = setUp(t)
+  const collector = open()
+  const definition = createExampleDefinition('b', 'serve')
+  const ofBob = { ...definition, effective: { ...definition.effective, 'run-as-user': 'bob' } }
+  const flooded = makeDirectory(t)
+  writeFileSync(join(flooded, 'stdout'), `${'x'.repeat(999)}\n`.repeat(PIECE_BYTES_MAX / 1_000))
+  for (let count = 0; count < 5; count++) collector.follow(ofBob, `b.${count}`, flooded)
+  const copy = () => collector.read({ ...ALL, linesMax: 1 })
+  await copy()
+  write('mine\n')
+  await copy()
+  t.ok(readArchivedLines(directory).includes('mine'))
 })
 
 t.test('a platform is read by byte offsets, and a failure becomes a warning', async t => {

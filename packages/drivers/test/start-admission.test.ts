@@ -10,6 +10,7 @@ const start = (service: string, more: Partial<Start> = {}): Start => ({
   ...more,
 })
 const first = (service: string, more: Partial<Start> = {}): Start => start(service, { isFirst: true, ...more })
+const ofOneOwner = (hasInstance: (service: string) => boolean) => ({ hasInstance, ownerOf: () => 'alice' })
 const asleep = Array.from({ length: 50 }, () => first('a', { load: 0 }))
 
 // Only the service `new` has no instance.
@@ -31,8 +32,23 @@ for (const [story, cores, freeCores, starts, waiting, want] of [
   ['it holds up its own service for good', 1, 1, [first('a', { cpuMs: 1e6, ageMs: 1e6 })], ['a'], undefined],
 ] as const)
   t.test(story, async t => {
-    t.equal(chooseStart({ cores, freeCores, starts, waiting, hasInstance: service => service !== 'new' }), want)
+    t.equal(chooseStart({ cores, freeCores, starts, waiting, ...ofOneOwner(service => service !== 'new') }), want)
   })
+
+t.test("one owner's first instances leave a core to another owner", async t => {
+  const choose = (cores: number, running: string[], waiting: string[]) =>
+    chooseStart({
+      cores,
+      freeCores: 0,
+      starts: running.map(service => first(service)),
+      waiting,
+      hasInstance: service => service.endsWith('old'),
+      ownerOf: service => service.split('/')[0]!,
+    })
+  t.equal(choose(2, ['bob/1', 'bob/2'], ['bob/3', 'alice/old', 'alice/1']), 'alice/1')
+  t.equal(choose(2, ['bob/1', 'alice/1'], ['bob/2', 'alice/2']), undefined)
+  t.equal(choose(1, ['bob/1'], ['alice/1']), undefined)
+})
 
 /** Lets one service ask for 20 instances whose starts never end, and returns how many are admitted after each time. */
 async function countAdmitted(
@@ -43,7 +59,13 @@ async function countAdmitted(
   const clock = new VirtualClock()
   let admitted = 0
   const admit = (): void => {
-    while (admitted < 20 && admission.choose(['s'], () => admitted > 0) !== undefined) {
+    while (
+      admitted < 20 &&
+      admission.choose(
+        ['s'],
+        ofOneOwner(() => admitted > 0),
+      ) !== undefined
+    ) {
       const fromMs = clock.nowMs()
       admission.admit('s', admitted++ === 0).follow(async () => activity(clock.nowMs() - fromMs))
     }
@@ -68,7 +90,12 @@ t.test('starts that compute get as many cores as nothing else uses', async t => 
   let running = 0
   const clock = new VirtualClock()
   const admit = (): void => {
-    while (admission.choose(['s'], () => running > 0) !== undefined) {
+    while (
+      admission.choose(
+        ['s'],
+        ofOneOwner(() => running > 0),
+      ) !== undefined
+    ) {
       const fromMs = clock.nowMs()
       usedMs -= fromMs
       admission.admit('s', running++ === 0).follow(async () => ({ cpuMs: clock.nowMs() - fromMs, isRunnable: true }))
@@ -108,7 +135,12 @@ t.test('cheap starts share a core, until one proves expensive', async t => {
   const unfinished: AdmittedStart[] = []
   let cpuMs = 0
   const admit = (): void => {
-    while (admission.choose(['new'], () => false) !== undefined) {
+    while (
+      admission.choose(
+        ['new'],
+        ofOneOwner(() => false),
+      ) !== undefined
+    ) {
       const admitted = admission.admit('new', true)
       admitted.follow(async () => ({ cpuMs, isRunnable: true }))
       unfinished.push(admitted)

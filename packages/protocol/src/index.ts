@@ -91,7 +91,7 @@ export {
 } from './link/wire.ts'
 export { formatAddress, type HostAndPort, parseAddress } from './rpc/address.ts'
 export { serveTasks, TaskClients } from './rpc/task-calls.ts'
-export { type BuildCall, callBuild, serveBuilds } from './rpc/build-calls.ts'
+export { type BuildCall, callBuild, openRunningBuilds, type RunningBuilds, serveBuilds } from './rpc/build-calls.ts'
 export {
   type ClientCall,
   callUnary,

@@ -6,6 +6,7 @@ import type { ServiceSummary } from '@waiter/protocol'
 import { keyOfEntry, STORE_PREFIXES } from '@waiter/services'
 import { eventually } from '@waiter/testkit'
 import t, { type Test } from 'tap'
+import { RUNNING_CALLS_MAX } from '../src/schedules/scheduled-calls.ts'
 import { exampleView, startTestRouter } from './support/started-router.ts'
 
 const SERVICE = { cmd: 'serve', cpus: 0.1, mem: 64, version: '1', 'run-as-user': 'alice', 'permitted-user': '*' }
@@ -233,4 +234,19 @@ t.test('a call that waits for a start moves to a single-instance update, and end
   await w.write({ version: '3', maintenance: { message: 'Soon' } })
   t.match(await w.untilResult(), { state: 'failed', reason: /token was changed/ })
   t.equal(new Set(w.link.needs).size, 2, 'it starts nothing during the maintenance')
+})
+
+t.test("one owner's hanging calls leave another owner a share", async t => {
+  const w = await begin(t, { schedule: [ENTRY] })
+  const shop = JSON.parse((await w.store.get(`${STORE_PREFIXES.tokens}shop`))!.value)
+  await w.store.compareAndSet(`${STORE_PREFIXES.tokens}his`, 0, JSON.stringify({ ...shop, owner: 'bob' }))
+  const order = async (token: string, due: number): Promise<unknown> => {
+    const key = STORE_PREFIXES.schedules + token
+    const record = JSON.stringify({ [ORDER.key]: { last: { due, state: 'pending' } } })
+    await w.store.compareAndSet(key, (await w.store.get(key))?.version ?? 0, record)
+    return await w.router.answer('scheduled-call', { ...ORDER, token, due })
+  }
+  let begun = 0
+  for (let due = 0; due <= RUNNING_CALLS_MAX; due++) begun += Number(await order('shop', due))
+  t.strictSame([begun, await order('his', 0)], [RUNNING_CALLS_MAX, true])
 })

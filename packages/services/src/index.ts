@@ -486,6 +486,8 @@ export {
   TASK_MS_MAX,
   TASK_SIGNALS,
   TASK_WAIT_MS_MAX,
+  type RunningTask,
+  type StoredTask,
   type TaskEnd,
   type TaskInput,
   type TaskOrder,

@@ -62,7 +62,7 @@ export function addInstanceWatchRoutes(endpoints: Endpoints, parts: ApiParts, wa
         render: watched => renderWatched(call, parts, watched),
         idleTimeoutMs: query['streaming-timeout'] ?? STREAMING_TIMEOUT_MS,
       })
-      const end = watch.add(news => watcher.take(news))
+      const end = watch.add(call.env.requester, news => watcher.take(news))
       const headers = [
         ['content-type', 'application/json'],
         ['x-cid', context.cid],

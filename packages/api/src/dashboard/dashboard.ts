@@ -73,7 +73,7 @@ export class Dashboard {
     })
     const headers = [...this.#parts.ownAnswers.headersOf(context), ...STREAM_HEADERS]
     const goesOn = isWatch && exchange.head.method === 'GET' && !this.#closing.aborted
-    this.#feed.add(view, goesOn, () => exchange.respondStream({ status: 200, headers }))
+    this.#feed.add(requester, view, goesOn, () => exchange.respondStream({ status: 200, headers }))
     return takenOver()
   }
 

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { Backoff, type BackoffLimits, type Logger, WaiterError } from '@waiter/base'
+import { Backoff, type BackoffLimits, type Logger, OwnerShares, WaiterError } from '@waiter/base'
 import type { InstancesChange, LeaderLink } from '@waiter/protocol'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -29,6 +29,7 @@ export class InstanceWatch {
   readonly #leader: () => LeaderLink | undefined
   readonly #log: Logger
   readonly #listeners = new Set<(news: InstanceNews) => void>()
+  readonly #shares = new OwnerShares(WATCHERS_MAX)
   readonly #services = new Map<string, Map<string, WatchedInstance>>()
   #following: AbortController | undefined
   #listed: Promise<void> = Promise.resolve()
@@ -45,8 +46,8 @@ export class InstanceWatch {
    * @returns a function that ends the watch
    * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
    */
-  add(listener: (news: InstanceNews) => void): () => void {
-    if (this.#listeners.size >= WATCHERS_MAX)
+  add(user: string, listener: (news: InstanceNews) => void): () => void {
+    if (!this.#shares.hasRoom(user))
       throw new WaiterError(`this router serves ${WATCHERS_MAX} watches of instances already`, {
         code: 'WTR_TOO_MANY_WATCHERS',
         status: 503,
@@ -60,10 +61,12 @@ export class InstanceWatch {
       this.#listeners.add(listener)
     })
     this.#waiting += 1
+    this.#shares.take(user)
     return () => {
       if (isEnded) return
       isEnded = true
       this.#waiting -= 1
+      this.#shares.release(user)
       this.#listeners.delete(listener)
       if (this.#waiting === 0) this.stop()
     }

@@ -1,8 +1,8 @@
-import { TASK_MS_MAX, TASK_SIGNALS, TASK_WAIT_MS_MAX, type TaskRef } from '@waiter/services'
+import { type RunningTask, TASK_MS_MAX, TASK_SIGNALS, TASK_WAIT_MS_MAX, type TaskRef } from '@waiter/services'
 import { z } from 'zod'
 import type { ApiCall, ApiParts } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { badRequest, integer } from '../contract/query.ts'
+import { badRequest, integer, text } from '../contract/query.ts'
 
 /** The id of the task and, after a dot, its host. The prefix keeps users away from the ids of release steps. */
 const TASK_NAME = /^(run-[0-9a-f]{32})\.(.{1,256})$/
@@ -60,9 +60,56 @@ const reportSchema = z.strictObject({
     .nullable(),
 })
 
-/** Registers `/tasks`. Every call but the first may be repeated, also at another router. */
+const runningSchema = z.strictObject({
+  id: z.string(),
+  kind: z.enum(['build', 'command', 'release-step']),
+  state: z.enum(['waiting', 'running']),
+  token: z.string(),
+  'run-as-user': z.string(),
+  'started-by': z.string().nullable(),
+  host: z.string(),
+  since: z.string(),
+})
+
+/** Registers `/tasks`. Every call but `POST /tasks` may be repeated, also at another router. */
 export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
   const open = async (call: ApiCall) => new (await import('./token-tasks.ts')).TokenTasks(parts, call.env.requester)
+  endpoints.add(
+    {
+      method: 'get',
+      path: '/tasks',
+      summary: 'List the running builds and tasks that you have started, or that run as you',
+      description: 'An administrator gets those of all users.',
+      tag: 'tokens',
+      access: 'user',
+      answers: {
+        200: {
+          description: 'The oldest comes first. The builds of `silent-hosts` may be missing.',
+          json: z.strictObject({ tasks: z.array(runningSchema), 'silent-hosts': z.array(z.string()) }),
+        },
+      },
+    },
+    async ({ call }) => {
+      const { tasks, silentHosts } = await (await import('./running-tasks.ts')).listRunning(call, parts)
+      return call.json({ tasks: tasks.map(renderRunning), 'silent-hosts': silentHosts })
+    },
+  )
+  endpoints.add(
+    {
+      method: 'delete',
+      path: '/tasks',
+      summary: 'Stop a build or task that you can list',
+      tag: 'tokens',
+      access: 'user',
+      query: { id: text('The `id` from `GET /tasks`. Required.') },
+      answers: { 200: { description: 'It has begun to stop.', json: runningSchema } },
+    },
+    async ({ call, query: { id } }) => {
+      if (id === undefined) throw badRequest('Give the id of a build or task, from GET /tasks.')
+      const { stopRunning } = await import('./running-tasks.ts')
+      return call.json(renderRunning(await stopRunning(call, parts, id)))
+    },
+  )
   endpoints.add(
     {
       method: 'post',
@@ -136,6 +183,10 @@ export function addTaskRoutes(endpoints: Endpoints, parts: ApiParts): void {
       return call.json(await (await open(call)).send(parseName(param('id')), input))
     },
   )
+}
+
+function renderRunning({ user, client, sinceMs, ...rest }: RunningTask): z.infer<typeof runningSchema> {
+  return { ...rest, 'run-as-user': user, 'started-by': client ?? null, since: new Date(sinceMs).toISOString() }
 }
 
 function parseName(name: string): TaskRef {

@@ -12,7 +12,7 @@ export const GROUPS: readonly (readonly [heading: string, commands: readonly str
     'Edit tokens (a token is the stored description of a service):',
     ['tokens', 'show', 'export', 'apply', 'create', 'update', 'delete', 'init', 'import'],
   ],
-  ['Control services and instances:', ['ping', 'kill', 'instance', 'ssh', 'unlock', 'simulate']],
+  ['Control services and instances:', ['ping', 'kill', 'instance', 'tasks', 'ssh', 'unlock', 'simulate']],
   ['Operate a server:', ['setup', 'supervise', 'reload', 'cluster']],
   ['Set up this command:', ['login', 'logout', 'completion', 'version', 'help']],
   ['For users of the original Waiter:', ['start', 'stop', 'ready', 'ensure-ssl', 'compare', 'token-syncer']],

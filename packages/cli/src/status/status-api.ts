@@ -43,6 +43,17 @@ export interface DataDirectory {
   readonly path: string
 }
 
+interface ListedTask {
+  readonly id: string
+  readonly kind: string
+  readonly state: string
+  readonly token: string
+  readonly 'run-as-user': string
+  readonly 'started-by': string | null
+  readonly host: string
+  readonly since: string
+}
+
 interface ListedSecret {
   readonly name: string
   readonly 'last-update-time': string
@@ -68,6 +79,8 @@ interface Answers {
   'POST /data-directories': DataDirectory
   'DELETE /data-directories': DataDirectory
   'POST /temporary-files': { readonly notice: TemporaryFilesNotice | null }
+  'GET /tasks': { readonly tasks: readonly ListedTask[]; readonly 'silent-hosts': readonly string[] }
+  'DELETE /tasks': ListedTask
   'GET /overview': Overview
   'GET /explain': ShownExplanation
   'GET /advice': { readonly suggestions: readonly Suggestion[] }

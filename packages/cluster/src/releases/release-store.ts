@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { OwnerShares, WaiterError } from '@waiter/base'
 import type { ClusterReleases } from '@waiter/protocol'
 import {
   type ArchiveContent,
@@ -37,7 +37,7 @@ export interface ReleaseStoreOptions {
 /** The cluster's releases, for routers and for the scheduler of this host. */
 export class ReleaseStore implements ClusterReleases, HostReleases {
   readonly #options: ReleaseStoreOptions
-  readonly #uploads = new Set<NewRelease>()
+  readonly #uploads = new OwnerShares(UPLOADS_MAX)
   readonly onCollect: HostReleases['onCollect']
 
   constructor(options: ReleaseStoreOptions) {
@@ -46,18 +46,18 @@ export class ReleaseStore implements ClusterReleases, HostReleases {
   }
 
   async add(release: NewRelease, archive: Bytes): Promise<ReleaseRecord> {
-    const own = [...this.#uploads].filter(({ owner }) => owner === release.owner)
-    if (this.#uploads.size >= UPLOADS_MAX || own.length >= UPLOADS_PER_OWNER_MAX)
+    const { owner } = release
+    if (!this.#uploads.hasRoom(owner) || this.#uploads.heldBy(owner) >= UPLOADS_PER_OWNER_MAX)
       throw new WaiterError('Too many releases are being uploaded at once. Try again shortly.', {
         code: 'WTR_TOO_MANY_UPLOADS',
         status: 503,
         retryable: true,
       })
-    this.#uploads.add(release)
+    this.#uploads.take(owner)
     try {
       return (await this.#store(release, archive)).record
     } finally {
-      this.#uploads.delete(release)
+      this.#uploads.release(owner)
     }
   }
 

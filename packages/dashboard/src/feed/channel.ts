@@ -10,6 +10,7 @@ export interface Output {
 }
 
 interface Viewer {
+  readonly user: string
   messagesLeft: number
   isBlocked: boolean
   /**
@@ -31,9 +32,14 @@ export class Channel {
     return this.#viewers.size
   }
 
+  /** Lists the user of each viewer. */
+  listUsers(): readonly string[] {
+    return Array.from(this.#viewers.values(), ({ user }) => user)
+  }
+
   /** @param messages the number of messages after which the response ends */
-  add(output: Output, messages: number): void {
-    const viewer = { messagesLeft: messages, isBlocked: false, isCurrent: false }
+  add(user: string, output: Output, messages: number): void {
+    const viewer = { user, messagesLeft: messages, isBlocked: false, isCurrent: false }
     this.#viewers.set(output, viewer)
     output.onClosed = () => this.#viewers.delete(output)
     output.onDrain = () => {

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type Logger, WaiterError } from '@waiter/base'
+import { type Logger, OwnerShares, WaiterError } from '@waiter/base'
 import type { Parts, View } from '../messages.ts'
 import { Channel, type Output } from './channel.ts'
 import { openReader, type Reader, type Sources } from './readers.ts'
@@ -61,8 +61,10 @@ export class Feed {
    * @param respond starts the response once the viewer is accepted
    * @throws WaiterError WTR_TOO_MANY_WATCHERS (503)
    */
-  add(view: View, isWatch: boolean, respond: () => Output): void {
-    if (this.#prune() >= VIEWERS_MAX) {
+  add(user: string, view: View, isWatch: boolean, respond: () => Output): void {
+    this.#prune()
+    const users = [...this.#topics.values()].flatMap(({ channel }) => channel.listUsers())
+    if (!new OwnerShares(VIEWERS_MAX, users).hasRoom(user)) {
       const message = `This router already has ${VIEWERS_MAX} viewers of the dashboard. Use another router, or try later.`
       throw new WaiterError(message, { code: 'WTR_TOO_MANY_WATCHERS', status: 503, retryable: true })
     }
@@ -74,7 +76,7 @@ export class Feed {
       this.#topics.set(key, topic)
       void this.#publish(topic)
     }
-    topic.channel.add(respond(), isWatch ? STREAM_MESSAGES : 1)
+    topic.channel.add(user, respond(), isWatch ? STREAM_MESSAGES : 1)
   }
 
   /** Ends all streams. */

@@ -127,12 +127,13 @@ export class Launcher {
   #launchWaiting(): void {
     const served = new Set<ServiceState>()
     while (this.#waiting.size > 0 && this.#launches.size < this.#options.startsMax) {
-      const service = this.#admission.choose(this.#listReady(), hasInstance)
+      const service = this.#admission.choose(this.#listReady(), { hasInstance, ownerOf })
       const wait = service && this.#waiting.get(service)
       if (service === undefined || wait === undefined) break
       if (!this.#checkDue(service)) continue
       this.#launch(service, wait.additions)
       this.#waiting.delete(service)
+      this.#endTurnOf(ownerOf(service))
       if (this.#checkDue(service)) this.#waiting.set(service, wait)
       served.add(service)
     }
@@ -142,6 +143,12 @@ export class Launcher {
     // The result of start steps, such as the values of secrets, serves one batch only.
     for (const service of served)
       if (this.#options.startSteps.some(step => step.appliesTo(service.definition))) this.reconcile(service)
+  }
+
+  /** Moves an owner's waiting services behind those of the others. */
+  #endTurnOf(owner: string): void {
+    for (const [service, wait] of [...this.#waiting])
+      if (ownerOf(service) === owner && this.#waiting.delete(service)) this.#waiting.set(service, wait)
   }
 
   *#listReady(): Generator<ServiceState> {
@@ -238,4 +245,8 @@ export class Launcher {
 
 function hasInstance(service: ServiceState): boolean {
   return service.pending > 0 || countActive(service) > 0
+}
+
+function ownerOf({ definition }: ServiceState): string {
+  return definition.effective['run-as-user']
 }

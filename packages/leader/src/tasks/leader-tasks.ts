@@ -1,4 +1,4 @@
-import { type Millis, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
+import { type Millis, OwnerShares, type RecordWriter, WaiterError, type WorkQueue } from '@waiter/base'
 import type { Resources } from '@waiter/scaling'
 import { noTasks, type TaskRunner } from '@waiter/schedulers'
 import {
@@ -6,6 +6,7 @@ import {
   isTaskOver,
   type ServiceDefinition,
   STORE_PREFIXES,
+  type StoredTask,
   type TaskRequest,
   type TaskState,
   type TokenRecord,
@@ -27,13 +28,8 @@ const RETRY = { firstMs: 500, maxMs: 5_000 }
 const OVERDUE_MS = 3_600_000
 
 /** A task that may run. It is stored before the task starts, and deleted when the task is over. */
-interface TaskRecord {
-  readonly place: string
-  readonly token: string
-  readonly user: string
+interface TaskRecord extends StoredTask {
   readonly size: Resources
-  /** The user who has asked for the task. A release step has none. */
-  readonly client?: string | undefined
   /** What the token said at the start about who may run commands. See `accessOf`. */
   readonly access?: string | undefined
   readonly isExclusive: boolean
@@ -135,16 +131,19 @@ export class LeaderTasks {
 
   #describe({ task: { place }, order, token, isExclusive }: TaskRequest): TaskRecord {
     const { cpus, mem: memMb, 'run-as-user': user } = order.definition.effective
-    const limitAtMs = this.#state.clock.wallMs() + order.timeMsMax
+    const sinceMs = this.#state.clock.wallMs()
+    const times = { sinceMs, limitAtMs: sinceMs + order.timeMsMax }
     const access = accessOf(this.#tokens.findLive(token))
-    return { place, token, user, size: { cpus, memMb }, client: order.client?.user, access, isExclusive, limitAtMs }
+    return { place, token, user, size: { cpus, memMb }, client: order.client?.user, access, isExclusive, ...times }
   }
 
   /** Reserves room for a new task, and stores it. @returns why it must wait */
   #admit(id: string, record: TaskRecord): string | undefined {
     const others = Array.from(this.#tasks.values(), one => one.record)
     const own = others.filter(({ user }) => user === record.user)
-    if (others.length >= TASKS_MAX || own.length >= TASKS_PER_USER_MAX) return 'Too many tasks are running.'
+    const users = others.map(({ user }) => user)
+    const hasRoom = new OwnerShares(TASKS_MAX, users).hasRoom(record.user)
+    if (!hasRoom || own.length >= TASKS_PER_USER_MAX) return 'Too many tasks are running.'
     if (others.some(other => conflicts(other, record))) return `Another task of ${record.token} must end first.`
     const shortage = this.#shares.reserve(record)
     // A release step precedes its instances, and an exclusive task replaces one. The instances that they wait for could

@@ -1,15 +1,16 @@
 import { hash } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
 import { WaiterError } from '@waiter/base'
-import type { BuildEvent, HostOrder } from '@waiter/services'
+import type { BuildEvent, HostOrder, RunningTask, TaskRef } from '@waiter/services'
 import {
   type BuildResponse,
   BuildServiceClient,
   type BuildServiceServer,
   BuildServiceService,
+  type ListBuildsResponse,
 } from '../generated/waiter/v1/builds.ts'
 import type { MemberAddress } from '../generated/waiter/v1/cluster.ts'
-import { fromServiceError } from './call-unary.ts'
+import { callUnary, fromServiceError } from './call-unary.ts'
 import { channelOptions } from './channel-options.ts'
 import type { NodeAuth } from './node-auth.ts'
 import type { RpcService } from './rpc-server.ts'
@@ -35,6 +36,7 @@ export function serveBuilds(host: {
   readonly hostId: string
   drains(): boolean
   follow(order: HostOrder, signal: AbortSignal): AsyncIterable<BuildEvent>
+  readonly builds: { list(): readonly RunningTask[]; stop(id: string, why: string): void }
 }): RpcService {
   const handlers: BuildServiceServer = {
     build: call =>
@@ -43,8 +45,52 @@ export function serveBuilds(host: {
         if (hostId !== host.hostId || host.drains()) throw interrupted(`The host ${hostId} is stopping or has left.`)
         for await (const event of host.follow(JSON.parse(orderJson), signal)) yield { eventJson: JSON.stringify(event) }
       }),
+    listBuilds: (_, respond) => respond(null, { buildsJson: JSON.stringify(host.builds.list()) }),
+    stopBuild: ({ request }, respond) => {
+      host.builds.stop(request.id, request.why)
+      respond(null, {})
+    },
   }
   return { definition: BuildServiceService, handlers }
+}
+
+/** Lists and stops the builds of all hosts. */
+export interface RunningBuilds {
+  /** `silentHosts` are those with a control process that has not answered, or that lacks the call. */
+  list(): Promise<{ readonly builds: readonly RunningTask[]; readonly silentHosts: readonly string[] }>
+  /** @throws WaiterError if no control process of the build's host answers */
+  stop(build: TaskRef, why: string): Promise<void>
+}
+
+/** Only the control process that runs a build knows it, so each call goes to all that could. */
+export function openRunningBuilds(listControls: () => readonly BuildControl[], auth: NodeAuth): RunningBuilds {
+  const askEach = <Answer>(controls: readonly BuildControl[], ask: (client: BuildServiceClient) => Promise<Answer>) =>
+    Promise.allSettled(
+      controls.map(async ({ grpc }) => {
+        const client = new BuildServiceClient(grpc, auth.channelCredentials, channelOptions(auth))
+        return await ask(client).finally(() => client.close())
+      }),
+    )
+  return {
+    list: async () => {
+      const controls = listControls()
+      const answers = await askEach(controls, client =>
+        callUnary<ListBuildsResponse>((...rest) => client.listBuilds({}, ...rest)),
+      )
+      const silent = controls.filter((_, index) => answers[index]!.status === 'rejected')
+      return {
+        builds: answers.flatMap(answer => (answer.status === 'fulfilled' ? JSON.parse(answer.value.buildsJson) : [])),
+        silentHosts: [...new Set(silent.map(({ hostId }) => hostId))],
+      }
+    },
+    stop: async ({ id, place }, why) => {
+      const controls = listControls().filter(({ hostId }) => hostId === place)
+      const answers = await askEach(controls, client => callUnary((...rest) => client.stopBuild({ id, why }, ...rest)))
+      if (answers.some(({ status }) => status === 'fulfilled')) return
+      const options = { code: 'WTR_HOST_UNREACHABLE', status: 503, retryable: true } as const
+      throw new WaiterError(`The host ${place} does not answer at present.`, options)
+    },
+  }
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { BuildCall, MembersView, TaskClients } from '@waiter/protocol'
+import type { BuildCall, MembersView, RunningBuilds, TaskClients } from '@waiter/protocol'
 import type { BuildEvent } from '@waiter/services'
 
 /** The API's interface to the control nodes. */
@@ -9,6 +9,7 @@ export interface ClusterLink {
   leave(nodeId: string, force: boolean): Promise<void>
   /** Starts or joins a build on one of the hosts, and yields its events. */
   build(call: BuildCall): AsyncGenerator<BuildEvent>
+  readonly builds: RunningBuilds
   /** Reaches a task on its host, without the leader. */
-  readonly tasks: Pick<TaskClients, 'read' | 'send'>
+  readonly tasks: Pick<TaskClients, 'read' | 'send' | 'stop'>
 }

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Logger } from '@waiter/base'
+import { type Logger, OwnerShares } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
 import {
   type CallEntry,
@@ -22,7 +22,7 @@ import type { TokenReplica } from '../tokens/token-replica.ts'
 import type { DescriptorCache, Resolution } from '../versions/descriptor-cache.ts'
 import { type CallResult, failed, sendCall, TOKEN_CHANGED } from './send-call.ts'
 
-/** Limits the calls that one router makes at a time. The leader offers further ones again later. */
+/** Limits the calls that one router makes at a time, with a share for each owner. The leader offers further ones again later. */
 export const RUNNING_CALLS_MAX = 1_000
 /** After a call's timeout, the router has this long to store the result, which may need a new leader. */
 const REPORT_MS = 30_000
@@ -52,6 +52,7 @@ export interface ScheduledCallsOptions {
 export class ScheduledCalls {
   readonly #options: ScheduledCallsOptions
   readonly #running = new Map<CallOrder, Promise<void>>()
+  readonly #shares = new OwnerShares(RUNNING_CALLS_MAX)
   #isStopping = false
 
   constructor(options: ScheduledCallsOptions) {
@@ -61,13 +62,24 @@ export class ScheduledCalls {
   /** Begins a call. Returns false if this router cannot, or if another one has. */
   async begin(order: CallOrder): Promise<boolean> {
     const entry = this.#findEntry(order)
-    if (entry === undefined || this.#isStopping || this.#running.size >= RUNNING_CALLS_MAX) return false
+    const owner = this.#options.tokens.find(order.token)?.record.owner ?? ''
+    if (entry === undefined || this.#isStopping || !this.#shares.hasRoom(owner)) return false
     const deadline = Date.now() + timeoutMsOf(entry) + REPORT_MS
-    if (!(await this.#change(order, ['pending'], { due: order.due, state: 'running', deadline }))) return false
+    let isClaimed = false
+    this.#shares.take(owner)
+    try {
+      isClaimed = await this.#change(order, ['pending'], { due: order.due, state: 'running', deadline })
+    } finally {
+      if (!isClaimed) this.#shares.release(owner)
+    }
+    if (!isClaimed) return false
     const ended = this.#call(order, entry)
       .then(result => this.#report(order, result))
       .catch(error => this.#options.log.error({ err: error, token: order.token }, 'a scheduled call failed'))
-      .finally(() => this.#running.delete(order))
+      .finally(() => {
+        this.#running.delete(order)
+        this.#shares.release(owner)
+      })
     this.#running.set(order, ended)
     return true
   }

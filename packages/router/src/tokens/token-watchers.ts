@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { OwnerShares, WaiterError } from '@waiter/base'
 import {
   renderTokenEntry,
   renderTokenListing,
@@ -80,7 +80,8 @@ export class TokenWatchers {
    * @throws WaiterError 503 WTR_TOO_MANY_WATCHERS
    */
   add(watcher: TokenWatcher): () => void {
-    if (this.#watchers.size >= TOKEN_WATCHERS_MAX)
+    const users = Array.from(this.#watchers, ({ requester = '' }) => requester)
+    if (!new OwnerShares(TOKEN_WATCHERS_MAX, users).hasRoom(watcher.requester ?? ''))
       throw new WaiterError(`This router has ${TOKEN_WATCHERS_MAX} watchers of tokens already: ask another, or later`, {
         code: 'WTR_TOO_MANY_WATCHERS',
         status: 503,

@@ -216,6 +216,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         hostId,
         drains,
         follow: (order, signal) => runner.builds.follow(order, signal, containers?.buildOffer),
+        builds: runner.builds,
       }),
       { definition: HostSchedulerServiceService, handlers: { ...createHostSchedulerHandlers(hostId, keeper, log) } },
     ],

@@ -11,6 +11,7 @@ import {
   createRpcClients,
   formatAddress,
   type NodeAuth,
+  openRunningBuilds,
   ReleaseClients,
   RouterServiceService,
   type RpcServer,
@@ -206,6 +207,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       transferLeader: (node: string) => calls.transferLeader(directory, node),
       leave: (node: string, force: boolean) => calls.leave(directory, { nodeIds: [node], force }),
       build: (call: BuildCall) => callBuild(controls, auth, call),
+      builds: openRunningBuilds(() => controls, auth),
       tasks,
     },
     // Clusters that share their tokens through Redis would not share the archives that those tokens name.

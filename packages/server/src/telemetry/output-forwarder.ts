@@ -1,4 +1,4 @@
-import type { Clock, Logger, ServiceId } from '@waiter/base'
+import { type Clock, type Logger, OwnerShares, type ServiceId } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
 import type { OutputChunk } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -16,8 +16,9 @@ export class OutputForwarder {
   readonly #clock: Pick<Clock, 'nowMs' | 'schedule'>
   /** The lines of each service that were dropped since the last warning. */
   readonly #dropped = new Map<ServiceId, number>()
+  /** The lines that were forwarded in this second. */
+  readonly #lines = new OwnerShares(FORWARDED_LINES_PER_SECOND_MAX)
   #second = -1
-  #lines = 0
 
   constructor(sinks: readonly LineSink[], log: Logger, clock: Pick<Clock, 'nowMs' | 'schedule'>) {
     this.#sinks = sinks
@@ -27,10 +28,10 @@ export class OutputForwarder {
 
   forward({ text, timeMs, ...source }: Omit<OutputChunk, 'position'>, { effective }: ServiceDefinition): void {
     const second = Math.floor(this.#clock.nowMs() / MS_PER_SECOND)
-    if (second !== this.#second) this.#lines = 0
+    if (second !== this.#second) this.#lines.clear()
     this.#second = second
-    const room = Math.max(0, FORWARDED_LINES_PER_SECOND_MAX - this.#lines)
-    const { name: serviceName = '', version } = effective
+    const { name: serviceName = '', version, 'run-as-user': owner } = effective
+    const room = this.#lines.roomFor(owner)
     const origin = {
       ...source,
       serviceName,
@@ -38,7 +39,7 @@ export class OutputForwarder {
       writtenAtMs: timeMs ?? 0,
     }
     const lines = text.split('\n')
-    this.#lines += lines.length
+    this.#lines.take(owner, Math.min(room, lines.length))
     for (const line of lines.slice(0, room)) for (const sink of this.#sinks) sink.write(line, origin)
     if (lines.length <= room) return
     if (this.#dropped.size === 0) this.#clock.schedule(MS_PER_SECOND, () => this.#reportDropped())

@@ -26,6 +26,26 @@ export interface TaskRequest {
   readonly isExclusive: boolean
 }
 
+/** What the leader's record of a task tells other processes. */
+export interface StoredTask {
+  readonly place: string
+  readonly token: string
+  readonly user: string
+  /** The user who has asked for the task. A release step has none. */
+  readonly client?: string | undefined
+  /** When it was admitted, by the wall clock. */
+  readonly sinceMs: number
+}
+
+/** A task or a build, as `GET /tasks` lists it. */
+export interface RunningTask extends Omit<StoredTask, 'place'> {
+  readonly id: string
+  readonly kind: 'build' | 'command' | 'release-step'
+  /** A build is `waiting` while its owner has no room on the host. */
+  readonly state: 'waiting' | 'running'
+  readonly host: string
+}
+
 /** The user who follows a task. The task waits until its output is read, and is stopped when the client has gone. */
 interface TaskClient {
   readonly user: string

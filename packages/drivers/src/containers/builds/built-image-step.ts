@@ -44,7 +44,9 @@ export class BuiltImageStep implements StartStep {
         },
       )
     const action = `load the image of the release ${shortReleaseId(release)}`
-    const image = await this.#attempts.run(id, action, signal => this.#images.provide(release, signal))
+    const image = await this.#attempts.run(id, action, signal =>
+      this.#images.provide(release, effective['run-as-user'], signal),
+    )
     return { image, environment: { WAITER_RELEASE: release } }
   }
 }

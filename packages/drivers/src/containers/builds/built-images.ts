@@ -60,7 +60,7 @@ export class BuiltImages {
   }
 
   /** Gives the engine a release's image unless it has it, and returns the id. The archive may come from another host. */
-  async provide(release: ReleaseId, signal: AbortSignal): Promise<string> {
+  async provide(release: ReleaseId, user: string, signal: AbortSignal): Promise<string> {
     const found = await this.find(release, signal)
     if (found !== undefined) return found
     const { client } = this.#engine
@@ -68,7 +68,7 @@ export class BuiltImages {
     replaceFile(join(this.#folder, hashOf(release)), id, STATE_FILE)
     const isPresent = async (): Promise<boolean> => (await unlessGone(inspectImage(client, id, signal))) !== undefined
     if (!(await isPresent()))
-      await this.#loads.run(signal, async () => (await isPresent()) || this.#load(release, signal))
+      await this.#loads.run(user, signal, async () => (await isPresent()) || this.#load(release, signal))
     // The id is the hash of the image's configuration, which has the hash of each layer.
     if (!(await isPresent())) throw new Error(`the engine has not loaded it as the image ${id}`)
     await client.json({

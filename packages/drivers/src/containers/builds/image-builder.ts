@@ -185,7 +185,7 @@ export class ImageBuilder implements EngineBuilder {
       architecture: prepared.architecture,
       image: { id, ...declared },
     })
-    await images.provide(release, signal)
+    await images.provide(release, user, signal)
     host.log.info({ token, source, release }, 'built a release')
     return { kind: 'built', release, cached: false, ...declared }
   }

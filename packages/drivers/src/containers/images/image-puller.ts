@@ -97,8 +97,9 @@ export class ImagePuller {
     const own = this.#ownerLanes.get(owner) ?? new Lanes(PULLS_PER_OWNER_MAX)
     this.#ownerLanes.setNewest(owner, own)
     const inTurn = async (): Promise<PulledImage> =>
-      (await this.#findCached(order, reference)) ?? (await this.#lanes.run(signal, () => this.#pull(order, reference)))
-    return await own.run(signal, () => this.#repositories.run(reference.repository, inTurn))
+      (await this.#findCached(order, reference)) ??
+      (await this.#lanes.run(owner, signal, () => this.#pull(order, reference)))
+    return await own.run(owner, signal, () => this.#repositories.run(reference.repository, inTurn))
   }
 
   async #findCached(order: PullOrder, { repository, digest }: ImageReference): Promise<PulledImage | undefined> {

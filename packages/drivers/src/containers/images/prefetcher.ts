@@ -43,7 +43,7 @@ export class Prefetcher {
     for (const [token, failures] of queue) {
       queue.delete(token)
       try {
-        await this.#lanes.run(signal, async () => {
+        await this.#lanes.run(owner, signal, async () => {
           const use = findLatest(token)
           if (use !== undefined) await provide(use)
         })

@@ -1,3 +1,5 @@
+import { OwnerShares } from '@waiter/base'
+
 /**
  * A start holds up other services until it has used this much CPU time, or has reached this age. So one that computes
  * for ever delays them only once.
@@ -25,16 +27,19 @@ export interface StartChoice<Service> {
   /** The services that lack an instance, in the order of their turns. */
   readonly waiting: Iterable<Service>
   hasInstance(service: Service): boolean
+  ownerOf(service: Service): string
 }
 
 /**
  * Chooses the service that may start an instance now, if there is one.
  *
  * A first instance has requests that nobody else can answer, so it waits only while other first instances take all
- * cores. A further instance waits for a core that is free. One start is admitted even if no core is.
+ * cores and its owner has a share of them. A further instance waits for a core that is free. One start is admitted even
+ * if no core is.
  */
 export function chooseStart<Service>(choice: StartChoice<Service>): Service | undefined {
-  const { cores, freeCores, starts, waiting, hasInstance } = choice
+  const { cores, freeCores, starts, waiting, hasInstance, ownerOf } = choice
+  const shares = new OwnerShares(Math.max(1, Math.round(cores)))
   let load = 0
   let firstLoad = 0
   const overdueLoads = new Map<Service, number>()
@@ -43,10 +48,13 @@ export function chooseStart<Service>(choice: StartChoice<Service>): Service | un
       overdueLoads.set(start.service, (overdueLoads.get(start.service) ?? 0) + start.load)
     else {
       load += start.load
-      if (start.isFirst) firstLoad += start.load
+      if (!start.isFirst) continue
+      firstLoad += start.load
+      shares.take(ownerOf(start.service), Math.ceil(start.load))
     }
   }
-  if (!hasRoom(firstLoad, cores)) return undefined
+  if (!hasRoom(firstLoad, cores))
+    return Array.from(waiting).find(service => !hasInstance(service) && shares.hasRoom(ownerOf(service)))
   let further: Service | undefined
   for (const service of waiting) {
     if (!hasInstance(service)) return service

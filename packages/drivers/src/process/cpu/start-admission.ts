@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock, Millis } from '@waiter/base'
 import { CheapStarts } from './cheap-starts.ts'
-import { chooseStart, type UnfinishedStart } from './choose-start.ts'
+import { chooseStart, type StartChoice, type UnfinishedStart } from './choose-start.ts'
 import type { CpuActivity } from './cpu-activity.ts'
 import type { HostCpu } from './host-cpu.ts'
 
@@ -59,7 +59,10 @@ export class StartAdmission<Service> {
   }
 
   /** Returns the waiting service that may start an instance now. If there is none, `onNews` will be called. */
-  choose(waiting: Iterable<Service>, hasInstance: (service: Service) => boolean): Service | undefined {
+  choose(
+    waiting: Iterable<Service>,
+    facts: Pick<StartChoice<Service>, 'hasInstance' | 'ownerOf'>,
+  ): Service | undefined {
     const nowMs = this.#clock.nowMs()
     const starts = Array.from(this.#starts, ({ service, isFirst, load, cpuMs, admittedAtMs }) => {
       const ageMs = nowMs - admittedAtMs
@@ -67,7 +70,7 @@ export class StartAdmission<Service> {
       return { service, isFirst, load: weight * (load ?? Number(ageMs < UNMEASURED_BUSY_MS)), cpuMs, ageMs }
     })
     const freeCores = nowMs - this.#window.fromMs > WINDOW.msMax ? 0 : this.#freeCores
-    const chosen = chooseStart({ cores: this.#cpu.cores, freeCores, starts, waiting, hasInstance })
+    const chosen = chooseStart({ cores: this.#cpu.cores, freeCores, starts, waiting, ...facts })
     if (chosen === undefined && this.#cancelLook === undefined) {
       const youngestMs = starts.reduce((least, { ageMs }) => Math.min(least, ageMs), Number.POSITIVE_INFINITY)
       const leastMs = PAUSE.msMin * this.#cheap.countPerCore(nowMs)

@@ -97,7 +97,7 @@ export class FileWatch implements InstanceObserver {
 
   #list(instance: ObservedInstance, tenant: Tenant, withRelease: boolean): Promise<readonly WrittenPlace[]> {
     const { setup, workload } = instance
-    return this.#lanes.run(this.#parts.host.signal, async () => {
+    return this.#lanes.run(tenant.user, this.#parts.host.signal, async () => {
       if (workload.listWritten !== undefined) return await workload.listWritten()
       const inHome = (await listHome(setup.sandbox)).map(({ path }) => `~/${path}`).sort()
       const home = inHome.length === 0 ? [] : [{ path: KEPT_HOME, files: inHome }]

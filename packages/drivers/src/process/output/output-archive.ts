@@ -1,7 +1,8 @@
-import { appendFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { hash } from 'node:crypto'
+import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Millis, ServiceId } from '@waiter/base'
+import { type Millis, orderByShare, type ServiceId } from '@waiter/base'
 import type { OutputChunk } from '@waiter/schedulers'
 
 /** The size limit of a segment. It is small, because readers parse a whole segment at once. */
@@ -14,6 +15,8 @@ const SEGMENT_SHARE = 1 / 4
 /** The limit on the number of segments, because each one has an entry in memory. */
 export const SEGMENTS_MAX = 50_000
 const SEGMENT_NAME = /^(.+)\.([0-9a-z]{1,11})\.jsonl$/
+/** An empty file whose name has the id of a service and a hash of its owner. The log outlives the service's record. */
+const OWNER_NAME = /^(.+)\.([0-9a-f]{16})\.owner$/
 /**
  * Archived output chunks have increasing sequence numbers (positions), which start at the current time in microseconds.
  * If the clock was set back, they start this far past the first position of the newest archive file instead.
@@ -44,13 +47,15 @@ export interface Segment {
   openUntilMs: Millis
 }
 
-/** Keeps the output of a host's instances in files, within limits of age and size. */
+/** Keeps the output of a host's instances in files, within limits of age and size, and with a share for each owner. */
 export class OutputArchive {
   readonly #directory: string
   readonly #retention: OutputRetention
   readonly #wallMs: () => Millis
   /** The segments of each service, oldest first. */
   readonly #segments = new Map<ServiceId, Segment[]>()
+  /** The hash of each service's owner. Releases before 0.4.0 noted none, so their logs share as those of one owner. */
+  readonly #owners = new Map<ServiceId, string>()
   #position: number
   #bytesSincePrune = 0
 
@@ -58,7 +63,12 @@ export class OutputArchive {
     this.#directory = directory
     this.#retention = retention
     this.#wallMs = wallMs
-    const found = (existsSync(directory) ? readdirSync(directory) : [])
+    const names = existsSync(directory) ? readdirSync(directory) : []
+    for (const name of names) {
+      const [, serviceId, owner = ''] = OWNER_NAME.exec(name) ?? []
+      if (serviceId !== undefined) this.#owners.set(serviceId, owner)
+    }
+    const found = names
       .flatMap(name => {
         const [, serviceId, first = ''] = SEGMENT_NAME.exec(name) ?? []
         return serviceId === undefined ? [] : [{ serviceId, first: Number.parseInt(first, 36) }]
@@ -83,7 +93,7 @@ export class OutputArchive {
     return join(this.#directory, `${serviceId}.${first.toString(36)}.jsonl`)
   }
 
-  append({ serviceId, ...chunk }: Omit<OutputChunk, 'position'>): void {
+  append({ serviceId, ...chunk }: Omit<OutputChunk, 'position'>, owner: string): void {
     const position = ++this.#position
     const line = Buffer.from(`${JSON.stringify({ position, ...chunk })}\n`)
     const segment = this.#openSegment(serviceId)
@@ -97,9 +107,10 @@ export class OutputArchive {
     }
     segment.bytes += line.length
     this.#bytesSincePrune += line.length
+    if (!this.#owners.has(serviceId)) this.#noteOwner(serviceId, owner)
   }
 
-  /** Removes the oldest segments until all limits hold. */
+  /** Removes segments until all limits hold: the oldest of the owners who have the most. */
   async prune(isStopped: () => boolean): Promise<void> {
     this.#bytesSincePrune = 0
     for (const segment of [...this.#segments.values()].flat()) {
@@ -115,7 +126,26 @@ export class OutputArchive {
       if (kept.length === 0) this.#segments.delete(serviceId)
       else this.#segments.set(serviceId, kept)
     }
+    for (const [serviceId, owner] of this.#owners) {
+      if (this.#segments.has(serviceId)) continue
+      rmSync(this.#pathOfOwner(serviceId, owner), { force: true })
+      this.#owners.delete(serviceId)
+    }
     for (const segment of surplus) await rm(this.pathOf(segment), { force: true })
+  }
+
+  #noteOwner(serviceId: ServiceId, name: string): void {
+    const owner = hash('sha256', name).slice(0, 16)
+    try {
+      writeFileSync(this.#pathOfOwner(serviceId, owner), '', { mode: 0o600 })
+      this.#owners.set(serviceId, owner)
+    } catch {
+      // The output is stored, and the next chunk brings another attempt.
+    }
+  }
+
+  #pathOfOwner(serviceId: ServiceId, owner: string): string {
+    return join(this.#directory, `${serviceId}.${owner}.owner`)
   }
 
   #findSurplus(): ReadonlySet<Segment> {
@@ -123,10 +153,15 @@ export class OutputArchive {
     const oldestMs = this.#wallMs() - ageMsMax
     const services = [...this.#segments.values()]
     const candidates = services
-      .flatMap(segments => keepNewest(segments, serviceBytesMax))
+      .flatMap(segments => keepFirst(segments.toReversed(), serviceBytesMax))
       .filter(segment => segment.writtenAtMs >= oldestMs && segment.bytes > 0)
-      .sort((a, b) => a.writtenAtMs - b.writtenAtMs)
-    const kept = new Set(keepNewest(candidates, hostBytesMax).slice(-SEGMENTS_MAX))
+      .sort((a, b) => b.writtenAtMs - a.writtenAtMs)
+    const ownerOf = ({ serviceId }: Segment): string => this.#owners.get(serviceId) ?? ''
+    const fitting = keepFirst(
+      orderByShare(candidates, ownerOf, ({ bytes }) => bytes),
+      hostBytesMax,
+    )
+    const kept = new Set(orderByShare(fitting, ownerOf).slice(0, SEGMENTS_MAX))
     return new Set(services.flat().filter(segment => !kept.has(segment)))
   }
 
@@ -161,11 +196,10 @@ export class OutputArchive {
   }
 }
 
-function keepNewest(segments: readonly Segment[], bytesMax: number): readonly Segment[] {
+function keepFirst(segments: readonly Segment[], bytesMax: number): readonly Segment[] {
   let bytes = 0
-  const newestDropped = segments.findLastIndex(segment => {
+  return segments.filter(segment => {
     bytes += segment.bytes
-    return bytes > bytesMax
+    return bytes <= bytesMax
   })
-  return segments.slice(newestDropped + 1)
 }

@@ -2,7 +2,15 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { alignPause, type CancelTimer, type Clock, type InstanceId, type Logger, type ServiceId } from '@waiter/base'
+import {
+  alignPause,
+  type CancelTimer,
+  type Clock,
+  type InstanceId,
+  type Logger,
+  OwnerShares,
+  type ServiceId,
+} from '@waiter/base'
 import { replaceFile } from '@waiter/base/node'
 import type { InstanceRecord, OutputChunk, OutputPage, OutputQuery } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
@@ -85,6 +93,9 @@ export class OutputCollector {
   readonly #followed = new Map<InstanceId, Followed>()
   /** Instances with unread output. They get priority, regardless of how many other instances there are. */
   readonly #behind = new Set<Followed>()
+  /** The output that each owner has had copied lately. The owner with the least goes first. */
+  readonly #copied = new OwnerShares(BACKLOG_BYTES_MAX)
+  #copiedSinceMs = 0
   readonly #endings = new Map<InstanceId, Ending>()
   #lastEnding: Promise<void> = Promise.resolve()
   #cancelTimer: CancelTimer
@@ -233,15 +244,23 @@ export class OutputCollector {
 
   #collectAll(instances: readonly Followed[]): void {
     if (instances.length === 0 || !this.#options.isOwner()) return
+    const nowMs = this.#options.clock.nowMs()
+    if (nowMs >= this.#copiedSinceMs + ROUND_MS) {
+      this.#copied.clear()
+      this.#copiedSinceMs = nowMs
+    }
+    const copiedFor = (followed: Followed): number => this.#copied.heldBy(ownerOf(followed))
     let chars = 0
-    for (const followed of instances) {
+    for (const followed of instances.toSorted((a, b) => copiedFor(a) - copiedFor(b))) {
       if (followed.pause !== undefined) continue
       // A piece ends at a line feed, so a full one is a little shorter than its limit.
       if (chars >= PIECE_BYTES_MAX / 2) {
         this.#isRoundCut = true
         break
       }
-      chars += this.#collect(followed, false).chars
+      const collected = this.#collect(followed, false).chars
+      chars += collected
+      this.#copied.take(ownerOf(followed), collected)
       this.#followed.delete(followed.instanceId)
       this.#followed.set(followed.instanceId, followed)
     }
@@ -275,25 +294,27 @@ export class OutputCollector {
   }
 
   /** The report is not forwarded, because a collector has received what the archive could not take. */
-  #reportUnwritten({ serviceId, instanceId }: Followed, file: FollowedFile): void {
+  #reportUnwritten(followed: Followed, file: FollowedFile): void {
+    const { serviceId, instanceId } = followed
     if (file.unwrittenBytes === 0) return
     const text = `Skipped ${file.unwrittenBytes} bytes of ${file.stream}: the log could not be written`
     const timeMs = Math.floor(this.#options.clock.wallMs())
-    if (this.#append({ timeMs, serviceId, instanceId, stream: 'waiter', text })) file.unwrittenBytes = 0
+    if (this.#append(followed, { timeMs, serviceId, instanceId, stream: 'waiter', text })) file.unwrittenBytes = 0
   }
 
   /** Archives and forwards a chunk. Returns false if the archive could not take it. */
-  #emit({ definition, instanceId }: Followed, stream: OutputChunk['stream'], text: string, timeMs: number): boolean {
+  #emit(followed: Followed, stream: OutputChunk['stream'], text: string, timeMs: number): boolean {
+    const { definition, instanceId } = followed
     const chunk = { timeMs, serviceId: definition.id, instanceId, stream, text }
     this.#isUnsaved = true
-    const isArchived = this.#append(chunk)
+    const isArchived = this.#append(followed, chunk)
     this.#attempt(() => this.#options.forward?.(chunk, definition))
     return isArchived
   }
 
-  #append(chunk: Omit<OutputChunk, 'position'>): boolean {
+  #append(followed: Followed, chunk: Omit<OutputChunk, 'position'>): boolean {
     try {
-      this.#archive.append(chunk)
+      this.#archive.append(chunk, ownerOf(followed))
       return true
     } catch (error) {
       this.#warn(error)
@@ -324,6 +345,10 @@ export class OutputCollector {
     this.#warnAtMs = clock.nowMs() + WARN_EVERY_MS
     log.warn({ err: error, directory }, 'cannot archive the output of instances; check free space and permissions')
   }
+}
+
+function ownerOf({ definition }: Followed): string {
+  return definition.effective['run-as-user']
 }
 
 function readProgress(path: string): Progress {

@@ -1,3 +1,4 @@
+import { orderByShare } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
 
 const GIB = 1024 ** 3
@@ -15,6 +16,8 @@ export interface CacheMarker {
   readonly bootId: string
   /** The owner of the files. Null for Waiter's own user. */
   readonly uid: number | null
+  /** The user who has asked for the builds. */
+  readonly owner: string
   readonly usedAtMs: number
   readonly bytes: number
   /** Whether the last build has failed. */
@@ -23,16 +26,21 @@ export interface CacheMarker {
   readonly release?: ReleaseId | undefined
 }
 
-/** Chooses the caches to keep: those used last, as far as they fit. */
+/** Chooses the caches to keep: those that each owner has used last, as far as they fit. */
 export function selectKeptCaches(
-  caches: ReadonlyMap<string, Pick<CacheMarker, 'bytes' | 'usedAtMs'>>,
+  caches: ReadonlyMap<string, Pick<CacheMarker, 'owner' | 'bytes' | 'usedAtMs'>>,
   { freeBytes, wallMs }: { readonly freeBytes: number; readonly wallMs: number },
 ): ReadonlySet<string> {
   const usedBytes = [...caches.values()].reduce((sum, { bytes }) => sum + bytes, 0)
   let room = Math.min(BUILD_CACHES_BYTES_MAX, FREE_SHARE_MAX * (freeBytes + usedBytes))
   const kept = new Set<string>()
-  for (const [name, { bytes, usedAtMs }] of [...caches].sort(([, a], [, b]) => b.usedAtMs - a.usedAtMs)) {
-    if (bytes > room || wallMs - usedAtMs > UNUSED_CACHE_KEPT_MS || kept.size === BUILD_CACHES_MAX) continue
+  const fresh = [...caches]
+    .filter(([, { usedAtMs }]) => wallMs - usedAtMs <= UNUSED_CACHE_KEPT_MS)
+    .sort(([, a], [, b]) => b.usedAtMs - a.usedAtMs)
+  // A small cache still takes one of the places, so it weighs as much as its part of the room.
+  const weigh = ([, { bytes }]: (typeof fresh)[number]): number => Math.max(bytes, room / BUILD_CACHES_MAX, 1)
+  for (const [name, { bytes }] of orderByShare(fresh, ([, { owner }]) => owner, weigh)) {
+    if (bytes > room || kept.size === BUILD_CACHES_MAX) continue
     kept.add(name)
     room -= bytes
   }

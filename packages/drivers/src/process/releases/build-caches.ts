@@ -149,7 +149,8 @@ export class BuildCaches {
         return false
       }
       const uid = held.identity?.uid ?? null
-      this.#mark(name, { ...facts, bootId: this.#bootId, uid, usedAtMs: this.#host.clock.wallMs(), bytes })
+      const { owner } = cache.order
+      this.#mark(name, { ...facts, bootId: this.#bootId, uid, owner, usedAtMs: this.#host.clock.wallMs(), bytes })
       return true
     } catch (err) {
       this.#warn(err)

@@ -68,6 +68,7 @@ export class BuildTasks {
       await this.#keepers.launch({
         id,
         driver: 'processes',
+        owner: build.order.user,
         lifeline,
         timeMsMax: this.#host.buildMsMax,
         graceMs: 0,

@@ -1,9 +1,9 @@
-import { hash } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
-import { WaiterError } from '@waiter/base'
+import { OwnerShares, WaiterError } from '@waiter/base'
 import { BUILD_LIMITS, type ReleaseId } from '@waiter/releases'
-import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder } from '@waiter/services'
+import type { BuildEvent, BuildOrder, BuildResult, EngineOrder, HostOrder, RunningTask } from '@waiter/services'
 import { runArchiveJob } from './archive-worker.ts'
 import type { BuildCaches } from './build-caches.ts'
 import { buildFailed, buildInterrupted } from './build-errors.ts'
@@ -31,6 +31,11 @@ export interface Build {
   inLane<T>(task: () => Promise<T>): Promise<T>
 }
 
+interface KnownBuild extends Build {
+  describe(): RunningTask
+  stop(reason: WaiterError): void
+}
+
 /** The port through which orders reach the host's container engine. */
 export interface EngineBuilder {
   /** @throws WaiterError WTR_NO_ENGINE if the engine does not answer */
@@ -50,7 +55,7 @@ export class Builds {
   readonly #host: ReleaseHost
   readonly #lanes = new Lanes(BUILDS_RUNNING_MAX)
   /** The builds that run or wait, by owner and hash of their inputs. */
-  readonly #builds = new Map<string, Build>()
+  readonly #builds = new Map<string, KnownBuild>()
   readonly #runs = new Set<Promise<void>>()
   readonly #tasks: BuildTasks
   readonly #caches: BuildCaches
@@ -75,6 +80,16 @@ export class Builds {
     const key = `${order.owner} ${inputs}`
     const known = this.#builds.get(key)
     yield* (known?.signal.aborted === false ? known : this.#begin(key, order, work)).progress.follow(signal)
+  }
+
+  list(): readonly RunningTask[] {
+    return Array.from(this.#builds.values(), build => build.describe())
+  }
+
+  /** Makes a build fail, so that its client does not ask again. @param why completes "The build was stopped, because" */
+  stop(id: string, why: string): void {
+    for (const build of this.#builds.values())
+      if (build.describe().id === id) build.stop(buildFailed(`The build was stopped, because ${why}.`))
   }
 
   /** Resolves when all builds have ended. */
@@ -103,19 +118,32 @@ export class Builds {
 
   #begin(key: string, order: HostOrder, work: Work): Build {
     const { hostId, clock, log } = this.#host
-    const owned = [...this.#builds.values()].filter(build => build.owner === order.owner)
-    if (this.#builds.size >= BUILDS_MAX || owned.length >= BUILDS_PER_OWNER_MAX) {
+    const { owner } = order
+    const shares = new OwnerShares(
+      BUILDS_MAX,
+      Array.from(this.#builds.values(), build => build.owner),
+    )
+    if (!shares.hasRoom(owner) || shares.heldBy(owner) >= BUILDS_PER_OWNER_MAX) {
       const message = `Too many builds are waiting on the host ${hostId}. Try again later.`
       throw new WaiterError(message, { code: 'WTR_BUILD_BUSY', status: 503, retryable: true })
     }
-    const unfollowed = new AbortController()
-    const progress = new BuildProgress(clock, () => unfollowed.abort(buildInterrupted('no client followed it')))
-    const signal = AbortSignal.any([this.#host.signal, unfollowed.signal])
+    const stopping = new AbortController()
+    const stop = (reason: WaiterError): void => stopping.abort(reason)
+    const progress = new BuildProgress(clock, () => stop(buildInterrupted('no client followed it')))
+    const signal = AbortSignal.any([this.#host.signal, stopping.signal])
+    let state: RunningTask['state'] = 'running'
     const inLane = <T>(task: () => Promise<T>): Promise<T> => {
-      if (this.#lanes.isFull) progress.print('Waiting for other builds to finish.\n')
-      return this.#lanes.run(signal, task)
+      if (!this.#lanes.hasRoom(owner)) progress.print('Waiting for other builds to finish.\n')
+      state = 'waiting'
+      return this.#lanes.run(owner, signal, () => {
+        state = 'running'
+        return task()
+      })
     }
-    const build = { owner: order.owner, progress, signal, inLane }
+    const id = `build-${randomBytes(6).toString('hex')}`
+    const facts = { id, token: order.token, user: order.user, client: owner, host: hostId, sinceMs: clock.wallMs() }
+    const describe = (): RunningTask => ({ ...facts, kind: 'build', state })
+    const build = { owner, progress, signal, inLane, describe, stop }
     this.#builds.set(key, build)
     const run = work(build)
       .catch((cause): BuildResult => {
@@ -179,7 +207,7 @@ export class Builds {
     const directory = directories.pathOf(held.name)
     log.info({ token, source, user }, 'starting a build')
     progress.start(hostId)
-    await directories.unpack(held, await releases.get(source, signal), signal)
+    await directories.unpack(held, await releases.get(source, signal), user, signal)
     const onOutput = (text: string): void => progress.print(text)
     const archive = join(claim.path, 'result.tar.gz')
     const task = { kind: 'pack', identity, limits: BUILD_LIMITS, extraFiles: { [INPUTS_FILE]: inputsHash } } as const

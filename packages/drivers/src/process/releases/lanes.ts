@@ -1,40 +1,64 @@
-/** Limits how many tasks run at once. The others wait in order. */
+import { OwnerShares } from '@waiter/base'
+
+/** Limits how many tasks run at once, with a share for each owner. The others wait, and their owners take turns. */
 export class Lanes {
-  readonly #waiting = new Set<() => void>()
-  #free: number
+  readonly #shares: OwnerShares
+  /** The waiting tasks of each owner, oldest first. The owner whose last turn is longest ago comes first. */
+  readonly #waiting = new Map<string, Set<() => void>>()
 
   constructor(count: number) {
-    this.#free = count
+    this.#shares = new OwnerShares(count)
   }
 
-  get isFull(): boolean {
-    return this.#free === 0
+  hasRoom(owner: string): boolean {
+    return this.#shares.hasRoom(owner)
   }
 
   /** @throws the signal's reason if it aborts before the task begins */
-  async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
+  async run<T>(owner: string, signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     signal.throwIfAborted()
-    if (this.#free > 0) this.#free -= 1
-    else await this.#wait(signal)
+    if (this.hasRoom(owner)) this.#shares.take(owner)
+    else await this.#wait(owner, signal)
     try {
       return await task()
     } finally {
-      const [next] = this.#waiting
-      if (next === undefined) this.#free += 1
-      else next()
+      this.#shares.release(owner)
+      while (this.#beginNext());
     }
   }
 
-  #wait(signal: AbortSignal): Promise<void> {
+  #beginNext(): boolean {
+    const shares = this.#shares
+    const [owner] = [...this.#waiting.keys()].sort((a, b) => shares.heldBy(a) - shares.heldBy(b))
+    if (owner === undefined || !shares.hasRoom(owner)) return false
+    const queue = this.#waiting.get(owner)!
+    this.#waiting.delete(owner)
+    this.#waiting.set(owner, queue)
+    shares.take(owner)
+    const [begin] = queue
+    begin!()
+    return true
+  }
+
+  #wait(owner: string, signal: AbortSignal): Promise<void> {
+    const queue = this.#waiting.get(owner) ?? new Set()
+    this.#waiting.set(owner, queue)
     return new Promise((resolve, reject) => {
-      const end = (): void => {
-        this.#waiting.delete(end)
-        signal.removeEventListener('abort', end)
-        if (signal.aborted) reject(signal.reason)
-        else resolve()
+      const leave = (): void => {
+        queue.delete(begin)
+        if (queue.size === 0) this.#waiting.delete(owner)
+        signal.removeEventListener('abort', giveUp)
       }
-      this.#waiting.add(end)
-      signal.addEventListener('abort', end)
+      const begin = (): void => {
+        leave()
+        resolve()
+      }
+      const giveUp = (): void => {
+        leave()
+        reject(signal.reason)
+      }
+      queue.add(begin)
+      signal.addEventListener('abort', giveUp)
     })
   }
 }

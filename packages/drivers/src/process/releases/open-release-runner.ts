@@ -30,7 +30,7 @@ export interface ReleaseRunner {
   /** The parts that builds in a container engine need, too. */
   readonly host: ReleaseHost
   readonly startStep: StartStep
-  readonly builds: Pick<Builds, 'follow'>
+  readonly builds: Pick<Builds, 'follow' | 'list' | 'stop'>
   /** Stops all builds and downloads. Instances keep running. */
   close(): Promise<void>
 }

@@ -123,11 +123,11 @@ export class ReleaseDirectories {
   }
 
   /** Replaces the directory with the content of an archive. It is not marked as complete. */
-  async unpack(held: HeldDirectory, release: LocalRelease, signal: AbortSignal): Promise<void> {
+  async unpack(held: HeldDirectory, release: LocalRelease, user: string, signal: AbortSignal): Promise<void> {
     const { name, identity, claim } = held
     const directory = claim.makeDirectory('files', identity)
     const task = { kind: 'unpack', identity, limits: limitsOf(release.record) } as const
-    await this.#unpacks.run(signal, async () => {
+    await this.#unpacks.run(user, signal, async () => {
       await this.disk.requireRoom(release.record)
       await this.disk.watch(signal, signal => runArchiveJob({ task, archive: release.path, directory, claim, signal }))
     })

@@ -63,7 +63,8 @@ export class ReleaseStep implements StartStep {
     await directories.claims.hold(name, signal, async claim => {
       const held = { name, identity, claim }
       const wasReady = directories.isReady(held, id, files && definition.id)
-      if (!wasReady) await directories.unpack(held, await releases.get(id, signal), signal)
+      const user = definition.effective['run-as-user']
+      if (!wasReady) await directories.unpack(held, await releases.get(id, signal), user, signal)
       try {
         directories.markReady(held, id, definition.id)
       } catch (cause) {

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type CancelTimer, WaiterError } from '@waiter/base'
+import { type CancelTimer, OwnerShares, WaiterError } from '@waiter/base'
 import { type HostTasks, schedulerError } from '@waiter/schedulers'
 import { computeStopGraceMs, waitAtMost } from '@waiter/schedulers/driver'
 import {
@@ -53,7 +53,7 @@ export class HostTaskRunner implements HostTasks {
   readonly #options: HostTaskOptions
   readonly #records: TaskRecords
   readonly #keepers: TaskKeepers
-  readonly #preparing = new Map<string, { readonly user: string | undefined; readonly done: Promise<void> }>()
+  readonly #preparing = new Map<string, Pick<TaskClaim, 'owner' | 'user'> & { readonly done: Promise<void> }>()
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
 
@@ -67,7 +67,7 @@ export class HostTaskRunner implements HostTasks {
   async check(_place: string, definition: ServiceDefinition): Promise<void> {
     const { host, containers, allowsCommands } = this.#options
     assertRunnable(definition, { openContainers: containers ?? null, allowsCommands })
-    this.#requireRoom()
+    this.#requireRoom(ownerOf(definition))
     await this.#options[driverOf(definition)]?.check?.()
     if (definition.effective.image === undefined) await host.findIdentity(definition.effective['run-as-user'])
     for (const step of this.#stepsOf(definition)) await step.checkHost?.(definition)
@@ -75,11 +75,12 @@ export class HostTaskRunner implements HostTasks {
 
   async start({ id }: TaskRef, order: TaskOrder): Promise<void> {
     if (this.#findClaim(id) !== undefined || this.#preparing.has(id)) return
-    this.#requireRoom()
+    const owner = ownerOf(order.definition)
+    this.#requireRoom(owner)
     const done = this.#begin(id, order)
       .catch(err => this.#options.host.log.error({ err, task: id }, 'cannot store a task'))
       .finally(() => this.#preparing.delete(id))
-    this.#preparing.set(id, { user: order.client?.user, done })
+    this.#preparing.set(id, { owner, user: order.client?.user, done })
     this.#sweepAfter(KEPT_MS.withClient)
   }
 
@@ -178,6 +179,7 @@ export class HostTaskRunner implements HostTasks {
     return this.#keepers.launch({
       id: start.id,
       driver,
+      owner: ownerOf(definition),
       user: client?.user,
       timeMsMax: Math.min(timeMsMax, TASK_MS_MAX),
       graceMs: computeStopGraceMs(definition.effective),
@@ -200,11 +202,13 @@ export class HostTaskRunner implements HostTasks {
     return this.#records.list().flatMap(({ id }) => (TASK_ID.test(id) && !this.#records.isFinished(id) ? [id] : []))
   }
 
-  #requireRoom(): void {
+  #requireRoom(owner: string): void {
     const { hostId } = this.#options.host
     if (this.#isClosed) throw schedulerError('WTR_SCHEDULER_STOPPED', `The host ${hostId} is stopping.`)
-    if (this.#listRunning().length + this.#preparing.size >= TASKS_RUNNING_MAX)
-      throw schedulerError('WTR_START_FAILED', `The host ${hostId} runs ${TASKS_RUNNING_MAX} tasks. Try again later.`)
+    const tasks = [...this.#listRunning().map(id => this.#records.readClaim(id)), ...this.#preparing.values()]
+    const holders = tasks.map(task => task?.owner ?? '')
+    if (!new OwnerShares(TASKS_RUNNING_MAX, holders).hasRoom(owner))
+      throw schedulerError('WTR_START_FAILED', `The host ${hostId} runs ${tasks.length} tasks. Try again later.`)
   }
 
   #sweepAfter(delayMs: number): void {
@@ -229,6 +233,10 @@ export class HostTaskRunner implements HostTasks {
       else if (isOld) this.#records.remove(id)
     }
   }
+}
+
+function ownerOf({ effective }: ServiceDefinition): string {
+  return effective['run-as-user']
 }
 
 function driverOf({ effective }: ServiceDefinition): NonNullable<TaskClaim['driver']> {

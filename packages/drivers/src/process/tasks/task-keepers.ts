@@ -26,6 +26,7 @@ export interface KeeperOptions {
 export interface ReadyTask extends Pick<KeeperPlan<object>, 'timeMsMax' | 'graceMs'> {
   readonly id: string
   readonly driver: NonNullable<TaskClaim['driver']>
+  readonly owner: string
   /** The user who follows the task. */
   readonly user?: string | undefined
   /** If set, this process follows the task. The task is stopped when the signal aborts, or when this process dies. */
@@ -52,7 +53,7 @@ export class TaskKeepers {
 
   /** The keeper does nothing until it has its plan, which it gets only if this process is the first to claim the id. */
   async launch(task: ReadyTask): Promise<void> {
-    const { id, driver, user, lifeline } = task
+    const { id, driver, owner, user, lifeline } = task
     const args = [this.#options[driver]!.program, this.records.folder, id]
     const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
     const stdio = ['pipe', 'ignore', 'ignore', lifeline === undefined ? 'ignore' : 'pipe'] as const
@@ -67,7 +68,7 @@ export class TaskKeepers {
     let plan: KeeperPlan<object> | undefined
     try {
       const keeper = { pid: child.pid, startTicks: readStat(child.pid)?.startTicks ?? 0, bootId: this.#bootId }
-      if (this.records.claim(id, { keeper, driver, user, hasLifeline: lifeline !== undefined }))
+      if (this.records.claim(id, { keeper, driver, owner, user, hasLifeline: lifeline !== undefined }))
         plan = await this.#plan(task)
     } finally {
       child.stdin!.end(plan && JSON.stringify(plan))

@@ -16,6 +16,8 @@ export interface TaskClaim {
   /** Absent if the task was refused. */
   readonly keeper?: { readonly pid: number; readonly startTicks: number; readonly bootId: string }
   readonly driver?: 'processes' | 'containers'
+  /** The `run-as-user`, against whose share of the host the task counts. */
+  readonly owner?: string
   /** The user who follows the task. */
   readonly user?: string | undefined
   /** Whether the process that has started the task follows it. */

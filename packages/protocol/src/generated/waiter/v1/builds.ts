@@ -9,9 +9,12 @@ import {
   Client,
   type ClientOptions,
   type ClientReadableStream,
+  type ClientUnaryCall,
   type handleServerStreamingCall,
+  type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
+  type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 
@@ -29,6 +32,23 @@ export interface BuildRequest {
 export interface BuildResponse {
   /** BuildEvent (packages/services). */
   eventJson: string;
+}
+
+export interface ListBuildsRequest {
+}
+
+export interface ListBuildsResponse {
+  /** An array of RunningTask (packages/services). */
+  buildsJson: string;
+}
+
+export interface StopBuildRequest {
+  id: string;
+  /** Completes the sentence "The build was stopped, because". */
+  why: string;
+}
+
+export interface StopBuildResponse {
 }
 
 function createBaseBuildRequest(): BuildRequest {
@@ -134,6 +154,179 @@ export const BuildResponse: MessageFns<BuildResponse> = {
   },
 };
 
+function createBaseListBuildsRequest(): ListBuildsRequest {
+  return {};
+}
+
+export const ListBuildsRequest: MessageFns<ListBuildsRequest> = {
+  encode(_: ListBuildsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListBuildsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListBuildsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListBuildsResponse(): ListBuildsResponse {
+  return { buildsJson: "" };
+}
+
+export const ListBuildsResponse: MessageFns<ListBuildsResponse> = {
+  encode(message: ListBuildsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.buildsJson !== "") {
+      writer.uint32(10).string(message.buildsJson);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListBuildsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListBuildsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.buildsJson = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStopBuildRequest(): StopBuildRequest {
+  return { id: "", why: "" };
+}
+
+export const StopBuildRequest: MessageFns<StopBuildRequest> = {
+  encode(message: StopBuildRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.why !== "") {
+      writer.uint32(18).string(message.why);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StopBuildRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStopBuildRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.why = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseStopBuildResponse(): StopBuildResponse {
+  return {};
+}
+
+export const StopBuildResponse: MessageFns<StopBuildResponse> = {
+  encode(_: StopBuildResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StopBuildResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStopBuildResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /** Builds releases on a host. Every control process serves it, except those of 0.2.0 and earlier. */
 export type BuildServiceService = typeof BuildServiceService;
 export const BuildServiceService = {
@@ -150,6 +343,26 @@ export const BuildServiceService = {
     responseSerialize: (value: BuildResponse): Buffer => Buffer.from(BuildResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BuildResponse => BuildResponse.decode(value),
   },
+  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  listBuilds: {
+    path: "/waiter.v1.BuildService/ListBuilds" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListBuildsRequest): Buffer => Buffer.from(ListBuildsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListBuildsRequest => ListBuildsRequest.decode(value),
+    responseSerialize: (value: ListBuildsResponse): Buffer => Buffer.from(ListBuildsResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListBuildsResponse => ListBuildsResponse.decode(value),
+  },
+  /** Begins to stop a build. An id that this process does not know is ignored. */
+  stopBuild: {
+    path: "/waiter.v1.BuildService/StopBuild" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: StopBuildRequest): Buffer => Buffer.from(StopBuildRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): StopBuildRequest => StopBuildRequest.decode(value),
+    responseSerialize: (value: StopBuildResponse): Buffer => Buffer.from(StopBuildResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): StopBuildResponse => StopBuildResponse.decode(value),
+  },
 } as const;
 
 export interface BuildServiceServer extends UntypedServiceImplementation {
@@ -158,6 +371,10 @@ export interface BuildServiceServer extends UntypedServiceImplementation {
    * one is the result. After an error before the first event, the caller may try another host.
    */
   build: handleServerStreamingCall<BuildRequest, BuildResponse>;
+  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  listBuilds: handleUnaryCall<ListBuildsRequest, ListBuildsResponse>;
+  /** Begins to stop a build. An id that this process does not know is ignored. */
+  stopBuild: handleUnaryCall<StopBuildRequest, StopBuildResponse>;
 }
 
 export interface BuildServiceClient extends Client {
@@ -171,6 +388,38 @@ export interface BuildServiceClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<BuildResponse>;
+  /** Lists the builds that run or wait in this process. Releases before 0.4.0 lack this call and the next. */
+  listBuilds(
+    request: ListBuildsRequest,
+    callback: (error: ServiceError | null, response: ListBuildsResponse) => void,
+  ): ClientUnaryCall;
+  listBuilds(
+    request: ListBuildsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListBuildsResponse) => void,
+  ): ClientUnaryCall;
+  listBuilds(
+    request: ListBuildsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListBuildsResponse) => void,
+  ): ClientUnaryCall;
+  /** Begins to stop a build. An id that this process does not know is ignored. */
+  stopBuild(
+    request: StopBuildRequest,
+    callback: (error: ServiceError | null, response: StopBuildResponse) => void,
+  ): ClientUnaryCall;
+  stopBuild(
+    request: StopBuildRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: StopBuildResponse) => void,
+  ): ClientUnaryCall;
+  stopBuild(
+    request: StopBuildRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: StopBuildResponse) => void,
+  ): ClientUnaryCall;
 }
 
 export const BuildServiceClient = makeGenericClientConstructor(

@@ -1,0 +1,78 @@
+/**
+ * How owners share a limit. There is one rule: for each owner, the others count only with as much as this owner has.
+ * So a lone owner can use the whole limit, and nobody can take another's equal part of it (max-min fairness).
+ *
+ * `orderByShare` applies the rule to things that can be dropped, and `OwnerShares` to work that must run to its end.
+ */
+
+/**
+ * Orders items so that every beginning of the list is a fair choice. Keep items from the front, and drop from the back.
+ *
+ * @param items the most valuable first; each owner's items stay in this order
+ */
+export function orderByShare<Item>(
+  items: Iterable<Item>,
+  ownerOf: (item: Item) => string,
+  sizeOf: (item: Item) => number = () => 1,
+): Item[] {
+  const sums = new Map<string, number>()
+  const ranked = Array.from(items, item => {
+    const owner = ownerOf(item)
+    const sum = (sums.get(owner) ?? 0) + sizeOf(item)
+    sums.set(owner, sum)
+    return { item, sum }
+  })
+  return ranked.sort((a, b) => a.sum - b.sum).map(({ item }) => item)
+}
+
+/**
+ * Counts what each owner holds of a limit.
+ *
+ * Nothing is taken back from an owner who came first, so the sum can exceed the limit until that work ends. It is still
+ * bounded: the owner with the n-th most holds at most an n-th of the limit.
+ */
+export class OwnerShares {
+  readonly #limit: number
+  readonly #held = new Map<string, number>()
+
+  /** @param holders the owner of each unit that is held already */
+  constructor(limit: number, holders: Iterable<string> = []) {
+    this.#limit = limit
+    for (const owner of holders) this.take(owner)
+  }
+
+  heldBy(owner: string): number {
+    return this.#held.get(owner) ?? 0
+  }
+
+  /** Returns how many more units the owner may take. */
+  roomFor(owner: string): number {
+    const others = [...this.#held].flatMap(([name, held]) => (name === owner ? [] : held)).sort((a, b) => a - b)
+    let rest = this.#limit
+    let sharers = others.length + 1
+    for (const held of others) {
+      if (held * sharers > rest) break
+      rest -= held
+      sharers -= 1
+    }
+    return Math.max(0, Math.floor(rest / sharers) - this.heldBy(owner))
+  }
+
+  hasRoom(owner: string): boolean {
+    return this.roomFor(owner) > 0
+  }
+
+  take(owner: string, units = 1): void {
+    const held = this.heldBy(owner) + units
+    if (held > 0) this.#held.set(owner, held)
+    else this.#held.delete(owner)
+  }
+
+  release(owner: string): void {
+    this.take(owner, -1)
+  }
+
+  clear(): void {
+    this.#held.clear()
+  }
+}

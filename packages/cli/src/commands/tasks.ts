@@ -1,0 +1,49 @@
+import { askAll, type CommandContext, type FormatOptions, formatOf, print } from '../context.ts'
+import { EXIT } from '../errors.ts'
+import { printable } from '../output/printable.ts'
+import { renderTable } from '../output/table.ts'
+import { ask } from '../status/status-api.ts'
+import { renderTime } from '../status/text.ts'
+import { onlyCluster } from './cluster.ts'
+
+const HEADINGS = ['Cluster', 'Id', 'Kind', 'State', 'Token', 'User', 'Since', 'Host']
+
+/** `waiter tasks list` */
+export async function listTasks(context: CommandContext, options: FormatOptions): Promise<number> {
+  const format = formatOf(options)
+  const { io } = context
+  const { answers, hasFailed } = await askAll(context, api => ask(api, 'GET /tasks', {}))
+  const rows = answers.flatMap(({ api, value }) =>
+    value.tasks.map(one => {
+      const since = renderTime(one.since, Date.now())
+      return [
+        api.cluster.name,
+        one.id,
+        one.kind,
+        one.state,
+        one.token,
+        one['started-by'] ?? one['run-as-user'],
+        since,
+        one.host,
+      ]
+    }),
+  )
+  if (format !== 'text')
+    await print(
+      io,
+      { clusters: Object.fromEntries(answers.map(({ api, value }) => [api.cluster.name, value])) },
+      format,
+    )
+  else if (rows.length > 0) io.out(renderTable(HEADINGS, rows))
+  else if (!hasFailed) io.err('No build or task is running.')
+  for (const host of answers.flatMap(({ value }) => value['silent-hosts']))
+    io.err(printable(`The builds of the host ${host} are missing. It does not answer, or runs a release before 0.4.0.`))
+  return hasFailed ? EXIT.failed : EXIT.ok
+}
+
+/** `waiter tasks stop ID` */
+export async function stopTask(context: CommandContext, id: string): Promise<number> {
+  const { kind, token } = await ask(onlyCluster(context), 'DELETE /tasks', { id })
+  context.io.out(printable(`Stopping the ${kind.replace('-', ' ')} of ${token}.`))
+  return EXIT.ok
+}
