@@ -164,6 +164,47 @@ t.test('failures back off from a minute to a day, and a write of the token ends 
   t.ok((await world.read(NAME))?.certificate)
 })
 
+for (const [before, waitMs] of [
+  ['wrongNames', 20 * MINUTE_MS],
+  ['wrongNames', DAY_MS],
+  ['unknownNames', 6 * HOUR_MS],
+] as const)
+  t.test(`a new address gets a certificate within three minutes, after ${waitMs} ms among the ${before}`, async t => {
+    const world = await open(t)
+    world[before].add(NAME)
+    await world.clock.advance(waitMs)
+    await world.lead()
+    await world.clock.advance(MINUTE_MS)
+    world[before].clear()
+    world.findAddresses = () => ['192.0.2.2']
+    await world.clock.advance(3 * MINUTE_MS)
+    t.ok((await world.read(NAME))?.certificate)
+  })
+
+t.test('the back-off begins again at a new address, but goes on if the addresses only rotate', async t => {
+  const world = await open(t)
+  world.wrongNames.add(NAME)
+  let lookUps = 0
+  world.findAddresses = () => [`192.0.2.${lookUps++ % 3}`]
+  await world.clock.advance(DAY_MS)
+  t.ok(world.validationsMs.length < 16)
+  world.findAddresses = () => ['192.0.2.9']
+  await world.clock.advance(2.5 * MINUTE_MS)
+  // The authority has seen the old address once more.
+  world.wrongNames.clear()
+  await world.clock.advance(5 * MINUTE_MS)
+  t.ok((await world.read(NAME))?.certificate)
+})
+
+t.test('a name whose address is new at every look-up falls back to the back-off', async t => {
+  const world = await open(t)
+  world.wrongNames.add(NAME)
+  let lookUps = 0
+  world.findAddresses = () => [`2001:db8::${lookUps++}`]
+  await world.clock.advance(2 * DAY_MS)
+  t.ok(world.validationsMs.length < 30)
+})
+
 t.test('Retry-After outlasts a new leader and a write of the token', async t => {
   const world = await open(t)
   world.refuse = call =>

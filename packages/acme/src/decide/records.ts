@@ -81,6 +81,8 @@ export interface Problem {
   readonly directory: string
   /** The `revision` of the wish that failed. */
   readonly revision: string
+  /** The sets of addresses that the name has had since its tries began to fail. */
+  readonly addresses?: readonly string[] | undefined
 }
 
 export interface AccountRecord {

@@ -21,6 +21,11 @@ const RESERVED_ORDERS = 50
 const FAILURE_RETRY: BackoffLimits = { firstMs: 2 * MINUTE_MS, maxMs: DAY_MS }
 /** A problem that costs no attempt is checked again after a quarter of its age, within these limits. */
 const WAIT_RETRY = { minMs: 5_000, maxMs: HOUR_MS }
+/** How often the leader looks up a name that is in its back-off, to notice a new address. */
+export const LOOK_UP_MS: Millis = 2 * MINUTE_MS
+/** A name with more sets of addresses than this gets different ones all the time, so a new one means nothing. */
+const ADDRESS_SETS_MAX = 16
+const ADDRESS_SET_CHARS_MAX = 256
 /** How often the leader asks for advice on a renewal, unless the authority names another interval. */
 const ADVICE_MS = 6 * HOUR_MS
 
@@ -110,7 +115,7 @@ export interface Setback {
 
 /** Returns the problem to store after a setback, with the time of the next try. */
 export function nextProblem(
-  { problem: before, certificate }: CertificateRecord,
+  { problem: before, certificate, attempts }: CertificateRecord,
   { type, detail, isWait, retryAfterMs }: Setback,
   { revision, directory }: Wish,
   nowMs: Millis,
@@ -124,7 +129,10 @@ export function nextProblem(
     ? clamp((nowMs - sinceMs) / 4, WAIT_RETRY.minMs, WAIT_RETRY.maxMs)
     : clamp(computeRetryMs(FAILURE_RETRY, failures, random), MINUTE_MS, leftMs > 0 ? leftMs / 4 : DAY_MS)
   const blockedUntilMs = retryAfterMs === undefined ? 0 : nowMs + Math.min(retryAfterMs, WEEK_MS)
-  const retryAtMs = Math.max(nowMs + Math.ceil(delayMs), blockedUntilMs)
+  // The back-off leaves one attempt of each hour to a new address or a changed token.
+  const spareMs = isWait || leftMs > 0 ? undefined : attempts.at(1 - ATTEMPTS_PER_HOUR_MAX)
+  const spareUntilMs = spareMs === undefined ? 0 : spareMs + ATTEMPT_COUNTS_MS
+  const retryAtMs = Math.max(nowMs + Math.ceil(delayMs), blockedUntilMs, spareUntilMs)
   return {
     type,
     detail,
@@ -134,7 +142,31 @@ export function nextProblem(
     blockedUntilMs,
     directory,
     revision,
+    addresses: before?.addresses,
   }
+}
+
+/** Returns true if a new address of the name would bring its next try forward. */
+export function awaitsAddress({ retryAtMs, blockedUntilMs, addresses = [] }: Problem, nowMs: Millis): boolean {
+  return retryAtMs > Math.max(nowMs, blockedUntilMs) && addresses.length < ADDRESS_SETS_MAX
+}
+
+/** Adds the addresses of the name to its problem. Returns the same object if they are known, or if there are none. */
+export function noteAddresses(problem: Problem, addresses: readonly string[]): Problem {
+  const { addresses: known = [] } = problem
+  const set = addresses.toSorted().join(' ').slice(0, ADDRESS_SET_CHARS_MAX)
+  if (addresses.length === 0 || known.includes(set) || known.length >= ADDRESS_SETS_MAX) return problem
+  return { ...problem, addresses: [...known, set] }
+}
+
+/**
+ * Ends the back-off of a name that has a new address, and lets it begin again at a minute, because the authority may
+ * see the old address for a little longer. Returns undefined if the address is not new.
+ */
+export function followAddresses(problem: Problem, addresses: readonly string[], nowMs: Millis): Problem | undefined {
+  const noted = noteAddresses(problem, addresses)
+  if (noted === problem) return undefined
+  return { ...noted, failures: Math.min(problem.failures, 1), retryAtMs: Math.max(nowMs, problem.blockedUntilMs) }
 }
 
 /** Returns the time of a renewal without advice: at two thirds of the lifetime, or up to a thirtieth of it earlier. */

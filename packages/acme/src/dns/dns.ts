@@ -7,8 +7,8 @@ const LOOKUP = { timeout: 2_000, tries: 2 }
 
 /** The DNS operations that an order needs. They fail with {@link OrderError}. */
 export interface Dns {
-  /** Checks that the name has an IPv4 or IPv6 address. */
-  requireAddress(name: string): Promise<void>
+  /** Returns the IPv4 and IPv6 addresses of the name, of which it must have one. */
+  requireAddress(name: string): Promise<readonly string[]>
   /** Checks that the TXT record of a wildcard's challenge has this value. */
   requireText(wildcard: string, value: string): Promise<void>
   /** Sets or removes the TXT record of a wildcard's challenge. */
@@ -30,10 +30,12 @@ export function createDns({ resolvers, command, signal, log }: DnsOptions): Dns 
   signal.addEventListener('abort', () => resolver.cancel(), { once: true })
   return {
     requireAddress: async name => {
-      await Promise.any([resolver.resolve4(name), resolver.resolve6(name)]).catch(({ errors }: AggregateError) => {
-        const message = `${name} has no address in the DNS (${errors[0].code}). Add a record that leads to Waiter.`
-        throw new OrderError('no-address', 'wait', message)
-      })
+      const answers = await Promise.allSettled([resolver.resolve4(name), resolver.resolve6(name)])
+      const addresses = answers.flatMap(answer => (answer.status === 'fulfilled' ? answer.value : []))
+      if (addresses.length > 0) return addresses
+      const code = answers[0].status === 'rejected' ? answers[0].reason.code : 'ENODATA'
+      const message = `${name} has no address in the DNS (${code}). Add a record that leads to Waiter.`
+      throw new OrderError('no-address', 'wait', message)
     },
     requireText: async (wildcard, value) => {
       const name = challengeNameOf(wildcard)

@@ -1,5 +1,5 @@
 import { type Millis, sleep, WorkQueue } from '@waiter/base'
-import { STORE_PREFIXES, type TokenRecord } from '@waiter/services'
+import { isWildcard, STORE_PREFIXES, type TokenRecord } from '@waiter/services'
 import { StoreMirror } from '@waiter/store/port'
 import { OrderError } from '../client/authority.ts'
 import {
@@ -9,7 +9,15 @@ import {
   parseRecord,
   type StoredCertificate,
 } from '../decide/records.ts'
-import { decideStep, followAdvice, mayAdmit, type Wish } from '../decide/schedule.ts'
+import {
+  awaitsAddress,
+  decideStep,
+  followAddresses,
+  followAdvice,
+  LOOK_UP_MS,
+  mayAdmit,
+  type Wish,
+} from '../decide/schedule.ts'
 import { readTokenNames, WantedNames } from '../decide/wanted-names.ts'
 import { AccountKeeper } from './account-keeper.ts'
 import type { KeeperOptions } from './keeper-options.ts'
@@ -133,7 +141,7 @@ export class CertificateKeeper {
     const step = decideStep(record.value, isCurrent ? certificate : undefined, this.#wishOf(name), nowMs)
     switch (step.kind) {
       case 'wait':
-        return Math.min(step.untilMs - nowMs, TIMER_MS_MAX)
+        return Math.min(step.untilMs - nowMs, await this.#watchAddress(name, record))
       case 'delete':
         await record.delete()
         return undefined
@@ -148,6 +156,20 @@ export class CertificateKeeper {
         await record.change({ certificate: await this.#askAdvice(name, step.certificate), problem: undefined })
         return 0
     }
+  }
+
+  /** Ends the back-off of a name that leads elsewhere than when it failed. Returns the time until the next look. */
+  async #watchAddress(name: string, record: StoredRecord<CertificateRecord>): Promise<Millis> {
+    const { dns, clock, log } = this.#options
+    const { problem } = record.value
+    const isLookedUp = this.#wanted.isWanted(name) && !isWildcard(name)
+    if (!isLookedUp || problem === undefined || !awaitsAddress(problem, clock.wallMs())) return TIMER_MS_MAX
+    const addresses = await dns.requireAddress(name).catch(() => [])
+    const moved = followAddresses(problem, addresses, clock.wallMs())
+    if (moved === undefined) return LOOK_UP_MS
+    await record.change({ problem: moved })
+    log.info({ host: name, addresses }, 'a name has a new address; trying again to get its certificate')
+    return 0
   }
 
   #wishOf(name: string): Wish | undefined {

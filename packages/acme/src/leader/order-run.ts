@@ -3,7 +3,7 @@ import { isWildcard } from '@waiter/services'
 import { type Account, type Challenge, type Order, OrderError } from '../client/authority.ts'
 import { createKey } from '../client/x509.ts'
 import type { Admission, CertificateRecord, ChallengeType } from '../decide/records.ts'
-import { ATTEMPTS_PER_HOUR_MAX, chooseRenewalMs, nextProblem, type Wish } from '../decide/schedule.ts'
+import { ATTEMPTS_PER_HOUR_MAX, chooseRenewalMs, nextProblem, noteAddresses, type Wish } from '../decide/schedule.ts'
 import type { AccountKeeper } from './account-keeper.ts'
 import type { KeeperOptions } from './keeper-options.ts'
 import type { StoredRecord } from './stored-record.ts'
@@ -28,6 +28,8 @@ export class OrderRun {
   readonly #options: KeeperOptions
   readonly #name: string
   readonly #record: StoredRecord<CertificateRecord>
+  /** The addresses that the name had before this run made its order. */
+  #addresses: readonly string[] = []
 
   constructor(parts: OrderParts, name: string, record: StoredRecord<CertificateRecord>) {
     this.#parts = parts
@@ -50,7 +52,10 @@ export class OrderRun {
     } catch (error) {
       if (!(error instanceof OrderError) || signal.aborted) throw error
       if (account !== undefined && error.consequence === 'check-account') this.#parts.accounts.forget(account)
-      const problem = nextProblem(this.#record.value, error, wish, clock.wallMs(), random)
+      const problem = noteAddresses(
+        nextProblem(this.#record.value, error, wish, clock.wallMs(), random),
+        this.#addresses,
+      )
       if (error.endsOrder) await this.drop({ problem })
       else await this.#record.change({ problem })
       const fields = {
@@ -78,7 +83,7 @@ export class OrderRun {
 
   /** Makes the checks that need no authority. */
   async #checkName({ owner }: Wish): Promise<Admission | undefined> {
-    if (this.#challengeType === 'http-01') await this.#options.dns.requireAddress(this.#name)
+    if (this.#challengeType === 'http-01') this.#addresses = await this.#options.dns.requireAddress(this.#name)
     return this.#record.value.admission ?? (owner === undefined ? undefined : this.#parts.admit(this.#name, owner))
   }
 

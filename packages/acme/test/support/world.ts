@@ -38,6 +38,7 @@ export class World {
   readonly txtRecords = new Set<string>()
   readonly wrongNames = new Set<string>()
   readonly unknownNames = new Set<string>()
+  findAddresses: () => readonly string[] = () => ['192.0.2.1']
   /** Makes a call to the authority fail. */
   refuse: (call: keyof Authority) => OrderError | undefined = () => undefined
   /** The advice on the first certificate. */
@@ -184,6 +185,7 @@ export class World {
     return {
       requireAddress: async name => {
         if (this.unknownNames.has(name)) throw new OrderError('no-address', 'wait', 'no address')
+        return this.findAddresses()
       },
       requireText: async (_name, value) => {
         if (!this.txtRecords.has(value)) throw new OrderError('no-txt-record', 'wait', 'no record')
