@@ -140,14 +140,16 @@ function recordEnded({ context, containers }: Adopter, service: ServiceState, st
 function describeLost(context: InstanceContext, stored: StoredInstance): InstanceRecord {
   const sandbox = context.files.sandboxes.find(stored.record.serviceId, stored.record.instanceId)
   const isIntent = stored.pid === null && stored.container === undefined
-  const { stderrTail, ...findings } = isIntent ? { stderrTail: '' } : readLastWords(sandbox)
+  // A restart of the machine is no failure of the application, so it must not count against its version.
+  const hasFailed = !isIntent && stored.bootId === context.bootId
+  const { stderrTail, ...findings } = hasFailed ? readLastWords(sandbox) : { stderrTail: '' }
   return {
     ...stored.record,
-    state: isIntent ? 'killed' : 'failed',
+    state: hasFailed ? 'failed' : 'killed',
     endedAtMs: context.clock.wallMs(),
     message: isIntent
       ? 'Waiter stopped while starting it'
-      : stored.bootId === context.bootId
+      : hasFailed
         ? describeLoss(stored)
         : 'Ended when the machine was restarted',
     stderrTail,

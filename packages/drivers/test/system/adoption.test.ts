@@ -163,9 +163,9 @@ t.test('a crash between intent and spawn, and between spawn and its record, leav
   await view.untilHealthy('s', 1)
 })
 
-for (const [story, change, message] of [
-  ['of an earlier boot', { bootId: 'another' }, 'Ended when the machine was restarted'],
-  ['with a pid that somebody else has now', { pid: process.pid }, 'Ended while Waiter was not running'],
+for (const [story, change, state, message] of [
+  ['of an earlier boot', { bootId: 'another' }, 'killed', 'Ended when the machine was restarted'],
+  ['with a pid that somebody else has now', { pid: process.pid }, 'failed', 'Ended while Waiter was not running'],
 ] as const) {
   t.test(`a file ${story} adopts nothing and harms no process`, async t => {
     const dataDir = makeDir(t)
@@ -175,7 +175,7 @@ for (const [story, change, message] of [
     const stored = JSON.parse(readFileSync(file(dataDir, old!), 'utf8'))
     writeFileSync(file(dataDir, old!), JSON.stringify({ ...stored, ...change }))
     const { view } = await openScheduler(t, { dataDir })
-    t.match(await view.untilEnded('s', String(old?.instanceId)), { message })
+    t.match(await view.untilEnded('s', String(old?.instanceId)), { state, message })
     t.notOk(isRunning(Number(old?.extra['shell-scheduler/pid'])), 'unaccounted processes are killed')
     await view.untilHealthy('s', 1)
   })
