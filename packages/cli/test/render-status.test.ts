@@ -90,4 +90,6 @@ t.test('a schedule shows its last result, a later skip, and its next time', asyn
     .replaceAll(/\d\d:\d\d:\d\d/g, 'T')
   t.match(text, '(UTC). Last: T, status 500 after 4.2 s. Skipped: T. The token was in maintenance. Next: T.')
   t.match(text, '2 instances at "* * * * *" (UTC). Kept until T. Next: T.')
+  const madeUp = { ...entry, skipped: { time: at(8), reason: 'Late.' } }
+  t.match(render([{ ...ROW, schedule: [madeUp] }], Infinity).join(' '), /Skipped: /, 'a later call does not hide it')
 })

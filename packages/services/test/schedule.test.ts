@@ -82,6 +82,23 @@ t.test('a step back repeats no call, unless it is a correction of more than thre
   )
 })
 
+t.test('the times that a wrong clock has passed over are called when they come, and none twice', async t => {
+  const run = new Run(HOURLY, '2027-01-01T09:30')
+  t.equal(run.call(at('2027-01-01T12:10')), '01-01T12:00')
+  t.equal(short(run.state.skipped?.due), '01-01T10:00')
+  t.strictSame(
+    ['09:31', '10:00', '09:50', '10:01', '11:00', '12:00', '13:00'].map(time => run.call(at(`2027-01-01T${time}`))),
+    [undefined, '01-01T10:00', undefined, undefined, '01-01T11:00', undefined, '01-01T13:00'],
+  )
+  t.equal(run.state.skipped, undefined)
+})
+
+t.test('a plan names a skipped call once', async t => {
+  const run = new Run(HOURLY, '2027-01-01T09:30')
+  t.match(run.plan(at('2027-01-01T11:10')).skips, [{ due: at('2027-01-01T10:00'), reason: /in time/ }])
+  t.strictSame(run.plan(at('2027-01-01T11:11')).skips, [])
+})
+
 t.test('a call that no router has begun stays pending until it is too late', async t => {
   const run = new Run({ cron: '0 3 * * *', call: '/job' }, '2027-01-01T00:30')
   const pending = ['03:00', '02:59', '03:59', '04:01'].map(time => run.plan(at(`2027-01-01T${time}`)).pending.length)

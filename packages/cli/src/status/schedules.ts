@@ -2,12 +2,16 @@ import { countOf } from '@waiter/base'
 import type { ScheduleStatus } from '@waiter/services/status'
 import { renderMs, renderTime } from './text.ts'
 
+/** A skipped call is shown for this long although later ones were made. */
+const SKIP_SHOWN_MS = 7 * 24 * 3_600_000
+
 /** Describes one entry of a schedule, with its next time and its last result. */
 export function describeScheduleEntry(entry: ScheduleStatus, nowMs: number): string {
   const { call, instances, next, until, last, skipped } = entry
   const at = (time: string): string => renderTime(time, nowMs)
   const action = call ?? countOf(instances ?? 0, 'instance')
-  const isSkipNews = skipped !== null && (last === null || skipped.time > last.time)
+  const isSkipNews =
+    skipped !== null && (last === null || skipped.time > last.time || nowMs - Date.parse(skipped.time) < SKIP_SHOWN_MS)
   return [
     `${action} at "${entry.cron}" (${entry['time-zone']}).`,
     ...(until === null ? [] : [`Kept until ${at(until)}.`]),

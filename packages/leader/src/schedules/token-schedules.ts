@@ -81,6 +81,11 @@ export class TokenSchedules {
       if (this.#parts.findLive(name) === token) this.#known.delete(name)
       return undefined
     }
+    for (const { key: entry, due, reason } of plan.skips)
+      this.#state.log.warn(
+        { token: name, entry, due: new Date(due).toISOString(), reason },
+        'a scheduled call was skipped',
+      )
     this.#watchClock()
     for (const call of this.#parts.awaitsCall(name) ? [] : plan.pending) await this.#order({ token: name, ...call })
     return Math.min(plan.changesAtMs - clock.wallMs(), plan.pending.length > 0 ? RETRY_MS : Number.POSITIVE_INFINITY)

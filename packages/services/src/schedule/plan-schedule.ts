@@ -27,6 +27,8 @@ export interface SchedulePlan {
   readonly instances: number | undefined
   /** The calls that no router has begun. */
   readonly pending: readonly { readonly key: string; readonly due: Millis }[]
+  /** The calls that this plan skips, and the stored one did not. Each may be the first of several. */
+  readonly skips: readonly { readonly key: string; readonly due: Millis; readonly reason: string }[]
   /** When the plan changes through the passage of time alone. */
   readonly changesAtMs: Millis
 }
@@ -42,7 +44,7 @@ export function planSchedule(
   for (const entry of token?.schedule ?? []) {
     const key = keyOfEntry(entry)
     if ('call' in entry) {
-      record[key] = planCalls(timesOf(entry), token!, stored?.[key] ?? {}, nowMs)
+      record[key] = planEntry(timesOf(entry), token!, stored?.[key] ?? {}, nowMs)
       continue
     }
     const window = planWindow(entry, token!, nowMs)
@@ -55,6 +57,9 @@ export function planSchedule(
     record: entries.length === 0 ? undefined : record,
     instances,
     pending: entries.flatMap(([key, { last }]) => (last?.state === 'pending' ? { key, due: last.due } : [])),
+    skips: entries.flatMap(([key, { skipped }]) =>
+      skipped === undefined || skipped === stored?.[key]?.skipped ? [] : { key, ...skipped },
+    ),
     changesAtMs: Math.min(...changes.filter(atMs => atMs !== undefined)),
   }
 }
@@ -68,10 +73,30 @@ function planWindow(entry: WindowEntry, { maintenance }: ScheduledToken, nowMs: 
   return { next: finite(nextTime(nowMs)), until: isOpen ? openedMs + durationMs : undefined }
 }
 
+/**
+ * Plans the calls of an entry. A clock that was ahead has passed over some times. Once it is right again, or another
+ * host leads, these are called when they come, and the times that were called too early are left out.
+ */
+function planEntry(nextTime: NextTime, token: ScheduledToken, stored: EntryRecord, nowMs: Millis): EntryRecord {
+  const { gap, settled = nowMs, last } = stored
+  // A pending call of the gap must not give way to a time that was called too early.
+  const positionMs = last?.state === 'pending' ? Math.min(last.due, nowMs) : nowMs
+  if (gap === undefined || positionMs >= gap.before || settled > nowMs + CORRECTION_MS)
+    return planCalls(nextTime, token, stored, nowMs)
+  const nextOpenTime: NextTime = afterMs => {
+    const atMs = nextTime(afterMs)
+    return atMs < gap.before || atMs > settled ? atMs : nextTime(settled)
+  }
+  const plan = planCalls(nextOpenTime, token, { ...stored, settled: gap.after, gap: undefined }, nowMs)
+  const reachedMs = plan.settled!
+  if (reachedMs > settled) return plan
+  return { ...plan, settled, gap: { after: reachedMs, before: gap.before } }
+}
+
 function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecord, nowMs: Millis): EntryRecord {
-  let { settled = Math.max(Math.min(token['last-update-time'], nowMs), nowMs - NOTICE_MS), last, skipped } = before
+  let { settled = Math.max(Math.min(token['last-update-time'], nowMs), nowMs - NOTICE_MS), gap, last, skipped } = before
   const isCorrected = settled > nowMs + CORRECTION_MS
-  if (isCorrected) settled = nowMs
+  if (isCorrected) [settled, gap] = [nowMs, undefined]
   if (last?.deadline !== undefined && (isCorrected || nowMs >= last.deadline)) last = withoutResult(last)
   // A call that no router has begun is decided again, together with the times that have passed since.
   const waitingMs = last?.state === 'pending' ? last.due : undefined
@@ -79,14 +104,17 @@ function planCalls(nextTime: NextTime, token: ScheduledToken, before: EntryRecor
   const firstMs = waitingMs ?? nextTime(settled)
   const dueMs =
     firstMs <= nowMs ? findLatest(nextTime, Math.max(firstMs - 1, nowMs - CALL_LATE_MS_MAX), nowMs) : undefined
-  if (firstMs <= nowMs && dueMs !== firstMs) skipped = { due: firstMs, reason: SKIPPED.late }
+  if (firstMs <= nowMs && dueMs !== firstMs) {
+    skipped = { due: firstMs, reason: SKIPPED.late }
+    gap = { after: firstMs - 1, before: dueMs ?? nowMs }
+  } else if (skipped?.due === dueMs) skipped = undefined
   if (dueMs !== undefined) {
     if (token.maintenance !== undefined) skipped = { due: dueMs, reason: SKIPPED.maintenance }
     else if (last?.state === 'running') skipped = { due: dueMs, reason: SKIPPED.overlap }
     else last = { due: dueMs, state: 'pending' }
   } else if (waitingMs !== undefined && waitingMs > nowMs && !isCorrected) last = before.last
   if (firstMs <= nowMs) settled = Math.max(settled, dueMs ?? nowMs)
-  return { next: finite(nextTime(Math.max(settled, nowMs))), settled, last, skipped }
+  return { next: finite(nextTime(Math.max(settled, nowMs))), settled, gap, last, skipped }
 }
 
 /** Returns the latest time after `afterMs` up to now, if there is one. It bisects, because a week can have thousands. */

@@ -22,6 +22,8 @@ export interface EntryRecord {
   readonly until?: Millis | undefined
   /** All calls up to this time have been stored or skipped. */
   readonly settled?: Millis
+  /** No call was made between these two times, which are not included. A clock that is set back can still reach them. */
+  readonly gap?: { readonly after: Millis; readonly before: Millis } | undefined
   readonly last?: CallRecord | undefined
   /** The latest time at which no call was made. */
   readonly skipped?: { readonly due: Millis; readonly reason: string } | undefined
