@@ -8,6 +8,7 @@ import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
 import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
 import { finishStart } from './launcher/finish-start.ts'
+import { refuseLostSecret } from './launcher/lost-secret.ts'
 import { findOpenAccess, refuseOpenAccess } from './launcher/open-access.ts'
 import { parseOptions, renderUsage } from './launcher/options.ts'
 import { readConfiguration } from './launcher/read-configuration.ts'
@@ -56,6 +57,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
   const { settings, shownSettings, warnings } = await readConfiguration(options)
   if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
+  if (!hasSecret && options.secretFile === undefined) refuseLostSecret(options.dataDirectory)
   if (options.roles !== 'router') requireMachine()
   const predecessor = await supervisor?.waitForTurn(settings, options.port ?? settings.port)
   const data = openDataDirectory(options.dataDirectory, {
