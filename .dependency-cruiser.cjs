@@ -45,7 +45,7 @@ const FLOORS = {
     'services',
   ],
   acme: ['leader|router', 'dns', 'client', 'decide'],
-  protocol: ['link', 'journal|rpc'],
+  protocol: ['link', 'journal|rpc', 'clocks'],
   cluster: ['group|leading|host|data|history', 'releases', 'decide|remote'],
   drivers: ['marathon|containers', 'process|kubernetes|mesos', 'release-download|images'],
   router: [

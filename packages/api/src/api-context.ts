@@ -66,6 +66,7 @@ type ApiOptions = Pick<
   | 'readEventLoopDelay'
   | 'readDisks'
   | 'listCertificateFiles'
+  | 'findClockProblem'
   | 'findContactProblem'
   | 'tlsState'
   | 'acme'

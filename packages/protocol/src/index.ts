@@ -103,6 +103,9 @@ export {
 export { channelOptions } from './rpc/channel-options.ts'
 export { ClientPool } from './rpc/client-pool.ts'
 export { createRpcClients, type RpcClients } from './rpc/clients.ts'
+export { type ReadClock, watchClocks } from './clocks/clock-watch.ts'
+export { describeClocks, findBetterLeaders } from './clocks/judge-clocks.ts'
+export { createClockReader } from './rpc/clock-reader.ts'
 export { type ClusterCalls, createClusterCalls } from './rpc/cluster-client.ts'
 export {
   type ClusterNode,

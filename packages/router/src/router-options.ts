@@ -99,6 +99,8 @@ export interface RouterOptions {
   readonly acme?: AutomaticCertificates | undefined
   /** Warnings for the operator, shown by `/status`. */
   readonly warnings: () => readonly string[]
+  /** Says which host's clock is off, for `waiter status`. */
+  readonly findClockProblem?: () => string | undefined
   /** Returns why the router is cut off from its cluster, for `/ready`. */
   readonly findContactProblem?: () => string | undefined
   /** Effective configuration for `/settings`, secrets already hidden. */

@@ -190,6 +190,7 @@ export { findTroubles } from './diagnosis/find-troubles.ts'
 export {
   recognizeFault,
   recognizeObstacle,
+  recognizeSkewMs,
   saysUnknownPath,
   saysWrongSecret,
   symptomOf,

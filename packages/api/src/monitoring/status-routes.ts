@@ -39,9 +39,10 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     async ({ call, query: { owner, name, limit } }) => {
       const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/services/status')])
       await overview.refresh()
-      if (!overview.isInformed) throw noLeaderError()
+      const clockProblem = parts.options.findClockProblem?.()
+      if (!overview.isInformed) throw noLeaderError(undefined, clockProblem)
       const { rows } = overview
-      const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)]
+      const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)].concat(clockProblem ?? [])
       const named =
         name === undefined ? [...rows.values()] : [...new Set(name.split(','))].flatMap(one => rows.get(one) ?? [])
       const isWanted = (row: StatusRow): boolean =>

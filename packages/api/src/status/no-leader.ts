@@ -6,8 +6,12 @@ const EFFECTS =
 /** The warning beside the last known states. */
 export const NO_LEADER: string = `The leader does not answer. States and figures may be out of date. ${EFFECTS}`
 
-/** Creates the error of a router that knows no states. */
-export function noLeaderError(cause?: unknown): WaiterError {
-  const message = `The leader does not answer, so the state of services is unknown. ${EFFECTS}`
+/**
+ * Creates the error of a router that knows no states.
+ *
+ * @param clockProblem replaces the usual advice, because no node need be down
+ */
+export function noLeaderError(cause?: unknown, clockProblem?: string): WaiterError {
+  const message = `The leader does not answer, so the state of services is unknown. ${clockProblem ?? EFFECTS}`
   return new WaiterError(message, { code: 'WTR_CONTROL_UNREACHABLE', status: 503, retryable: true, cause })
 }

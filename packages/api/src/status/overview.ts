@@ -75,7 +75,8 @@ export class Overview {
 
   explain(name: string, requester: string): Promise<Explanation> {
     return this.inspector.explain(name, requester).catch(error => {
-      throw error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE' ? noLeaderError(error) : error
+      const isUnreachable = error instanceof WaiterError && error.code === 'WTR_CONTROL_UNREACHABLE'
+      throw isUnreachable ? noLeaderError(error, this.#parts.options.findClockProblem?.()) : error
     })
   }
 

@@ -31,7 +31,10 @@ export const OLD_LEADER =
 const ENTRIES_MAX = 100
 
 export interface StatusParts {
-  readonly options: Pick<RouterOptions, 'services' | 'entitlements' | 'store' | 'log' | 'releases' | 'cluster'>
+  readonly options: Pick<
+    RouterOptions,
+    'services' | 'entitlements' | 'store' | 'log' | 'releases' | 'cluster' | 'findClockProblem'
+  >
   readonly tokens: TokenReplica
   readonly tokenService: TokenService
   readonly rollouts: RolloutReader

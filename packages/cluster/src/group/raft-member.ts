@@ -199,6 +199,11 @@ export class RaftMember implements MemberNode {
     })
   }
 
+  /** Returns the name, host and address of each voter. Unknown values are empty strings. */
+  listVoters(): readonly Pick<MemberAddress, 'nodeId' | 'hostId' | 'grpc'>[] {
+    return this.store.node.conf.voters.map(id => this.book.get(id) ?? { nodeId: '', hostId: '', grpc: '' })
+  }
+
   /** Returns the hosts whose control nodes are all leaving. */
   leavingHosts(): readonly string[] {
     const byHost = Map.groupBy(this.records.all, ({ record }) => record.host)

@@ -5,8 +5,10 @@ const CLIENTS_MAX = 16
 export class ClientPool<Client extends { close(): void }> {
   readonly #clients = new Map<string, Client>()
   readonly #create: (address: string) => Client
+  readonly #clientsMax: number
 
-  constructor(create: (address: string) => Client) {
+  constructor(create: (address: string) => Client, clientsMax: number = CLIENTS_MAX) {
+    this.#clientsMax = clientsMax
     this.#create = create
   }
 
@@ -16,7 +18,7 @@ export class ClientPool<Client extends { close(): void }> {
     const client = this.#create(address)
     this.#clients.set(address, client)
     const [oldest] = this.#clients.keys()
-    if (this.#clients.size > CLIENTS_MAX && oldest !== undefined) {
+    if (this.#clients.size > this.#clientsMax && oldest !== undefined) {
       this.#clients.get(oldest)?.close()
       this.#clients.delete(oldest)
     }

@@ -15,12 +15,11 @@ import {
 import type { WaiterError } from '@waiter/base'
 import { BoundedMap, type Clocks, SetClock } from '@waiter/base'
 import { systemClock } from '@waiter/base/node'
-import { saysWrongSecret } from '@waiter/services'
+import { recognizeSkewMs, saysWrongSecret } from '@waiter/services'
+import { CLOCK_SKEW_MS_MAX } from '../clocks/judge-clocks.ts'
 
 /** Metadata key of a call's proof that it comes from a node of this cluster. */
 const METADATA_KEY = 'waiter-node-proof'
-/** The tolerated clock skew between nodes. Nonces must be kept for this long. */
-const CLOCK_SKEW_MS_MAX = 60_000
 /** The limit on recent nonces that are kept to detect replays. At 1,000 calls/s they cover the clock skew window. */
 const NONCES_MAX = 65_536
 const NODE_ID = /^[A-Za-z0-9._-]{1,128}$/
@@ -62,9 +61,12 @@ export interface NodeAuthOptions {
 
 /** The trailer that carries the cause of a refusal. */
 const CAUSE_KEY = 'waiter-cause'
+/** The trailer of a refusal that says how far the clock of the refusing node is ahead of the caller's. */
+const SKEW_KEY = 'waiter-skew-ms'
 
 interface Refusal {
   readonly cause: 'secret' | 'proof'
+  readonly skewMs?: number
   readonly message: string
 }
 
@@ -77,6 +79,13 @@ export function isWrongSecret({ code, message, cause }: WaiterError): boolean {
   if (code !== 'WTR_NODE_REFUSED') return false
   const [given] = (cause as Partial<ServiceError> | undefined)?.metadata?.get(CAUSE_KEY) ?? []
   return given === undefined ? saysWrongSecret(message) : given === 'secret'
+}
+
+/** Returns how far another node's clock is ahead of this one's, if it has refused a call for that reason. */
+export function readSkewMs({ code, details, metadata }: ServiceError): number | undefined {
+  if (code !== status.UNAUTHENTICATED) return undefined
+  const [given] = metadata.get(SKEW_KEY)
+  return given === undefined ? recognizeSkewMs(details) : Number(given)
 }
 
 /** Describes a clock skew in an error. This is safe, because the caller has already proved that it has the secret. */
@@ -116,7 +125,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
       return { cause: 'secret', message: 'wrong cluster secret' }
     startedAtMs += setClock.takeJumpMs()
     const skewMs = clocks.wallMs() - Number(timeText)
-    if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return badProof(describeSkew(skewMs))
+    if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX)) return { ...badProof(describeSkew(skewMs)), skewMs }
     if (Number(timeText) < startedAtMs) return badProof('proof from before this process started')
     if (seenNonces.has(nonce)) return badProof('replayed proof')
     seenNonces.set(nonce, true)
@@ -145,6 +154,7 @@ export function createNodeAuth({ secrets, nodeId, tls, clocks = systemClock }: N
               }
               const trailers = new Metadata()
               trailers.set(CAUSE_KEY, refusal.cause)
+              if (refusal.skewMs !== undefined) trailers.set(SKEW_KEY, String(refusal.skewMs))
               call.sendStatus({
                 code: status.UNAUTHENTICATED,
                 details: `WTR_NODE_REFUSED: ${refusal.message}`,

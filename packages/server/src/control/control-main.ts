@@ -15,6 +15,7 @@ import {
   Leadership,
   RaftMember,
   type Releases,
+  stepAsideIfRefused,
   watchRecordFormat,
 } from '@waiter/cluster'
 import { FileWatch, KeepStep, readMachineSize } from '@waiter/drivers/process'
@@ -23,6 +24,7 @@ import {
   type ClusterCalls,
   ClusterServiceService,
   CoordinatorServiceService,
+  createClockReader,
   createClusterCalls,
   createClusterHandlers,
   createKeyValueHandlers,
@@ -406,12 +408,23 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     replaceAfterMs: settings['cluster-config']['replace-voter-after-ms'],
     log,
   })
+  const clockReader = createClockReader(auth)
+  const stopComparing = stepAsideIfRefused({
+    hostId,
+    listVoters: () => member.listVoters(),
+    readClock: clockReader.read,
+    transferLeader: heir => member.transferLeader(heir),
+    clock: epochClock,
+    log,
+  })
   let isHalted = false
   let stopped: Promise<void> | undefined
   const halt = (): void => {
     if (isHalted) return
     isHalted = true
     end.abort()
+    stopComparing()
+    clockReader.close()
     leader.stop()
     fleet.stop()
     stopped = hostScheduler.stop()

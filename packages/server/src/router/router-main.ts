@@ -51,6 +51,7 @@ import { CertificateFiles, namesOf } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { type Router, startRouter } from './start-router.ts'
+import { watchHostClocks } from './watch-host-clocks.ts'
 
 const nowMs = (): number => performance.now()
 
@@ -60,7 +61,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const { settings, nodeId, worker, clusterSecrets, bind } = message
   const auth = openNodeAuth(message)
   const clients = createRpcClients(auth)
-  const { directory, store, cluster, releases, siblings, measureControl, closeCluster } = openCluster(
+  const { directory, store, cluster, releases, siblings, measureControl, clocks, closeCluster } = openCluster(
     message,
     auth,
     parent,
@@ -113,8 +114,13 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     tlsState: tls && (() => ({ ...tls.files.state(), acme: tls.acme?.describeOrdered('all') })),
     listCertificateFiles: tls && (() => tls.files.certificates),
     acme: tls?.acme,
-    warnings: () => [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []),
-    findContactProblem: () => contact?.findProblem(),
+    warnings: () =>
+      [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []).concat(clocks.findProblem() ?? []),
+    findClockProblem: clocks.findProblem,
+    findContactProblem: () => {
+      const problem = contact?.findProblem()
+      return problem && (clocks.findProblem() ?? problem)
+    },
     settings: message.shownSettings,
     version: VERSION,
     onDrain: drains => parent.tell({ kind: 'drains', drains }),
@@ -190,6 +196,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     return own && calls.measure(own.grpc)
   }
   const tasks = new TaskClients(auth, () => controls.map(({ hostId = '', grpc }) => ({ hostId, address: grpc })))
+  const clocks = watchHostClocks(message, () => controls, auth, log)
   const releaseClients = new ReleaseClients(auth)
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
@@ -202,6 +209,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     store: { ...remote, describeShared },
     siblings,
     measureControl,
+    clocks,
     cluster: {
       members: () => calls.members(directory),
       transferLeader: (node: string) => calls.transferLeader(directory, node),
@@ -214,6 +222,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     releases:
       message.settings['kv-config'].kind === 'redis' ? undefined : releaseClients.cluster(() => directory.any()),
     closeCluster: () => {
+      clocks.close()
       tasks.close()
       releaseClients.close()
       siblings?.close()

@@ -65,6 +65,11 @@ export class SimRaft {
     return others.filter(({ term }) => term <= this.term).length >= 1
   }
 
+  transferLeader(to: number): void {
+    this.#node?.transferLeader(to)
+    this.#work()
+  }
+
   /** Calls the listener when who leads, or in which term, has changed. @returns what ends that */
   onNews(listener: () => void): () => void {
     this.#listeners.add(listener)

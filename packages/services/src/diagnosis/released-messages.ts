@@ -125,3 +125,10 @@ export function saysUnknownPath(message: string): boolean {
 export function saysWrongSecret(message: string): boolean {
   return message.includes('wrong cluster secret')
 }
+
+/** Returns how far the clock of a node is ahead of the caller's, if this is its refusal of that clock. */
+export function recognizeSkewMs(message: string): number | undefined {
+  const [, seconds, direction] = /that of the calling host is (\d+) s (behind|ahead of) /.exec(message) ?? []
+  // The text is rounded, but only more than a minute is refused.
+  return seconds === undefined ? undefined : (Number(seconds) * 1_000 + 1) * (direction === 'behind' ? 1 : -1)
+}

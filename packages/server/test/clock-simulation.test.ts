@@ -1,0 +1,11 @@
+import t from 'tap'
+import { simulateClocks } from './simulation/clocks.ts'
+
+t.test('a host with a wrong clock steps aside, is named by all, and costs no scheduled call', async t => {
+  for (let seed = 1; seed <= (process.env['TEST_LONG'] === undefined ? 2 : 30); seed++)
+    t.strictSame(await simulateClocks(seed), [], `seed ${seed}`)
+})
+
+t.test('the simulation finds a leader that does not step aside', async t => {
+  t.match((await simulateClocks(1, false)).join('\n'), /^C1: /m)
+})
