@@ -11,19 +11,26 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { type ReserveShare, withReserve } from './disk-reserve.ts'
 
 export interface ReplaceOptions {
   /** The permissions of the new file, regardless of the umask. */
   readonly mode: number
   /** Whether to fsync, so that the new content survives a power loss. */
   readonly isDurable: boolean
+  /** How much of the host's reserve `replaceFile` may use on a full disk. Default: none. */
+  readonly reserve?: ReserveShare
 }
 
 /** Replaces a file atomically: readers see the old content or all of the new one. A failed write keeps the old file. */
 export function replaceFile(path: string, content: string | Uint8Array, options: ReplaceOptions): void {
-  using replacement = new FileReplacement(path, options)
-  replacement.write(content)
-  replacement.commit()
+  const replace = (): void => {
+    using replacement = new FileReplacement(path, options)
+    replacement.write(content)
+    replacement.commit()
+  }
+  if (options.reserve === undefined) replace()
+  else withReserve(options.reserve, replace)
 }
 
 /**

@@ -15,11 +15,12 @@ import {
 } from '@waiter/protocol'
 import { openRaftStore, type RaftStore } from '@waiter/store'
 import type { NodeId } from 'raft-ts'
-import { createIntervalTicker, nodeFileSystem, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
+import { createIntervalTicker, openWal, RaftNodeError, TcpTransport } from 'raft-ts/node'
 import { AddressBook } from '../decide/address-book.ts'
 import { Silence } from '../decide/silence.ts'
 import { hastenFirstElection } from './first-election.ts'
 import { MemberRecords, toAddress } from './member-records.ts'
+import { reserveFileSystem } from './reserve-file-system.ts'
 import { TimedDisk } from './timed-disk.ts'
 
 /**
@@ -128,7 +129,7 @@ export class RaftMember implements MemberNode {
   /** Opens the Raft log and starts the member with the peers that are known so far. */
   static async open(options: RaftMemberOptions): Promise<RaftMember> {
     const { raft, bind, secret, calls, log } = options
-    const disk = new TimedDisk(nodeFileSystem)
+    const disk = new TimedDisk(reserveFileSystem)
     const storage = await openWal({ directory: raft.directory, fileSystem: disk.fileSystem, log })
     const transport = await bindTransport(raft, bind, secret, log)
     const isEmpty = storage.snapshot === undefined && storage.reader.lastIndex() === 0

@@ -88,7 +88,7 @@ export function noteLeft(file: string): void {
 }
 
 function write(file: string, content: z.infer<typeof hostFile>): void {
-  replaceFile(file, `${JSON.stringify(content)}\n`, { mode: MODE, isDurable: true })
+  replaceFile(file, `${JSON.stringify(content)}\n`, { mode: MODE, isDurable: true, reserve: 'all' })
 }
 
 function read(file: string): z.infer<typeof hostFile> {

@@ -91,18 +91,27 @@ function adoptInstance(adopter: Adopter, service: ServiceState, stored: StoredIn
   const workload = stored.bootId === context.bootId ? findWorkload(adopter, { ...stored, definition }, sandbox) : null
   if (workload === null) {
     const ended = describeLost(context, stored)
-    context.files.writeInstance({ ...stored, hasEnded: true, record: ended })
+    trySaving(context, () => context.files.writeInstance({ ...stored, hasEnded: true, record: ended }))
     recordEnded(adopter, service, { ...stored, record: ended })
     if (record.standby !== undefined) {
       // An instance that ends on standby is not replaced.
       service.requested = Math.max(0, service.requested - 1)
-      context.files.writeService({ definition: service.definition, requested: service.requested })
+      trySaving(context, () => context.files.writeService({ definition, requested: service.requested }))
     }
     return null
   }
   const instance = new Instance(context, { definition, record, sandbox, workload, streak: 0 })
   service.running.set(record.instanceId, instance)
   return instance
+}
+
+/** A full disk must not keep this node from leading. The next adoption finds the same again. */
+function trySaving({ log }: InstanceContext, save: () => void): void {
+  try {
+    save()
+  } catch (cause) {
+    log.error({ cause: String(cause) }, 'cannot save that an instance has ended')
+  }
 }
 
 /** Returns null if the process has ended. Whether a container runs is asked later, because its engine may be down. */

@@ -6,6 +6,9 @@ import { replaceFile } from '@waiter/base/node'
 import { type Fence, schedulerError } from '@waiter/schedulers'
 import { parseJson, STATE_FILE } from './state-files.ts'
 
+/** No node can lead without these files. */
+const GUARD_FILE = { ...STATE_FILE, reserve: 'all' } as const
+
 /**
  * Decides which scheduler may use a data directory.
  *
@@ -46,7 +49,7 @@ export class DirectoryOwnership {
 
   #take(): void {
     const owner = { nonce: this.#nonce, pid: process.pid, term: this.#term }
-    replaceFile(this.#ownerPath, JSON.stringify(owner), STATE_FILE)
+    replaceFile(this.#ownerPath, JSON.stringify(owner), GUARD_FILE)
   }
 
   /**
@@ -64,7 +67,7 @@ export class DirectoryOwnership {
       )
     }
     if (fence.term > highest)
-      replaceFile(this.#fencePath, JSON.stringify({ term: fence.term }), { ...STATE_FILE, isDurable: true })
+      replaceFile(this.#fencePath, JSON.stringify({ term: fence.term }), { ...GUARD_FILE, isDurable: true })
   }
 }
 

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { withReserve } from '@waiter/base/node'
 import { schedulerError } from '@waiter/schedulers'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { Instance } from './instance.ts'
@@ -23,7 +24,7 @@ export async function launchContainer(launch: Launch, containers: ContainerRunti
   const allocation = { ...allocate(launch, reservation.ports), host: reservation.host }
   const { instanceId, directory: sandbox } = allocation
   try {
-    mkdirSync(sandbox, { mode: 0o700 })
+    withReserve('half', () => mkdirSync(sandbox, { mode: 0o700 }))
     for (const name of OUTPUT_NAMES) writeFileSync(join(sandbox, name), '')
     const workload = reservation.create({ instanceId, sandbox })
     const plain = createRecord(launch, allocation)

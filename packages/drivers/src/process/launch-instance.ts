@@ -1,4 +1,5 @@
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
+import { withReserve } from '@waiter/base/node'
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import type { UserIdentity } from './accounts.ts'
@@ -96,7 +97,7 @@ async function spawnInstance(
   identity: UserIdentity | null,
 ): Promise<Instance | null> {
   const { context, definition, streak } = launch
-  mkdirSync(allocation.directory, { mode: 0o700 }) // fails if it exists: an id is never used twice
+  withReserve('half', () => mkdirSync(allocation.directory, { mode: 0o700 })) // fails if it exists: an id is never used twice
   if (identity !== null) chownSync(allocation.directory, identity.uid, identity.gid)
   const before = createRecord(launch, allocation)
   const serviceCgroup = provideServiceCgroup(launch, identity)

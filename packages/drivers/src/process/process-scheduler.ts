@@ -208,8 +208,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     if (service === undefined || service.deletion !== undefined) return false
     const requested = Math.max(to, countActive(service))
     if (requested >= service.requested) return false
-    this.#writeService(service, requested)
-    this.#request(service, requested)
+    this.#lower(service, requested)
+    this.#publishService(service)
     if (service.waitsForCpu) this.#launcher.reconcile(service)
     return true
   }
@@ -424,8 +424,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#publishService(service)
   }
 
-  #lower(service: ServiceState): void {
-    const requested = Math.max(0, service.requested - 1)
+  #lower(service: ServiceState, requested = Math.max(0, service.requested - 1)): void {
     try {
       this.#writeService(service, requested)
     } catch (cause) {

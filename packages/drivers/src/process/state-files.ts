@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { InstanceId, Logger, ServiceId } from '@waiter/base'
-import { type ReplaceOptions, replaceFile } from '@waiter/base/node'
+import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { withEndCause } from '@waiter/services'
@@ -25,6 +25,8 @@ const STATE_FILE_BYTES_MAX = 4 * 1024 * 1024
 
 /** State files are not fsynced, because the processes that they describe do not survive a power loss either. */
 export const STATE_FILE: ReplaceOptions = { mode: 0o600, isDurable: false }
+/** A file without which no instance starts. */
+export const START_FILE: ReplaceOptions = { ...STATE_FILE, reserve: 'half' }
 
 /** The stored state of one instance. It is written before the spawn (`pid` is null) and after every lasting change. */
 export interface StoredInstance {
@@ -92,7 +94,7 @@ export class StateFiles {
     makePassable(this.serviceDir(service.definition.id))
     // Releases without containers read only format 1. They would run the `cmd` of an image on the host.
     const stored = { format: service.definition.effective.image === undefined ? 1 : 2, ...service }
-    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(stored), STATE_FILE)
+    replaceFile(join(this.serviceDir(service.definition.id), 'service.json'), JSON.stringify(stored), START_FILE)
   }
 
   removeService(id: ServiceId): void {
@@ -100,7 +102,7 @@ export class StateFiles {
   }
 
   writeInstance(stored: StoredInstance): void {
-    replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), STATE_FILE)
+    replaceFile(this.#fileOf(stored.record.serviceId, stored.record.instanceId), JSON.stringify(stored), START_FILE)
   }
 
   /** Removes an ended instance's working directory and file. After a failure, `removeForgottenDirectories` retries. */
@@ -208,7 +210,7 @@ export function readChangeMs(path: string): number {
 
 /** Lets other users traverse the directory but not list it, whatever the umask. Services may run as other users. */
 export function makePassable(path: string): void {
-  mkdirSync(path, { recursive: true, mode: 0o700 })
+  withReserve('half', () => mkdirSync(path, { recursive: true, mode: 0o700 }))
   chmodSync(path, 0o711)
 }
 

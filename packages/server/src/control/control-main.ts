@@ -1,7 +1,7 @@
 /** The entry point of a control process. It is a member of the store's Raft group, and runs the leader when elected. */
 import { dirname, join } from 'node:path'
 import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
-import { epochClock } from '@waiter/base/node'
+import { epochClock, openReserve } from '@waiter/base/node'
 import {
   ClusterFleet,
   createHostSchedulerHandlers,
@@ -85,6 +85,7 @@ interface ControlSession extends LeaderSession {
 
 runChild<ControlStart>('start-control', async (message, log, parent) => {
   const { nodeId } = message
+  openReserve(dirname(message.schedulerDirectory))
   await checkLeaderScheduler(message.settings)
   const accessFiles = await openAccessFiles(message.settings, log)
   const tokenStore = await openTokenStore(message.settings, log)

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { decodeText, WaiterError } from '@waiter/base'
-import { replaceFile } from '@waiter/base/node'
+import { openReserve, replaceFile } from '@waiter/base/node'
 import { type HostIdentity, openHost } from '@waiter/cluster/host'
 import { lockDirectory } from './directory-lock.ts'
 
@@ -56,6 +56,7 @@ export function openDataDirectory(path: string, terms: SecretTerms = {}): DataDi
   try {
     for (const name of ['', 'logs', 'raft', 'scheduler']) makeDirectory(join(path, name))
     if (process.getuid?.() === 0) openToInstances(path)
+    openReserve(path)
     release = lockDirectory(path)
     return {
       paths: {

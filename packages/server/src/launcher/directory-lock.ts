@@ -33,7 +33,7 @@ export function lockDirectory(directory: string): () => void {
     throw inUse(directory, owner)
   }
   const mine = { pid: process.pid, startTime: startTimeOf(process.pid), hostname: hostname() }
-  replaceFile(file, JSON.stringify(mine), { mode: 0o600, isDurable: true })
+  replaceFile(file, JSON.stringify(mine), { mode: 0o600, isDurable: true, reserve: 'all' })
   return () => {
     if (readOwner(file)?.pid === process.pid) rmSync(file, { force: true })
     release()

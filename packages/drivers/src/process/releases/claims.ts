@@ -2,6 +2,7 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, rmdirSync } f
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
+import { withReserve } from '@waiter/base/node'
 import type { UserIdentity } from '../accounts.ts'
 import { endTree, removeTree } from '../clean-up.ts'
 import { Members } from '../members.ts'
@@ -70,7 +71,7 @@ export class Claims {
   async holdIfFree<T>(name: string, work: (claim: Claim) => Promise<T>): Promise<{ result: T } | undefined> {
     const own = `${name}.${this.#self}.${claimCount++}`
     const claim = new Claim(join(this.#folder, own))
-    mkdirSync(claim.path, { mode: 0o700 })
+    withReserve('half', () => mkdirSync(claim.path, { mode: 0o700 }))
     try {
       const others = readdirSync(this.#folder).filter(other => other !== own && other.startsWith(`${name}.`))
       if (others.some(other => this.#isLive(other))) return undefined

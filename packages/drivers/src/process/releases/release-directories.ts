@@ -2,11 +2,11 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSy
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger, ServiceId } from '@waiter/base'
-import { replaceFile } from '@waiter/base/node'
+import { replaceFile, withReserve } from '@waiter/base/node'
 import { type LocalRelease, limitsOf, type MeasureDisk, type ReleaseId } from '@waiter/releases'
 import type { UserIdentity } from '../accounts.ts'
 import { readBootId } from '../process-table.ts'
-import { makePassable, parseJson, STATE_FILE } from '../state-files.ts'
+import { makePassable, parseJson, START_FILE } from '../state-files.ts'
 import { runArchiveJob } from './archive-worker.ts'
 import { type Claim, Claims } from './claims.ts'
 import { DiskGuard } from './disk-guard.ts'
@@ -119,7 +119,7 @@ export class ReleaseDirectories {
       completedAtMs: this.findCompletionMs(name) ?? Date.now() + 1,
       services: service === undefined ? others : [...others, service],
     }
-    replaceFile(join(this.#markersDir, name), JSON.stringify(marker), STATE_FILE)
+    replaceFile(join(this.#markersDir, name), JSON.stringify(marker), START_FILE)
   }
 
   /** Replaces the directory with the content of an archive. It is not marked as complete. */
@@ -142,7 +142,7 @@ export class ReleaseDirectories {
     if (!existsSync(path)) return
     chmodSync(path, 0o700) // Moving a directory needs the right to write to it.
     const holder = join(claim.path, 'discarded')
-    mkdirSync(holder, { recursive: true, mode: 0o700 })
+    withReserve('half', () => mkdirSync(holder, { recursive: true, mode: 0o700 }))
     renameSync(path, join(holder, String(readdirSync(holder).length)))
   }
 

@@ -77,7 +77,8 @@ async function lock(path: string): Promise<LockOutcome> {
   const owner = `${path}.owner`
   const database = new DatabaseSync(path)
   try {
-    database.exec('PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE')
+    // A journal on disk would need space, and a member must be able to start on a full disk.
+    database.exec('PRAGMA busy_timeout = 0; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE')
   } catch (error) {
     database.close()
     if ((error as { errcode?: number }).errcode !== SQLITE_BUSY) throw error
