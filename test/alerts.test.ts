@@ -1,5 +1,5 @@
 /** Causes the condition of each alert, and lets a real Prometheus evaluate the shipped rules with shorter times. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -174,7 +174,12 @@ t.test('Prometheus watches a cluster', { skip }, async t => {
     t.teardown(() => small.stop())
     const onSmall = `instance="127.0.0.1:${small.port}"`
     const filler = `/proc/${small.pid}/root${small.dataDirectory}/filler`
-    writeFileSync(filler, Buffer.alloc(DISK_MIB * 0.88 * 2 ** 20))
+    // Waiter's reserve takes another 5 %.
+    await eventually(
+      () => statSync(join(filler, '../reserve'), { throwIfNoEntry: false })?.size || undefined,
+      'the reserve',
+    )
+    writeFileSync(filler, Buffer.alloc(DISK_MIB * 0.83 * 2 ** 20))
     prometheus.scrape([...waiter.ports, small.port])
     await t.resolves(fires('WaiterDiskNearlyFull', `${onSmall},directory="data"`))
     await t.resolves(fires('WaiterPlatformDown', 'platform=~"containers@.+"'))
@@ -183,6 +188,7 @@ t.test('Prometheus watches a cluster', { skip }, async t => {
     await t.resolves(whileStopped(pidsOf(small, 'control'), () => fires('WaiterRouterCutOff', onSmall)))
     t.throws(() => writeFileSync(filler, Buffer.alloc(DISK_MIB * 2 ** 20), { flag: 'a' }), { code: 'ENOSPC' })
     await t.resolves(fires('WaiterDiskFull', `${onSmall},directory="data"`))
+    await until(`waiter_disk_used_bytes{${onSmall},directory="data",kind="other"} > ${(DISK_MIB / 2) * 2 ** 20}`)
     await small.stop()
   }
 

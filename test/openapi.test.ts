@@ -238,6 +238,8 @@ t.test('data directories', async t => {
   await waiter.request({ headers: { 'x-waiter-token': 'kept' } })
   await check(t, { method: 'POST', path: '/temporary-files?token=kept' })
   await check(t, { method: 'DELETE', path: '/token?token=kept' })
+  await check(t, { method: 'DELETE', path: '/temporary-files?token=kept' })
+  for (const method of ['GET', 'POST']) await check(t, { method, path: '/cluster/disks' })
   await check(t, { path: '/data-directories' })
   await check(t, { method: 'POST', path: '/data-directories?token=kept&node=node-1' })
   await check(t, { method: 'DELETE', path: '/data-directories?token=kept' })

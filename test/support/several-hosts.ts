@@ -41,7 +41,7 @@ export function createHosts(t: Test, { isHasty = true }: { readonly isHasty?: bo
       name: string,
       seeds: readonly StartedWaiter[] = [],
       args: readonly string[] = [],
-      release: Pick<StartWaiterOptions, 'programs' | 'environment' | 'config'> = {},
+      release: Pick<StartWaiterOptions, 'programs' | 'environment' | 'config' | 'wrapper'> = {},
     ) => {
       const join_ = seeds.flatMap(({ nodes }) => ['--join', nodes[0]?.grpc ?? ''])
       const number = 10 + 'abcdefgh'.indexOf(name)

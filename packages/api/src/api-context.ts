@@ -65,6 +65,7 @@ type ApiOptions = Pick<
   | 'measureSiblings'
   | 'readEventLoopDelay'
   | 'readDisks'
+  | 'listFullDisks'
   | 'listCertificateFiles'
   | 'findClockProblem'
   | 'findContactProblem'
@@ -232,4 +233,11 @@ export function answerText(call: ApiCall, text: string, mediaType = 'text/plain'
 /** Adds headers to the response that the handler returns. */
 export function addHeaders(call: ApiCall, headers: readonly HeaderPair[]): void {
   for (const [name, value] of headers) call.header(name, value, { append: true })
+}
+
+/** Returns true if the caller of a public path is authenticated. Only users may see token and service names. */
+export async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
+  if (env.identity !== undefined) return true
+  const { kind } = await parts.authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
+  return kind === 'known'
 }

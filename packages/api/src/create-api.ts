@@ -17,6 +17,7 @@ import { addPingRoutes } from './apps/ping.ts'
 import { addServiceIdRoutes } from './apps/service-id.ts'
 import { addServiceLogRoutes } from './apps/service-logs.ts'
 import { addClusterRoutes } from './cluster/cluster-routes.ts'
+import { addDiskRoutes } from './cluster/disk-routes.ts'
 import { addDrainRoutes } from './cluster/drain-routes.ts'
 import { addPlatformRoutes } from './cluster/platform-routes.ts'
 import { addSnapshotRoutes } from './cluster/snapshot-routes.ts'
@@ -181,6 +182,7 @@ function addEndpoints(
   addEjectRoutes(endpoints, parts)
   addDrainRoutes(endpoints, parts)
   addClusterRoutes(endpoints, parts)
+  addDiskRoutes(endpoints, parts)
   addPlatformRoutes(endpoints, parts)
   addSnapshotRoutes(endpoints, parts)
   addStaticRoutes(endpoints)

@@ -8,8 +8,13 @@ const OWNER = ['--owner <user>', 'the owner of the directory, if the token name 
 
 const load = () => import('./commands/data.ts')
 
-/** Adds `waiter data`. @returns its subcommands */
+/** Adds `waiter disk` and `waiter data`. @returns the subcommands of the latter */
 export function addDataCommands(program: Command, add: AddCommand): readonly Command[] {
+  withFormats(
+    add('disk', 'show what takes the disk space of each host, and free it', async (context, options) =>
+      (await import('./commands/disk.ts')).showDisks(context, options),
+    ).option('--free', 'first remove unused releases, images and caches, and files of ended instances; no data'),
+  )
   const data = withExamples(
     program.command('data').description('list, remove and move the data directories of tokens'),
     ['data list', 'show the host and path of each directory'],
@@ -42,6 +47,12 @@ export function addDataCommands(program: Command, add: AddCommand): readonly Com
     .option('--in-use', 'also if the token uses it: its instances stop, and the next one starts empty')
     .option('-y, --yes', 'do not ask for confirmation on a terminal')
     .option('--timeout <seconds>', 'how long to wait until the host has deleted it', seconds(0), REMOVE_S)
+  add(
+    'discard <token>',
+    'delete the files of ended instances, even those that could still be kept',
+    async (context, token, options) => (await import('./commands/disk.ts')).discardFiles(context, token, options),
+    data,
+  ).option('-y, --yes', 'do not ask for confirmation on a terminal')
   add(
     'assign <token>',
     'record that you have copied a directory to another host, or changed its user',

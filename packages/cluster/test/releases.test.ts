@@ -222,6 +222,19 @@ t.test('the collector never deletes a release that a history, rollout record or 
   await t.rejects(records.renew('renewed'), { code: 'WTR_NO_SUCH_RELEASE' })
 })
 
+t.test('an administrator collects unused releases early, except held and fresh ones', async t => {
+  const [store, clock] = [createMemoryStore(), new VirtualClock()]
+  const records = new ReleaseRecords(store, settings, clock)
+  const add = (id: string) => records.add({ id, bytes: 1, entries: 1, unpackedBytes: 1 }, { owner: 'ann' })
+  for (const id of ['named', 'held', 'unused']) await add(id)
+  await store.compareAndSet('tokens/a', 0, JSON.stringify({ release: 'named' }))
+  clock.advanceSync(60_000)
+  await add('fresh')
+  const collector = new ReleaseCollector({ ...settings, store, records, revision: () => 1, clock, log: silentLogger })
+  t.strictSame(await collector.collectNow(['held']), ['unused'])
+  t.strictSame([...(await records.list()).keys()].sort(), ['fresh', 'held', 'named'])
+})
+
 t.test('copies are counted by the votes of their hosts, in both halves of a change of members', async t => {
   const all = ['a', 'a', 'b', 'c', 'd', 'e'].map((hostId, id) => ({ id, hostId, address: hostId }))
   const holders = { all, voterSets: [[0, 1, 2]], leavingHosts: [] }

@@ -1,7 +1,14 @@
 /** Releases: the archives that hold the code of services, their records, and their files on a host. */
 export { ArchiveDirectory, type StagedArchive } from './archive-directory.ts'
 export { CONTEXT_DOCKERFILE, listContextPaths, writeBuildContext } from './build-context.ts'
-export { DISK_RESERVE_BYTES, type DiskSize, findDiskShortage, type MeasureDisk } from './disk-room.ts'
+export {
+  computeSpareBytes,
+  findLack,
+  DISK_RESERVE_BYTES,
+  type DiskSize,
+  findDiskShortage,
+  type MeasureDisk,
+} from './disk-room.ts'
 export { DOWNLOAD_PATH, DOWNLOAD_USER, isSignatureOf, readSignature } from './download.ts'
 export type { ArchiveContent } from './entry-rules.ts'
 export { archiveTooLarge, invalidArchive, releaseNotFound, releaseUnavailable } from './errors.ts'

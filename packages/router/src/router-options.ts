@@ -4,6 +4,7 @@ import type { Durations, Logger } from '@waiter/base'
 import type { ClusterReleases, ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
 import type { Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
+import type { DiskReport } from '@waiter/services/data'
 import type { CertificateStatus } from '@waiter/services/status'
 import type { EjectionConfig, FindService } from '@waiter/slots'
 import type { KeyValueStore } from '@waiter/store'
@@ -68,6 +69,8 @@ export interface RouterOptions {
   readonly readEventLoopDelay?: () => Durations
   /** Reads the disks to which this node writes, by the name of their directory. It leaves out a disk that does not answer. */
   readonly readDisks?: () => Promise<readonly (readonly [directory: string, disk: StatsFs])[]>
+  /** Lists the full disks of the cluster's hosts. It does not wait for a slow disk or for the leader. */
+  readonly listFullDisks?: () => Promise<readonly DiskReport[]>
   /** Absent if gossip is off. */
   readonly gossip?: RouterGossipSettings | undefined
   readonly createProxyServer: (options: ProxyServerOptions) => ProxyServer

@@ -140,6 +140,8 @@ const KINDS = {
   checkpoints: { prefix: 'platforms/', content: 'checkpoints: the addresses of pods and tasks', writers: ['leader'] },
   /** Platform and service id → `PinRecord` of `@waiter/drivers`. */
   imagePins: { prefix: 'image-pins/', content: 'the digests of images', writers: ['leader', 'hosts'] },
+  /** Host id → `FullDiskRecord`. */
+  fullDisks: { prefix: 'full-disks/', content: 'the hosts whose disks are full', writers: ['hosts'] },
   /** Host id → `PullReport`. */
   imagePulls: { prefix: 'image-pulls/', content: 'running and failed pulls of each host', writers: ['hosts'] },
   /** Platform, then the records of `FrameworkStore` of `@waiter/drivers`. */

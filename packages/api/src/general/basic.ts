@@ -3,10 +3,11 @@ import type { Exchange } from '@waiter/proxy'
 import { chooseFormat, supportLinksFor } from '@waiter/router'
 import { localAddress } from '@waiter/services'
 import { z } from 'zod'
-import { answer, answerText, type ApiCall, type ApiParts } from '../api-context.ts'
+import { answer, answerText, type ApiCall, type ApiParts, isLoggedIn } from '../api-context.ts'
 import { describeOutages } from '../cluster/platform-routes.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { include } from '../contract/query.ts'
+import { warnOfDisks } from '../status/disk-warnings.ts'
 
 /** Limits the request body of `/status`, because the endpoint needs no login. */
 export const STATUS_BODY_BYTES_MAX: number = 16 * 1024 * 1024
@@ -134,7 +135,8 @@ function addWelcome(endpoints: Endpoints, { options }: ApiParts, showPage: ShowP
   )
 }
 
-function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }: ApiParts): void {
+function addStatus(endpoints: Endpoints, parts: ApiParts): void {
+  const { options, drain, clientFacts, leader } = parts
   endpoints.add(
     {
       method: 'get',
@@ -172,7 +174,8 @@ function addStatus(endpoints: Endpoints, { options, drain, clientFacts, leader }
         ...(query.include.has('request-info') ? await readTrailers(exchange) : {}),
         uri: head.path,
       }
-      const warnings = [...options.warnings(), ...describeOutages(leader())]
+      const disks = await warnOfDisks(parts, () => isLoggedIn(call, parts).catch(() => false))
+      const warnings = [...disks, ...options.warnings(), ...describeOutages(leader())]
       return call.json({
         status: 'ok',
         ...(warnings.length === 0 ? {} : { warnings }),

@@ -1,11 +1,11 @@
 import { headOf, type Measures } from '@waiter/router'
 import { z } from 'zod'
-import { type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
+import { isLoggedIn, type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { keepMatching } from '../reports/keep-matching.ts'
 import { measureCertificateFiles, measureCertificates } from '../reports/render-certificates.ts'
-import { measureDisks } from '../reports/render-disks.ts'
+import { measureDisks, measureDiskUsers } from '../reports/render-disks.ts'
 import { renderJvm } from '../reports/render-process.ts'
 import { measureForPrometheus, measureSilence, renderPrometheus } from '../reports/render-prometheus.ts'
 import { renderServiceMetrics } from '../reports/render-service.ts'
@@ -77,7 +77,14 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
   const others = siblings === undefined ? [] : [...siblings.pages, measureSilence(siblings.silent)]
   const { acme, listCertificateFiles } = parts.options
   const certificates = [measureCertificates(acme, showsNames), measureCertificateFiles(listCertificateFiles)]
-  const pieces = [...own, ...others, ...control, disks, ...certificates]
+  const pieces = [
+    ...own,
+    ...others,
+    ...control,
+    disks,
+    await measureDiskUsers(parts.options, showsNames),
+    ...certificates,
+  ]
   const { exchange, context } = call.env
   const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.ownAnswers.headersOf(context)]
   const writer = exchange.respondStream({ status: 200, headers })
@@ -85,16 +92,6 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
     .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'a metrics response was interrupted'))
     .then(isSent => isSent === true || exchange.abort())
   return takenOver()
-}
-
-/**
- * Returns true if the caller is authenticated. `/metrics` may be public, but only users may see token and service
- * names.
- */
-async function isLoggedIn({ env }: ApiCall, parts: ApiParts): Promise<boolean> {
-  if (env.identity !== undefined) return true
-  const { kind } = await parts.authentication.authenticate(env.exchange, env.waiterHeaders, undefined)
-  return kind === 'known'
 }
 
 function withoutNames(families: Measures): Measures {

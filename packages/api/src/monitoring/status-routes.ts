@@ -12,6 +12,7 @@ import {
   stepOutputSchema,
   writtenSchema,
 } from '../schemas/status.ts'
+import { warnOfDisks } from '../status/disk-warnings.ts'
 import { noLeaderError } from '../status/no-leader.ts'
 import { urlOfToken } from '../tokens/token-url.ts'
 
@@ -40,7 +41,7 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
       const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/services/status')])
       await overview.refresh()
       const clockProblem = parts.options.findClockProblem?.()
-      if (!overview.isInformed) throw noLeaderError(undefined, clockProblem)
+      if (!overview.isInformed) throw noLeaderError(undefined, clockProblem, await warnOfDisks(parts))
       const { rows } = overview
       const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)].concat(clockProblem ?? [])
       const named =

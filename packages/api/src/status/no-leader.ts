@@ -10,8 +10,14 @@ export const NO_LEADER: string = `The leader does not answer. States and figures
  * Creates the error of a router that knows no states.
  *
  * @param clockProblem replaces the usual advice, because no node need be down
+ * @param disks the warnings of full disks, which may be the cause
  */
-export function noLeaderError(cause?: unknown, clockProblem?: string): WaiterError {
+export function noLeaderError(cause?: unknown, clockProblem?: string, disks: readonly string[] = []): WaiterError {
   const message = `The leader does not answer, so the state of services is unknown. ${clockProblem ?? EFFECTS}`
-  return new WaiterError(message, { code: 'WTR_CONTROL_UNREACHABLE', status: 503, retryable: true, cause })
+  return new WaiterError([...disks, message].join(' '), {
+    code: 'WTR_CONTROL_UNREACHABLE',
+    status: 503,
+    retryable: true,
+    cause,
+  })
 }

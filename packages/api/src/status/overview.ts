@@ -1,6 +1,7 @@
 import { type ServiceId, WaiterError } from '@waiter/base'
 import { isPermitted, roleTowardsToken } from '@waiter/services'
 import type { Explanation, StatusRow } from '@waiter/services/status'
+import { warnOfDisks } from './disk-warnings.ts'
 import { NO_LEADER, noLeaderError } from './no-leader.ts'
 import { warnOfRedis } from './redis-warning.ts'
 import { type RowChange, RowTable } from './row-table.ts'
@@ -20,6 +21,7 @@ export class Overview {
   #table: RowTable | undefined
   #warning: string | undefined
   #redisWarning: string | undefined
+  #diskWarnings: readonly string[] = []
   #isInformed = false
   #refreshing: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
@@ -36,7 +38,7 @@ export class Overview {
   }
 
   get warnings(): readonly string[] {
-    return [this.#warning, this.#redisWarning].filter(warning => warning !== undefined)
+    return [...this.#diskWarnings, this.#warning, this.#redisWarning].filter(warning => warning !== undefined)
   }
 
   /** True once a leader has responded. Until then there are no rows, because every token would look idle. */
@@ -99,6 +101,7 @@ export class Overview {
   async #refresh(): Promise<void> {
     const table = this.#table ?? new RowTable(this.#parts, this.inspector)
     const before = this.#warning
+    const warningsBefore = this.warnings.join()
     const redisBefore = this.#redisWarning
     // If no control node responds, keep the previous warning about Redis. The separate warning about the unreachable
     // leader already reports that failure.
@@ -113,8 +116,9 @@ export class Overview {
       this.#warning = NO_LEADER
     }
     this.#redisWarning = await asking
+    this.#diskWarnings = await warnOfDisks(this.#parts)
     const change = this.#isInformed ? await table.compute() : { changed: [], removed: [] }
-    const hasSameWarnings = this.#warning === before && this.#redisWarning === redisBefore
+    const hasSameWarnings = this.warnings.join() === warningsBefore
     if (change.changed.length + change.removed.length === 0 && hasSameWarnings) return
     for (const listener of [...this.#listeners]) listener(change)
   }

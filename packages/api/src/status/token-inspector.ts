@@ -33,7 +33,7 @@ const ENTRIES_MAX = 100
 export interface StatusParts {
   readonly options: Pick<
     RouterOptions,
-    'services' | 'entitlements' | 'store' | 'log' | 'releases' | 'cluster' | 'findClockProblem'
+    'services' | 'entitlements' | 'store' | 'log' | 'releases' | 'cluster' | 'listFullDisks' | 'findClockProblem'
   >
   readonly tokens: TokenReplica
   readonly tokenService: TokenService

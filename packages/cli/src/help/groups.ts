@@ -13,7 +13,7 @@ export const GROUPS: readonly (readonly [heading: string, commands: readonly str
     ['tokens', 'show', 'export', 'apply', 'create', 'update', 'delete', 'init', 'import'],
   ],
   ['Control services and instances:', ['ping', 'kill', 'instance', 'tasks', 'ssh', 'unlock', 'simulate']],
-  ['Operate a server:', ['setup', 'supervise', 'reload', 'cluster']],
+  ['Operate a server:', ['setup', 'supervise', 'reload', 'disk', 'cluster']],
   ['Set up this command:', ['login', 'logout', 'completion', 'version', 'help']],
   ['For users of the original Waiter:', ['start', 'stop', 'ready', 'ensure-ssl', 'compare', 'token-syncer']],
 ]

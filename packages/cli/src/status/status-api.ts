@@ -1,6 +1,6 @@
 import { WaiterError } from '@waiter/base'
 import { saysUnknownPath } from '@waiter/services'
-import type { TemporaryFilesNotice } from '@waiter/services/data'
+import type { DiskReport, TemporaryFilesNotice } from '@waiter/services/data'
 import type {
   CertificateStatus,
   DeploymentReport,
@@ -74,7 +74,21 @@ interface SecretsChanged {
   readonly 'instance-ids': readonly string[]
 }
 
+/** A host that has not done what it was asked. */
+export interface HostProblem {
+  readonly node: string
+  readonly message: string
+}
+
+interface Disks {
+  readonly disks: readonly DiskReport[]
+  readonly problems: readonly HostProblem[]
+}
+
 interface Answers {
+  'GET /cluster/disks': Disks
+  'POST /cluster/disks': Disks
+  'DELETE /temporary-files': { readonly instances: number; readonly problems: readonly HostProblem[] }
   'GET /data-directories': readonly DataDirectory[]
   'POST /data-directories': DataDirectory
   'DELETE /data-directories': DataDirectory
@@ -98,8 +112,15 @@ interface Answers {
   'POST /token-unlock': { readonly hosts: readonly string[] }
 }
 
-/** The API calls that need a longer timeout, because they may first stop instances, which can take up to 300 s. */
-const SLOW_CALLS: readonly (keyof Answers)[] = ['POST /token-retry', 'POST /token-restart', 'POST /token-secrets']
+/** The API calls that need a longer timeout, because they may first stop instances or walk a disk, which can take up to 300 s. */
+const SLOW_CALLS: readonly (keyof Answers)[] = [
+  'GET /cluster/disks',
+  'POST /cluster/disks',
+  'DELETE /temporary-files',
+  'POST /token-retry',
+  'POST /token-restart',
+  'POST /token-secrets',
+]
 const SLOW_CALL_MS = 340_000
 const PASSING_STATUSES = [502, 503, 504]
 

@@ -84,7 +84,11 @@ export class AddressFile {
     this.#version = version
     this.#members = members
     try {
-      replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, { mode: MODE, isDurable: true, reserve: 'all' })
+      replaceFile(this.#file, `${JSON.stringify({ format: 1, version, members })}\n`, {
+        mode: MODE,
+        isDurable: true,
+        reserve: 'all',
+      })
     } catch (error) {
       this.#log.warn({ err: error, file: this.#file }, 'could not save the addresses of the control nodes')
     }

@@ -37,5 +37,9 @@ export function readMembersFile(file: string): MembersFile | undefined {
 /** Replaces the members file atomically. */
 export function writeMembersFile(file: string, content: MembersFile): void {
   const MODE = 0o600
-  replaceFile(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, { mode: MODE, isDurable: true, reserve: 'all' })
+  replaceFile(file, `${JSON.stringify(membersFile.parse(content), undefined, 2)}\n`, {
+    mode: MODE,
+    isDurable: true,
+    reserve: 'all',
+  })
 }

@@ -6,7 +6,7 @@ import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
 import type { Holders } from '../decide/release-holders.ts'
 import { BackgroundJob } from './background-job.ts'
 import { HostArchives } from './host-archives.ts'
-import { ReleaseCollector } from './release-collector.ts'
+import { JUST_RENEWED_MS, ReleaseCollector } from './release-collector.ts'
 import { ReleaseHandover } from './release-handover.ts'
 import { ReleasePeers } from './release-peers.ts'
 import { ReleaseRecords, type ReleaseSettings } from './release-records.ts'
@@ -40,6 +40,10 @@ export interface Releases {
   readonly held: HeldReleases
   /** Collects unused releases until the signal aborts, and says which leaving hosts have handed over their archives. */
   lead(signal: AbortSignal): Pick<ReleaseHandover, 'mayLeave'>
+  /** Deletes the records of unused releases now, except `held`. @returns their ids */
+  collectNow(held: readonly string[]): Promise<readonly string[]>
+  /** Removes this host's archives of releases that have just been collected, unless they were uploaded again. */
+  dropArchives(collected: readonly string[]): Promise<void>
   stop(): void
 }
 
@@ -60,6 +64,7 @@ export function openReleases({ member, directory, connect, settings, clock, log 
     clock,
     log,
   })
+  const createCollector = () => new ReleaseCollector({ store, records, keepUnusedMs, revision, clock, log })
   let collection: BackgroundJob | undefined
   const mirror = new StoreMirror<true>({
     store,
@@ -87,8 +92,14 @@ export function openReleases({ member, directory, connect, settings, clock, log 
       onCollect: listener => upkeep.onCollect(listener),
     }),
     held: archives,
+    collectNow: held => createCollector().collectNow(held),
+    dropArchives: async collected => {
+      const [gone, recorded] = [new Set(collected), await records.list()]
+      const before = { archivesMs: clock.wallMs() - JUST_RENEWED_MS, temporaryMs: 0 }
+      await directory.sweep(id => !gone.has(id) || recorded.has(id), before)
+    },
     lead: signal => {
-      const collector = new ReleaseCollector({ store, records, keepUnusedMs, revision, clock, log })
+      const collector = createCollector()
       const failure = 'could not collect unused releases; retrying'
       const job = new BackgroundJob({ run: () => collector.look(), failure, clock, log })
       const handover = new ReleaseHandover({ holders, records, peers, clock, log })

@@ -7,6 +7,8 @@ import type { ReleaseRecords, StoredRelease } from './release-records.ts'
 
 /** How often the collector looks during one grace period. */
 const LOOKS_PER_GRACE = 4
+/** A release that was uploaded or asked for this recently stays even if space is needed, because a token is about to name it. */
+export const JUST_RENEWED_MS = 60_000
 
 export interface ReleaseCollectorOptions {
   readonly store: KeyValueStore
@@ -59,6 +61,22 @@ export class ReleaseCollector {
     }
     this.#seenRevision = revision
     return keepUnusedMs / LOOKS_PER_GRACE
+  }
+
+  /** Deletes the records of unused releases without the grace period, except `held`. @returns their ids */
+  async collectNow(held: readonly string[]): Promise<readonly ReleaseId[]> {
+    const { store, clock, log } = this.#options
+    const records = await this.#options.records.list()
+    const kept = new Set([...held, ...(await this.#listUsed(records))])
+    const collected: ReleaseId[] = []
+    for (const [id, { version, renewedMs }] of records) {
+      if (kept.has(id) || clock.wallMs() - renewedMs < JUST_RENEWED_MS) continue
+      const outcome = await store.compareAndSet(STORE_PREFIXES.releases + id, version, undefined)
+      if (outcome.kind !== 'written') continue
+      collected.push(id)
+      log.info({ release: id }, 'collected an unused release')
+    }
+    return collected
   }
 
   async #listUsed(records: ReadonlyMap<ReleaseId, StoredRelease>): Promise<ReadonlySet<ReleaseId>> {

@@ -50,7 +50,11 @@ export class InstanceShell {
   constructor(options: InstanceShellOptions) {
     this.#options = options
     this.#prelude = join(options.dataDir, 'prelude.sh')
-    replaceFile(this.#prelude, renderPrelude(options.openFiles), { mode: PRELUDE_MODE, isDurable: false, reserve: 'all' })
+    replaceFile(this.#prelude, renderPrelude(options.openFiles), {
+      mode: PRELUDE_MODE,
+      isDurable: false,
+      reserve: 'all',
+    })
   }
 
   /** Starts a command. If this throws, the command may still be running. */

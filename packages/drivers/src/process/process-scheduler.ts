@@ -40,6 +40,7 @@ import { startPeriodicChecks } from './periodic-checks.ts'
 import { PortPool } from './port-pool.ts'
 import { type ProcessSchedulerOptions, type ResolvedProcessOptions, resolveProcessOptions } from './process-options.ts'
 import { readBootId } from './process-table.ts'
+import type { Sandboxes } from './sandboxes.ts'
 import {
   applyEnded,
   applyFailure,
@@ -92,6 +93,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   readonly #launcher: Launcher
   readonly #standby: HostStandby
   readonly #cpuShares: CpuShares
+  readonly #stopping = new AbortController()
   readonly #adoptedIds = new Set<InstanceId>()
   readonly #observations = new Set<Promise<void> | undefined>()
   #services = new Map<ServiceId, ServiceState>()
@@ -163,6 +165,19 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
         this.#files.sandboxes.find(serviceId, instanceId),
       )
     for (const record of lost) this.#output.finish(record)
+  }
+
+  /** Aborts when this scheduler stops. */
+  get stopped(): AbortSignal {
+    return this.#stopping.signal
+  }
+
+  get services(): ReadonlyMap<ServiceId, Readonly<ServiceState>> {
+    return this.#services
+  }
+
+  get sandboxes(): Sandboxes {
+    return this.#files.sandboxes
   }
 
   admit(fence: Fence): void {
@@ -319,6 +334,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   async stop(): Promise<void> {
     if (!this.#isClosed) {
       this.#isClosed = true
+      this.#stopping.abort()
       this.#cancelPeriodicChecks()
       this.#launcher.stop()
       this.#cpuShares.stop()
@@ -443,17 +459,8 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     try {
       this.#files.writeService({ definition, requested })
     } catch (cause) {
-      throw this.#describeDiskFailure('write', definition.id, cause)
+      throw this.#files.describeFailure('write', definition.id, cause)
     }
-  }
-
-  #describeDiskFailure(verb: 'write' | 'remove', id: ServiceId, cause: unknown): WaiterError {
-    return schedulerError(
-      'WTR_STATE_NOT_WRITTEN',
-      `Cannot ${verb} the state of ${id} below ${this.#files.dataDir}: ` +
-        `${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. Look at free space and rights.`,
-      cause,
-    )
   }
 
   #publishService(service: ServiceState): void {
@@ -490,7 +497,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
       // Remove the file first, so that after a crash the next start kills the remaining processes.
       this.#files.removeService(id)
     } catch (cause) {
-      failure = this.#describeDiskFailure('remove', id, cause)
+      failure = this.#files.describeFailure('remove', id, cause)
     }
     service.requested = 0
     service.waitsForCpu = false

@@ -11,9 +11,9 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
-import type { InstanceId, Logger, ServiceId } from '@waiter/base'
+import type { InstanceId, Logger, ServiceId, WaiterError } from '@waiter/base'
 import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node'
-import type { InstanceRecord } from '@waiter/schedulers'
+import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { withEndCause } from '@waiter/services'
 import { Sandboxes } from './sandboxes.ts'
@@ -84,6 +84,15 @@ export class StateFiles {
     this.dataDir = realpathSync(dataDir)
     this.#instancesDir = join(this.dataDir, 'instances')
     this.sandboxes = new Sandboxes(join(this.dataDir, 'work'), this.#instancesDir)
+  }
+
+  describeFailure(verb: 'write' | 'remove', id: ServiceId, cause: unknown): WaiterError {
+    return schedulerError(
+      'WTR_STATE_NOT_WRITTEN',
+      `Cannot ${verb} the state of ${id} below ${this.dataDir}: ` +
+        `${(cause as NodeJS.ErrnoException).code ?? 'unexpected error'}. Look at free space and rights.`,
+      cause,
+    )
   }
 
   serviceDir(id: ServiceId): string {

@@ -26,6 +26,10 @@ export const ROUTER_METRICS = {
     'Size of the disk of a `directory`: `data`, or `request-log` if that log has a directory of its own.',
   ],
   waiter_disk_free_bytes: ['gauge', 'Space on that disk that is free for users other than root.'],
+  waiter_disk_used_bytes: [
+    'gauge',
+    'While the disk of the data directory is full: its largest users, by `kind` and `token`.',
+  ],
   waiter_disk_free_inodes_ratio: ['gauge', 'The share of free inodes on that disk, if their number is fixed.'],
   waiter_no_wake_requests_total: [
     'counter',

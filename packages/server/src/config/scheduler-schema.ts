@@ -191,6 +191,13 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       16 * 1024 * 1024,
       'Size at which stdout of an instance, and its stderr, is put aside. Two such files are kept.',
     ),
+    'data-directory-bytes-max': z
+      .int()
+      .min(1)
+      .optional()
+      .describe(
+        'The [limit](../operations/disk-space.md#limit-data-directories) on each data directory. Default: none.',
+      ),
     'build-timeout-secs': z
       .int()
       .min(1)

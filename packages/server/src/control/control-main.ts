@@ -40,6 +40,7 @@ import {
   type RpcServer,
   type RpcService,
   serveBuilds,
+  serveDisk,
   serveHistory,
   serveTasks,
   startRpcServer,
@@ -67,6 +68,7 @@ import { asClusterNode, followMembers, selfOf } from './group-node.ts'
 import { toContactLimits, toLeaderSettings } from './leader-settings.ts'
 import type { AcmeSession } from './open-acme.ts'
 import { openHistory } from './open-history.ts'
+import { openHostDisk } from './open-host-disk.ts'
 import { openHostReleases } from './open-host-releases.ts'
 import { openHostRunner } from './open-host-runner.ts'
 import { type HostParts, openHostScheduler } from './open-host-scheduler.ts'
@@ -144,13 +146,16 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
         )
   const keepStep = new KeepStep(runner.host, message.schedulerDirectory, fileRecords)
   const keepSteps = containers === undefined ? [keepStep] : [keepStep, containers.keepStep]
-  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, hostData, ...keepSteps, secrets.startStep]
+  const diskParts = { store: member.store, peek, releases, runner, dataRecords, notes: fileRecords, containers, log }
+  const disk = openHostDisk(message, diskParts)
+  const dataSteps = [hostData, ...disk.startSteps, ...keepSteps]
+  const startSteps = [...(containers?.startSteps ?? []), runner.startStep, ...dataSteps, secrets.startStep]
   const observer = new FileWatch({
     host: runner.host,
     notes: fileRecords,
     rescue: definition => keepStep.rescue(definition, hostData.find(definition)),
   })
-  const hostParts: HostParts = { forwarder, startSteps, observer, containers }
+  const hostParts: HostParts = { forwarder, startSteps, observer, containers, disk }
   const ownTasks = openHostTasks(message, runner.host, hostParts)
   const hostTasks = new TaskClients(auth, () => member.places())
   const keeper = new HostKeeper({
@@ -214,6 +219,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       },
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
       serveHistory(history.local),
+      serveDisk(hostId, disk.find),
       serveTasks(hostId, ownTasks),
       serveBuilds({
         hostId,

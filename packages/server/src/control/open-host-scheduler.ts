@@ -13,6 +13,7 @@ import type { ControlStart } from '../process/messages.ts'
 import { createPasswordFor } from '../service-password.ts'
 import type { OutputForwarder } from '../telemetry/output-forwarder.ts'
 import type { HostContainers } from './open-host-containers.ts'
+import type { DiskDuty } from './open-host-disk.ts'
 
 const DAY_MS = 86_400_000
 
@@ -22,6 +23,7 @@ export interface HostParts {
   readonly startSteps: readonly StartStep[]
   readonly observer: InstanceObserver
   readonly containers: HostContainers | undefined
+  readonly disk: DiskDuty
 }
 
 /** Creates the rule that chooses the account of a service's instances and builds. */
@@ -38,7 +40,7 @@ export function createFindIdentity({ settings }: ControlStart): ReturnType<typeo
 export async function openHostScheduler(
   message: ControlStart,
   log: Logger,
-  { forwarder, startSteps, observer, containers }: HostParts,
+  { forwarder, startSteps, observer, containers, disk }: HostParts,
   fence?: Fence,
 ): Promise<HostScheduler> {
   const { settings } = message
@@ -78,5 +80,6 @@ export async function openHostScheduler(
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),
   })
   void containers?.images.follow(scheduler)
+  disk.follow(scheduler)
   return scheduler
 }

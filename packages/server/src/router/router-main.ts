@@ -9,6 +9,7 @@ import {
   createClusterCalls,
   createRemoteStore,
   createRpcClients,
+  DiskClients,
   formatAddress,
   type NodeAuth,
   openRunningBuilds,
@@ -49,6 +50,7 @@ import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles, namesOf } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
+import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { type Router, startRouter } from './start-router.ts'
 import { watchHostClocks } from './watch-host-clocks.ts'
@@ -73,6 +75,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const httpsPort = () => securePort
   const tls = message.tls && (await openTls(message, { store, httpsPort, log }, certs => router.setCertificates(certs)))
   const keyFiles = await openKeyFiles(settings, process.env, log)
+  const fullDisks = watchFullDisks(message, store, log)
   let contact: ClusterContact | undefined
   const router: Router = await startRouter({
     routerId,
@@ -80,6 +83,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     ...(siblings && { worker, measureSiblings: () => siblings.measure() }),
     measureControl,
     readEventLoopDelay: createEventLoopProbe(),
+    listFullDisks: fullDisks.list,
     readDisks: createDiskProbe(message.measuredDirectories),
     services,
     entitlements: toEntitlements(settings),
@@ -167,6 +171,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     stop: async (graceMs, { lingerMs }) => {
       if (lingerMs > 0) await router.stopAccepting(lingerMs)
       tls?.files.stop()
+      fullDisks.stop()
       await end(graceMs)
       contact?.close()
       peers.close()
@@ -197,6 +202,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
   }
   const tasks = new TaskClients(auth, () => controls.map(({ hostId = '', grpc }) => ({ hostId, address: grpc })))
   const clocks = watchHostClocks(message, () => controls, auth, log)
+  const disks = new DiskClients(auth)
   const releaseClients = new ReleaseClients(auth)
   const remote = createRemoteStore(directory, auth)
   const describeShared = async () => {
@@ -217,6 +223,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
       build: (call: BuildCall) => callBuild(controls, auth, call),
       builds: openRunningBuilds(() => controls, auth),
       tasks,
+      diskOf: (hostId: string, addresses: readonly string[]) => disks.of(hostId, addresses),
     },
     // Clusters that share their tokens through Redis would not share the archives that those tokens name.
     releases:
@@ -224,6 +231,7 @@ function openCluster(message: RouterStart, auth: NodeAuth, parent: ParentLink, l
     closeCluster: () => {
       clocks.close()
       tasks.close()
+      disks.close()
       releaseClients.close()
       siblings?.close()
       directory.close()

@@ -28,7 +28,7 @@ export const DATA_PROBLEMS = {
   hostUnreachable: ({ token, host }: DataRecord): DataProblem =>
     problem(
       `The data directory of ${token} is on the host ${host}, which is unreachable, so no instance starts elsewhere.`,
-      `Bring that host back (see: waiter data list). ${sayHowToMove(token)}`,
+      `Bring that host back (see: waiter data list), and check that its disk is not full. Only if it is lost for good, use a copy on another host, which lacks all later writes: waiter data assign ${quoteWord(token)} --node NODE.`,
     ),
   hostLeft: ({ token, host }: DataRecord): DataProblem =>
     problem(
@@ -92,6 +92,11 @@ export const DATA_PROBLEMS = {
     problem(
       `The data directory of ${token} has the files of an image's users, so no process gets it.`,
       `Use an image again. Or save the files in ${path}, and start with an empty directory: waiter data remove ${quoteWord(token)} --in-use.`,
+    ),
+  tooLarge: (token: string, limit: string): DataProblem =>
+    problem(
+      `The data directory of ${token} has more than ${limit}, which is the limit, so no instance runs. Its files are kept.`,
+      `Make room in it with waiter run ${quoteWord(token)} -- COMMAND, or let an administrator raise data-directory-bytes-max.`,
     ),
   tooMany: ({ owner }: PrivateIdentity): DataProblem =>
     problem(

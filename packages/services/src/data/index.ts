@@ -28,3 +28,12 @@ export {
   placeBesideCode,
   placeInImage,
 } from './written-files.ts'
+export {
+  DISK_USER_KINDS,
+  type DiskReport,
+  type DiskUser,
+  type FullDiskRecord,
+  type HostDiskCalls,
+  nameDiskUser,
+  sumDiskUsers,
+} from './disks.ts'

@@ -15,6 +15,8 @@ import { listUsedImages, type TokenImages } from './token-images.ts'
 /** The field of an instance's `extra` that has its image with the digest. */
 const IMAGE_FIELD = 'container/image'
 const SWEEP_EVERY_MS_MAX = 300_000
+/** An image that was used this recently stays even if space is needed, because a build may be about to start from it. */
+const JUST_USED_MS = 60_000
 
 export interface HostImagesOptions extends Omit<ImagePullerOptions, 'client' | 'cache'> {
   readonly engine: HostEngine
@@ -110,6 +112,16 @@ export class HostImages {
     if (this.#duty === duty) this.#duty = undefined
   }
 
+  /** Removes the unused images now. It does nothing while the engine is down. */
+  async free(): Promise<void> {
+    const { tokensKnown, unusedMs, signal, log } = this.#options
+    await tokensKnown()
+    if (this.#duty === undefined) return
+    await this.#sweep(this.#duty, signal, Math.min(unusedMs, JUST_USED_MS)).catch(error =>
+      log.warn({ cause: String(error) }, 'cannot remove unused images'),
+    )
+  }
+
   #beginDuty(signal: AbortSignal): Duty {
     const { hostId, store, clock, log } = this.#options
     const findLatest = (token: string): ImageUse | undefined => this.#tokens.get(token)?.latest
@@ -186,11 +198,11 @@ export class HostImages {
   }
 
   /** Without a leader the pins cannot be listed, and so nothing is removed. */
-  async #sweep(duty: Duty, signal: AbortSignal): Promise<void> {
+  async #sweep(duty: Duty, signal: AbortSignal, unusedMs = this.#options.unusedMs): Promise<void> {
     for (const { use, pinned } of [...duty.healthy.values()]) await this.#confirm(duty, use, pinned)
     const versions = new Set([...this.#tokens.values()].flatMap(one => one.versions.map(use => use.serviceId)))
     const pins = await this.#pins.tidy(id => versions.has(id) || duty.running.has(id))
     const used = listUsedImages([...this.#tokens.values()], [...duty.running.values()], pins)
-    await this.#cache.removeUnused(used, this.#options.unusedMs, signal)
+    await this.#cache.removeUnused(used, unusedMs, signal)
   }
 }

@@ -66,9 +66,14 @@ export class EndedFiles {
     return this.#enqueue(() => this.#remove(this.list().filter(({ hasData }) => !hasData)))
   }
 
-  /** Removes the files of some services, even if they are data. */
-  discard(isMeant: (definition: ServiceDefinition) => boolean): Promise<void> {
-    return this.#enqueue(() => this.#remove(this.list().filter(({ definition }) => isMeant(definition))))
+  /** Removes the files of some services, even if they are data. @returns how many instances had files */
+  async discard(isMeant: (definition: ServiceDefinition) => boolean): Promise<number> {
+    let homes: readonly EndedHome[] = []
+    await this.#enqueue(() => {
+      homes = this.list().filter(({ definition }) => isMeant(definition))
+      return this.#remove(homes)
+    })
+    return homes.length
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {

@@ -97,6 +97,11 @@ export class BuildCaches {
     }
   }
 
+  /** Removes all caches that no build is using. */
+  async clear(): Promise<void> {
+    for (const name of readdirSync(this.#folder)) await this.#hold(name, async claim => this.#discard(name, claim))
+  }
+
   async #run(cache: HeldCache, run: (home: string | undefined) => Promise<void>): Promise<void> {
     const { name, claim, held, signal } = cache
     const found = this.#readMarker(name)

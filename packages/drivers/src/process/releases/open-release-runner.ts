@@ -1,7 +1,8 @@
-import { silentLogger } from '@waiter/base'
+import { type ServiceId, silentLogger } from '@waiter/base'
 import type { MeasureDisk, ReleaseId } from '@waiter/releases'
 import { schedulerClock } from '@waiter/schedulers'
 import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
+import { freeReleases, waitForTrash } from '../disk/free-releases.ts'
 import { findShell } from '../machine-needs.ts'
 import type { StartStep } from '../start-steps.ts'
 import { selectStarterEnvironment } from '../starter-environment.ts'
@@ -31,6 +32,8 @@ export interface ReleaseRunner {
   readonly host: ReleaseHost
   readonly startStep: StartStep
   readonly builds: Pick<Builds, 'follow' | 'list' | 'stop'>
+  /** Removes the build caches and the unused directories now. @returns the releases that must stay */
+  free(hasService: (id: ServiceId) => boolean): Promise<readonly ReleaseId[]>
   /** Stops all builds and downloads. Instances keep running. */
   close(): Promise<void>
 }
@@ -82,6 +85,12 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
     host,
     startStep: new ReleaseStep(host),
     builds,
+    free: async hasService => {
+      await caches.clear()
+      const held = await freeReleases(directories, dataDir, hasService)
+      await waitForTrash(directories)
+      return held
+    },
     close: async () => {
       unsubscribe()
       closing.abort(buildInterrupted(`the host ${host.hostId} is stopping`))

@@ -78,6 +78,20 @@ export class ReleaseDirectories {
     return readdirSync(this.#markersDir).filter(name => name.startsWith(`${tenant}-`) && this.#readMarker(name))
   }
 
+  /** Lists all complete directories, the one used last first. */
+  listByUse(): readonly (Marker & { readonly name: string })[] {
+    const all = readdirSync(this.#markersDir).flatMap(name => {
+      const marker = DIRECTORY_NAME.test(name) ? this.#readMarker(name) : undefined
+      return marker === undefined ? [] : [{ ...marker, name }]
+    })
+    return all.sort((a, b) => b.usedAtMs - a.usedAtMs)
+  }
+
+  /** Returns undefined if the directory is not complete. */
+  findMarker(name: string): Marker | undefined {
+    return this.#readMarker(name)
+  }
+
   /** Finds the directory in which a service has started. */
   findUsedBy(tenant: string, service: ServiceId): string | undefined {
     return this.listOf(tenant).find(name => this.#readMarker(name)?.services.includes(service))

@@ -1,0 +1,89 @@
+import { WaiterError } from '@waiter/base'
+import type { HostDiskCalls } from '@waiter/services/data'
+import {
+  type CallDiskResponse,
+  DiskServiceClient,
+  type DiskServiceServer,
+  DiskServiceService,
+} from '../generated/waiter/v1/disks.ts'
+import { callUnary, isUnimplemented, toServiceError } from './call-unary.ts'
+import { channelOptions } from './channel-options.ts'
+import { ClientPool } from './client-pool.ts'
+import type { NodeAuth } from './node-auth.ts'
+import type { RpcService } from './rpc-server.ts'
+
+/** Measuring or removing a million files takes minutes. */
+const CALL_MS_MAX = 300_000
+const METHODS = ['measure', 'free', 'collect', 'drop', 'discard'] as const
+
+/** Serves the disk of this host. @param find returns undefined unless this process has the host's scheduler */
+export function serveDisk(hostId: string, find: () => HostDiskCalls | undefined): RpcService {
+  const handlers: DiskServiceServer = {
+    callDisk: ({ request }, respond) => {
+      const carryOut = async (): Promise<unknown> => {
+        const disk = request.hostId === hostId ? find() : undefined
+        const method = METHODS.find(name => name === request.method)
+        if (disk === undefined) throw unreachable()
+        if (method === undefined) throw outdated()
+        return await Reflect.apply(disk[method], disk, JSON.parse(request.argumentsJson))
+      }
+      carryOut().then(
+        result => respond(null, { resultJson: JSON.stringify(result ?? null) }),
+        error => respond(toServiceError(error)),
+      )
+    },
+  }
+  return { definition: DiskServiceService, handlers }
+}
+
+/** The clients of `DiskService`. Connections are opened on first use. */
+export class DiskClients {
+  readonly #clients: ClientPool<DiskServiceClient>
+
+  constructor(auth: NodeAuth) {
+    this.#clients = new ClientPool(to => new DiskServiceClient(to, auth.channelCredentials, channelOptions(auth)))
+  }
+
+  /** Returns the disk of a host. Each call goes to the first of its control processes that takes it. */
+  of(hostId: string, addresses: readonly string[]): HostDiskCalls {
+    const call = async <Result>(method: (typeof METHODS)[number], ...args: readonly unknown[]): Promise<Result> => {
+      const request = { hostId, method, argumentsJson: JSON.stringify(args) }
+      for (const address of addresses) {
+        try {
+          const { resultJson } = await callUnary<CallDiskResponse>(
+            (...rest) => this.#clients.get(address).callDisk(request, ...rest),
+            CALL_MS_MAX,
+          )
+          return JSON.parse(resultJson) as Result
+        } catch (error) {
+          if (isUnimplemented(error)) throw outdated()
+          if (!(error instanceof WaiterError && error.retryable)) throw error
+        }
+      }
+      throw unreachable()
+    }
+    return {
+      measure: () => call('measure'),
+      free: () => call('free'),
+      collect: held => call('collect', held),
+      drop: collected => call('drop', collected),
+      discard: name => call('discard', name),
+    }
+  }
+
+  close(): void {
+    this.#clients.close()
+  }
+}
+
+function unreachable(): WaiterError {
+  const options = { code: 'WTR_HOST_UNREACHABLE', status: 503, retryable: true } as const
+  return new WaiterError('The host does not answer, or has no contact with a leader.', options)
+}
+
+function outdated(): WaiterError {
+  return new WaiterError('The host runs an earlier release of Waiter. Upgrade it.', {
+    code: 'WTR_UNFIT_HOST',
+    status: 503,
+  })
+}
