@@ -46,6 +46,7 @@ export const TOOLS = {
   test: {
     cluster: ['test/cluster/test-main.ts', 'Waiter, installed by Helm on a real Kubernetes cluster'],
     containers: ['test/containers/rig/test-main.ts', 'Waiter on real Docker and real Podman'],
+    machine: ['test/machine/main.ts', 'Waiter under systemd in a virtual machine'],
   },
   chaos: {
     composite: ['test/platforms/composite/chaos-main.ts', 'kills Waiter while a token moves to another platform'],

@@ -12,12 +12,15 @@ const PROGRAMS = '/opt/waiter'
 const RELEASES = `${PROGRAMS}/releases`
 const SYSCTL = '/etc/sysctl.d/60-waiter.conf'
 const ENABLED_UNITS = ['waiter.service', 'waiter-backup.timer']
+/** `waiter.service` starts this unit. */
+const INSTANCES_UNIT = 'waiter-instances.service'
 /** Maps the files in `deploy/systemd` to their installation paths. */
 const MANAGED_FILES = {
   'sysusers.conf': '/etc/sysusers.d/waiter.conf',
   'tmpfiles.conf': '/etc/tmpfiles.d/waiter.conf',
   'sysctl.conf': SYSCTL,
   'waiter.service': `${UNITS}/waiter.service`,
+  [INSTANCES_UNIT]: `${UNITS}/${INSTANCES_UNIT}`,
   'waiter-backup.service': `${UNITS}/waiter-backup.service`,
   'waiter-backup.timer': `${UNITS}/waiter-backup.timer`,
 }
@@ -64,6 +67,9 @@ export function planUndo(machine: Machine): readonly Step[] {
   const options = machine.isBooted ? ['--now'] : machine.rootOption
   return [
     ...units.map(unit => commandStep('turn off', 'systemctl', ...options, 'disable', unit)),
+    ...(machine.has(`${UNITS}/${INSTANCES_UNIT}`)
+      ? ifBooted(machine, commandStep('turn off', 'systemctl', 'stop', INSTANCES_UNIT))
+      : []),
     ...paths.map(path => removalStep(machine, path)),
     {
       text: `remove ${PROGRAMS} if it is empty`,

@@ -120,8 +120,9 @@ function findWorkload({ context, containers }: Adopter, stored: StoredInstance, 
   if (container !== undefined) return containers?.adopt(container, record, definition, sandbox) ?? null
   if (pid === null || startTicks === null || !isAlive(pid, startTicks)) return null
   context.ports.adopt([record.port, ...record.extraPorts])
-  const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
   const memMb = definition.effective.mem
+  if (stored.cgroup !== undefined) Cgroup.restoreLimit(stored.cgroup, Math.ceil(memMb * 2 ** 20))
+  const cgroup = stored.cgroup === undefined ? null : Cgroup.find(stored.cgroup)
   return new ProcessWorkload(context, {
     pid,
     startTicks,

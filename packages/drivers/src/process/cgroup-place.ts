@@ -21,10 +21,11 @@ export interface CgroupFacts {
 const SYSTEMD_UNIT = /\.(?:service|scope|slice|socket|mount)$/
 
 /**
- * Finds the parent for the cgroups of instances. It lies in this process's own subtree, so outer limits still apply.
+ * Finds the parent for the cgroups of instances. It lies in this process's own subtree or slice, so outer limits still apply.
  *
  * - Version 1: below this process's memory cgroup.
- * - Version 2: beside this process's cgroup, if their parent is delegated and has no processes of its own (systemd's
+ * - Version 2, in the unit `NAME.service`: the unit `NAME-instances.service` of the same slice, if it runs.
+ * - Otherwise with version 2: beside this process's cgroup, if their parent is delegated and has no processes of its own (systemd's
  *   `DelegateSubgroup=`), or below it if it is the machine's root cgroup. Elsewhere Linux forbids a cgroup to have both
  *   processes and children with a memory limit.
  *
@@ -36,12 +37,19 @@ export function findCgroupPlace(facts: CgroupFacts): CgroupPlace | null {
   if (v1 !== undefined) return { version: 1, folder: v1 }
   const own = locateCgroup(facts)
   if (own === undefined) return null
+  const [, unit] = /^(.*)\.service(?:\/[^/]+)?$/.exec(own) ?? []
+  const apart = `${unit}-instances.service`
+  if (unit !== undefined && offersMemory(facts, apart) && read(join(apart, 'cgroup.procs')) === '')
+    return { version: 2, folder: apart }
   // Only the machine's root cgroup has no `cgroup.type` file.
   const isRoot = read(join(own, 'cgroup.type')) === undefined
   const folder = isRoot ? own : dirname(own)
-  const hasMemory = read(join(folder, 'cgroup.controllers'))?.split(/\s+/).includes('memory') === true
   const isFree = isRoot || (!SYSTEMD_UNIT.test(basename(own)) && read(join(folder, 'cgroup.procs')) === '')
-  return hasMemory && isFree ? { version: 2, folder } : null
+  return offersMemory(facts, folder) && isFree ? { version: 2, folder } : null
+}
+
+function offersMemory({ read }: CgroupFacts, folder: string): boolean {
+  return read(join(folder, 'cgroup.controllers'))?.split(/\s+/).includes('memory') === true
 }
 
 /** Reads the cgroup state that this process can see. */

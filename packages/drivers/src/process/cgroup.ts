@@ -1,6 +1,6 @@
 import { chownSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import type { UserIdentity } from './accounts.ts'
 
 /** The prefix of Waiter's cgroups. Other cgroups are never touched. */
@@ -56,6 +56,17 @@ export class Cgroup {
       throw cause
     }
     return cgroup
+  }
+
+  /** Sets the limit of a v2 cgroup again. It is lost if systemd has disabled the controller while Waiter was down. */
+  static restoreLimit(path: string, limitBytes: number): void {
+    if (!basename(path).startsWith(CGROUP_PREFIX) || read(join(path, 'cgroup.type')) === '') return
+    try {
+      writeFileSync(join(dirname(path), 'cgroup.subtree_control'), '+memory')
+      new Cgroup(path, 2).#limit(limitBytes)
+    } catch {
+      // `find` then finds no cgroup, and Waiter measures the instance's memory itself.
+    }
   }
 
   /** Opens a cgroup that an earlier Waiter created. Returns null if it no longer exists. */

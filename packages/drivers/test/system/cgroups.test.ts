@@ -18,6 +18,7 @@ const V1 =
   '33 32 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n35 31 0:32 / /sys/fs/cgroup/memory rw,nosuid - cgroup cgroup rw,memory'
 const V2 = '30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate'
 const UNIT = '/sys/fs/cgroup/system.slice/waiter.service'
+const APART = '/sys/fs/cgroup/system.slice/waiter-instances.service'
 const DELEGATED = {
   [`${UNIT}/main/cgroup.type`]: 'domain',
   [`${UNIT}/cgroup.procs`]: '',
@@ -48,6 +49,13 @@ for (const [story, membership, mounts, files, want] of [
     V2,
     DELEGATED,
     { version: 2, folder: UNIT },
+  ],
+  [
+    'version 2: a unit for instances beside the own one',
+    '0::/system.slice/waiter.service/main',
+    V2,
+    { ...DELEGATED, [`${APART}/cgroup.procs`]: '', [`${APART}/cgroup.controllers`]: 'cpu memory' },
+    { version: 2, folder: APART },
   ],
   [
     'version 2: others are directly in it',

@@ -1,0 +1,71 @@
+/** Boots Debian under User-Mode Linux, without a network device, and runs `scenario.sh` in it. It needs root. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { borrowModules } from '../support/checkout-copy.ts'
+import { COMMITS, LATEST_RELEASE } from '../support/released.ts'
+
+const BOOTS = 3
+const BOOT_SECS_MAX = '170'
+const PACKAGES = '--include=systemd,systemd-sysv,dbus,curl,openssl,procps,mount,libstdc++6,libatomic1'
+const UNIT = `[Unit]
+Wants=multi-user.target
+After=multi-user.target
+[Service]
+Type=oneshot
+StandardOutput=tty
+ExecStart=/bin/bash /srv/scenario.sh
+`
+
+const work = mkdtempSync(join(tmpdir(), 'waiter-machine-'))
+const root = join(work, 'root')
+const run = (program: string, ...args: string[]) => execFileSync(program, args, { stdio: ['ignore', 2, 2] })
+
+/** Builds a checkout, and copies what its package would have. */
+function install(checkout: string, name: string): void {
+  run(process.execPath, join(checkout, 'scripts/package/bundle.ts'))
+  for (const part of ['package.json', 'LICENSE', 'deploy', 'dist'])
+    cpSync(join(checkout, part), join(root, 'srv', name, part), { recursive: true })
+}
+
+function createDisk(): void {
+  run('mmdebstrap', '--quiet', '--variant=essential', PACKAGES, 'bookworm', root, 'http://deb.debian.org/debian')
+  const released = join(work, 'released')
+  mkdirSync(released)
+  run('sh', '-ec', 'git archive "$0" | tar -x -C "$1"', COMMITS[LATEST_RELEASE], released)
+  borrowModules(released)
+  install(released, 'old')
+  install('.', 'new')
+  cpSync(process.execPath, join(root, 'usr/local/bin/node'), { dereference: true })
+  cpSync('test/machine/scenario.sh', join(root, 'srv/scenario.sh'))
+  writeFileSync(join(root, 'etc/systemd/system/scenario.service'), UNIT)
+  run('mke2fs', '-q', '-t', 'ext4', '-d', root, join(work, 'disk'), '8G')
+}
+
+/** Returns the lines that the scenario has written during one boot. */
+function boot(): readonly string[] {
+  const log = join(work, 'console')
+  const kernel = ['mem=3G', `ubd0=${work}/disk`, 'root=/dev/ubda', 'rw', `uml_dir=${work}`]
+  const terminal = ['con=null', 'ssl=null', 'con0=null,fd:1', 'quiet', 'systemd.unit=scenario.service']
+  // When it halts, the kernel signals its whole process group.
+  const script = `exec setsid -w timeout -k 3 ${BOOT_SECS_MAX} linux.uml "$@" </dev/null >"$0" 2>&1`
+  spawnSync('sh', ['-c', script, log, ...kernel, ...terminal], { env: { ...process.env, TMPDIR: '/dev/shm' } })
+  return readFileSync(log, 'utf8').match(/(?<=scenario: ).*/g) ?? []
+}
+
+try {
+  createDisk()
+  const lines: string[] = []
+  const count = (word: string): number => lines.filter(line => line.startsWith(word)).length
+  for (let boots = 0; boots < BOOTS && count('FAILED') === 0; boots++) {
+    const written = boot()
+    console.log(written.join('\n'))
+    lines.push(...written)
+  }
+  const failed = count('FAILED') || Number(count('finished') === 0)
+  console.log(`${count('passed')} passed, ${failed} failed`)
+  process.exitCode = failed === 0 ? 0 : 1
+} finally {
+  rmSync(work, { recursive: true, force: true })
+}
