@@ -22,6 +22,8 @@ const BLOG = {
   'single-instance': true,
   'scaling-policy': 'waiter',
 }
+/** A build's result is named by the hash of its compressed archive, so only the form of that name stays the same. */
+const BUILT_ID = /(?<=sha256:)[0-9a-f]{64}\b|(?<=[Vv]ersion (?:= )?)[0-9a-f]{12}\b/g
 const DIARY = echoService('diary', {
   'run-as-user': 'anna',
   'permitted-user': 'anna',
@@ -35,9 +37,10 @@ function by(user: string, ...probes: readonly Probe[]): readonly Probe[] {
   return probes.map(probe => ({
     ...probe,
     name: `${user}: ${probe.name}`,
-    observe: subject => {
+    observe: async subject => {
       writeFileSync(join(subject.directory, '.waiter.json'), settings, { mode: 0o600 })
-      return probe.observe({ ...subject, waiter: actAs(user, subject.waiter) })
+      const facts = await probe.observe({ ...subject, waiter: actAs(user, subject.waiter) })
+      return [...facts].map(fact => fact.replace(BUILT_ID, '<id>'))
     },
   }))
 }

@@ -199,7 +199,7 @@ expectAll('RO6 a deletion removes the record, and a new owner starts with an emp
 ])
 
 const OPEN = { authentication: 'disabled' }
-expectAll('RO7 only a candidate is withdrawn, for a good version that admits nobody else', [
+expectAll('RO7 J15 only a candidate is withdrawn, for a good version that admits nobody else', [
   [
     'in the overtime of the probation',
     good()
