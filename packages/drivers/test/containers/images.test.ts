@@ -88,7 +88,7 @@ t.test('pulls are limited in number, time, size and disk use', async t => {
   t.equal(w.registry.pulls.length, 2)
   for (const owner of ['bob', 'carol']) void begin(owner)
   await w.clock.settle()
-  t.equal(w.registry.pulls.length, PULLS_MAX)
+  t.equal(w.registry.pulls.length, PULLS_MAX + 1, 'the third owner gets a share, although the others came first')
   await w.clock.advance(60_000)
   t.match(await first, 'took longer than 60 s')
   w.push(SHOP, 'one')
