@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, existsSync, realpathSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import t, { type Test } from 'tap'
 import { parseRange } from '../src/deploy/detect/node-version.ts'
@@ -120,6 +120,32 @@ t.test("the server gets the host's Node or Waiter's own, whichever suits better"
       encoding: 'utf8',
     })
     t.strictSame([stdout.split('.')[0], stderr.includes('asks for Node')], [used, warns], `${node} ${nvmrc}`)
+  }
+})
+
+t.test('native modules are compiled with the headers of the Node that builds', async t => {
+  const header = (major: number) => `#define NODE_MAJOR_VERSION ${major}\n`
+  const root = createFolder(t, {
+    'old/include/node/node_version.h': header(20),
+    'same/include/node/node_version.h': header(24),
+    'source/src/node_version.h': header(24),
+    'whole/include/node/node_version.h': header(24),
+    'bin/node': '#!/bin/sh\nif [ "$1" = -v ]; then echo v24.12.0; else echo "$INSTALLATION"; fi',
+    'bin/npm': '#!/bin/sh\nprintenv npm_config_nodedir > used; true',
+  })
+  for (const name of ['node', 'npm']) chmodSync(join(root, 'bin', name), 0o755)
+  const { script } = await planFiles(t, { 'package.json': { scripts: { start: 'node a' }, dependencies: { a: '1' } } })
+  for (const [configured, installation, used] of [
+    ['old', 'whole', 'whole'],
+    ['old', 'bare', ''],
+    ['same', 'whole', 'same'],
+    ['source', 'bare', 'source'],
+    [undefined, 'whole', 'whole'],
+    [undefined, 'bare', ''],
+  ]) {
+    const env = { PATH: `${root}/bin:/bin:/usr/bin`, INSTALLATION: installation, npm_config_nodedir: configured }
+    spawnSync('/bin/sh', ['-c', script!], { cwd: root, env })
+    t.equal(readFileSync(join(root, 'used'), 'utf8').trim(), used, `${configured} and ${installation}`)
   }
 })
 

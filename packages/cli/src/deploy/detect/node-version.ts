@@ -16,8 +16,14 @@ const LTS_MAJORS: Readonly<Record<string, string>> = {
   jod: '22',
   krypton: '24',
 }
-/** The headers that npm is told to use belong to the host's Node. Waiter's own has its headers beside it, or none. */
-const USE_OWN_HEADERS = `if [ "$(command -v node)" = "$WAITER_NODE" ]; then export npm_config_nodedir="\${WAITER_NODE%/bin/node}"; [ -d "$npm_config_nodedir/include/node" ] || unset npm_config_nodedir; fi`
+/**
+ * A native module loads only in the Node whose headers compiled it, and the host's `nodedir` may name those of another.
+ * Then the build takes the headers beside its own Node. If there are none, node-gyp downloads them.
+ */
+const USE_FITTING_HEADERS = [
+  String.raw`headers_fit() { grep -qs "define NODE_MAJOR_VERSION $(node -v | tr -d v | cut -d. -f1)\$" "$npm_config_nodedir/include/node/node_version.h" "$npm_config_nodedir/src/node_version.h"; }`,
+  `headers_fit || { export npm_config_nodedir="$(node -p 'path.resolve(process.execPath, "../..")')"; headers_fit || unset npm_config_nodedir; }`,
+].join('; ')
 
 /** Returns what makes the build and the server use the Node that the project asks for. */
 export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files' | 'beforeBuild'> {
@@ -34,8 +40,8 @@ export function chooseNodeVersion(source: Source): Pick<Finding, 'path' | 'files
     const intervals = typeof text === 'string' ? parseRange(text) : undefined
     return intervals === undefined ? [] : [{ text: String(text), intervals }]
   })
-  if (ranges.length === 0) return {}
-  return { path: [`$(sh ${SCRIPT})`], files: { [SCRIPT]: renderScript(ranges) }, beforeBuild: USE_OWN_HEADERS }
+  if (ranges.length === 0) return { beforeBuild: USE_FITTING_HEADERS }
+  return { path: [`$(sh ${SCRIPT})`], files: { [SCRIPT]: renderScript(ranges) }, beforeBuild: USE_FITTING_HEADERS }
 }
 
 /** Parses a range of npm. Returns undefined for one that allows everything, and for other text, such as `lts/*`. */
