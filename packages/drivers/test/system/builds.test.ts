@@ -215,8 +215,9 @@ t.test("a build's secrets are inputs, and are masked before anything keeps its o
     return { secrets: { id: 'id', revision: time, secrets: [secret] }, env: { KEY: 'from env' } }
   }
   // The second name of the task's directory shows what the keeper has stored, after the build has removed the first.
+  // The output comes last, because it makes the build look into that directory.
   const stored = join(host.dataDir, 'stored')
-  const command = `echo \${#KEY} $KEY; printf corr; mv ${host.dataDir}/tasks/* ${stored}; ln -s ${stored} ${host.dataDir}/tasks/$(basename $WAITER_SANDBOX)`
+  const command = `mv ${host.dataDir}/tasks/* ${stored}; ln -s ${stored} ${host.dataDir}/tasks/$(basename $WAITER_SANDBOX); echo \${#KEY} $KEY; printf corr`
   const source = await upload('secret')
   const order = { source, command: 'echo $KEY' }
   t.match(await host.build({ ...order, ...withKey('one', 1) }), { output: '***\n', cached: false })
