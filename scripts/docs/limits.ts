@@ -1,8 +1,6 @@
 import { DEFAULT_LIMITS } from '@waiter/proxy'
-import { BUILD_LIMITS, DISK_RESERVE_BYTES, UPLOAD_LIMITS } from '@waiter/releases'
 import { REQUESTS_MAX } from '@waiter/scaling/simulator'
 import { ADMIN_TOKEN_BODY_LIMITS, createServicesConfig, HISTORY_LENGTH_MAX, TOKEN_BODY_LIMITS } from '@waiter/services'
-import { OPEN_DEPLOYMENTS_MAX } from '@waiter/services/deployments'
 import { ASYNC_SLOT_MS_MAX, SESSION_QUESTIONS_MAX, SESSIONS_MAX, SESSIONS_TOTAL_MAX } from '@waiter/slots'
 import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { ACCOUNT_ORDERS_MAX, ATTEMPTS_PER_HOUR_MAX } from '../../packages/acme/src/decide/schedule.ts'
@@ -13,7 +11,6 @@ import { LINES_MAX, SOURCES_MAX } from '../../packages/api/src/apps/service-logs
 import { SNAPSHOT_BYTES_MAX } from '../../packages/api/src/cluster/snapshot-routes.ts'
 import { BODY_BYTES_MAX } from '../../packages/api/src/contract/endpoint.ts'
 import { VALUES_MAX } from '../../packages/api/src/contract/query.ts'
-import { QUEUES_PER_USER_MAX } from '../../packages/api/src/deployments/stored-queue.ts'
 import { STATUS_BODY_BYTES_MAX } from '../../packages/api/src/general/basic.ts'
 import { KEPT_REPORT_CHARS_MAX, ROWS_MAX } from '../../packages/api/src/monitoring/external-metrics.ts'
 import { WATCHERS_MAX } from '../../packages/api/src/operations/instance-watch.ts'
@@ -26,8 +23,6 @@ import { FILE_BYTES_MAX } from '../../packages/cli/src/documents/read-text.ts'
 import { PIPED_ANSWER_MS } from '../../packages/cli/src/prompt.ts'
 import { TRACE_DAYS_MAX } from '../../packages/cli/src/simulate/parse-trace.ts'
 import { TRACE_BYTES_MAX } from '../../packages/cli/src/simulate/read-trace.ts'
-import { RELEASES_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-records.ts'
-import { UPLOADS_MAX, UPLOADS_PER_OWNER_MAX } from '../../packages/cluster/src/releases/release-store.ts'
 import { VIEWERS_MAX } from '../../packages/dashboard/src/feed/feed.ts'
 import { SEGMENTS_MAX } from '../../packages/drivers/src/process/output/output-archive.ts'
 import { BACKLOG_BYTES_MAX } from '../../packages/drivers/src/process/output/output-tail.ts'
@@ -44,11 +39,11 @@ import { STOPPED_HISTORIES_MAX, STOPPED_MAX } from '../../packages/leader/src/st
 import { COLD_STARTS_MAX } from '../../packages/protocol/src/journal/cold-starts.ts'
 import { EVENTS_MAX } from '../../packages/protocol/src/journal/event-log.ts'
 import { PENDING_LIMITS } from '../../packages/protocol/src/rpc/pending-connections.ts'
-import { TRANSFER_MS_MAX } from '../../packages/protocol/src/rpc/release-client.ts'
 import { CLIENTS_PART } from '../../packages/proxy/src/engine/client-room.ts'
 import { DEFAULT_HTTP2_LIMITS } from '../../packages/proxy/src/h2/limits.ts'
-import { NAME_BYTES_MAX, PATH_BYTES_MAX } from '../../packages/releases/src/limits.ts'
 import { LOCATION_CHARS_MAX } from '../../packages/router/src/async/async-location.ts'
+import { PULLS_MAX, PULLS_PER_OWNER_MAX } from '../../packages/drivers/src/containers/images/image-puller.ts'
+import { OWNER_BYTES_MAX } from '../../packages/drivers/src/process/disk/ended-file-rules.ts'
 import { HELD_MAX } from '../../packages/router/src/async/async-requests.ts'
 import { NO_WAKE_WAITING_MAX } from '../../packages/router/src/pipeline/no-wake-requests.ts'
 import { RUNNING_CALLS_MAX } from '../../packages/router/src/schedules/scheduled-calls.ts'
@@ -88,6 +83,7 @@ import {
   TOKEN_SETS_PER_SERVICE_MAX,
 } from '../../packages/services/src/versions/reference-history.ts'
 import { BUILD_SECTION } from './build-limits.ts'
+import { RELEASE_SECTION } from './release-limits.ts'
 import { TASK_SECTION } from './task-limits.ts'
 import { DEPLOYMENT_LIMITS } from './deployment-limits.ts'
 import {
@@ -105,7 +101,6 @@ import {
 const { defaults } = createServicesConfig()
 const [firstPort, lastPort] = defaultOf('scheduler-config.process.port-range') as [number, number]
 const constraints = defaultOf('service-description-constraints') as Record<'cmd' | 'cpus' | 'mem', { max: number }>
-const RELEASE_QUOTA = 'release-config.limit-bytes-per-owner'
 const CONSTRAINTS = linkTo('service-description-constraints')
 
 /** Every limit that users and operators may meet, in the order of docs/reference/limits.md. */
@@ -291,7 +286,26 @@ export const LIMITS: readonly LimitSection[] = [
         'the next ones [start later](sharing.md#the-cores-of-a-host)',
         FIXED,
       ],
+      [
+        'a data directory',
+        'none',
+        '[its instances stop](../operations/disk-space.md#limit-data-directories)',
+        linkTo('scheduler-config.process.data-directory-bytes-max'),
+      ],
+      [
+        'files of ended instances',
+        `${bytes(OWNER_BYTES_MAX)} per owner`,
+        '[the oldest are deleted](../operations/disk-space.md#files-of-ended-instances)',
+        FIXED,
+      ],
+      ['pulls of images on a host', `${PULLS_MAX}, shared; ${PULLS_PER_OWNER_MAX} per owner`, 'the others wait', FIXED],
       ['memory of an instance', '`mem`', 'it is killed', '`mem` of the token'],
+      [
+        'processes and threads of a user on a host',
+        'none',
+        'no further one starts',
+        linkTo('scheduler-config.process.user-pids-max'),
+      ],
       [
         'stdout of an instance, and its stderr',
         bytes(numberOf('scheduler-config.process.log-bytes-max')),
@@ -362,29 +376,7 @@ export const LIMITS: readonly LimitSection[] = [
       ['slot of an asynchronous request', duration(ASYNC_SLOT_MS_MAX), 'it is free for other requests', FIXED],
     ],
   },
-  {
-    title: 'Releases',
-    rows: [
-      ['upload, compressed', bytes(UPLOAD_LIMITS.bytesMax), '413', FIXED],
-      ['upload, unpacked', bytes(UPLOAD_LIMITS.unpackedBytesMax), '413', FIXED],
-      ['files and directories of an upload', count(UPLOAD_LIMITS.entriesMax), '413', FIXED],
-      ['result of a build, compressed', bytes(BUILD_LIMITS.bytesMax), 'the build fails', FIXED],
-      ['result of a build, unpacked', bytes(BUILD_LIMITS.unpackedBytesMax), 'the build fails', FIXED],
-      ['files and directories of a build', count(BUILD_LIMITS.entriesMax), 'the build fails', FIXED],
-      ['path in a release', `${bytes(PATH_BYTES_MAX)}; each name ${bytes(NAME_BYTES_MAX)}`, '400', FIXED],
-      ['archives of one owner', bytes(defaultOf(RELEASE_QUOTA) as number), '403', linkTo(RELEASE_QUOTA)],
-      ['releases of one owner', count(RELEASES_PER_OWNER_MAX), '403', FIXED],
-      ['uploads at once', `${UPLOADS_MAX}, shared; of one owner ${UPLOADS_PER_OWNER_MAX}`, '503', FIXED],
-      [
-        'open deployments',
-        `${OPEN_DEPLOYMENTS_MAX} of one token; one user at ${count(QUEUES_PER_USER_MAX)} tokens`,
-        '429',
-        FIXED,
-      ],
-      ['time of one upload or copy', duration(TRANSFER_MS_MAX), '503', FIXED],
-      ['disk space that releases leave free', `${bytes(DISK_RESERVE_BYTES)}, at most 5 %`, '507', FIXED],
-    ],
-  },
+  RELEASE_SECTION,
   {
     title: 'The API',
     rows: [

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import { VirtualClock } from '@waiter/testkit/clock'
 import t from 'tap'
@@ -31,21 +31,23 @@ for (const [story, version, folder, membership, files, want] of [
   })
 
 t.test(
-  'with version 2, the CPU is shared down to the services, and memory is limited down to the instances',
+  'with version 2, a user gets a share of the CPU and a limit on processes, and instances one on memory',
   async t => {
     const folder = t.testdir()
-    const cgroups = new ServiceCgroups({ version: 2, folder }, 'all')
-    t.strictSame([cgroups.provide('s', null)], cgroups.list())
-    const files = [
-      'cgroup.subtree_control',
-      'all/cpu.weight',
-      'all/cgroup.subtree_control',
-      'all/s/cgroup.subtree_control',
-    ]
-    t.strictSame(
-      files.map(file => readFileSync(join(folder, file), 'utf8')),
-      ['+cpu', '50', '+cpu +memory', '+memory'],
-    )
+    const cgroups = new ServiceCgroups({ version: 2, folder }, 'all', { folder, max: 99 })
+    const provided = cgroups.provide({ name: 's', user: 'alice', identity: null, weight: 0.1 })
+    t.strictSame(provided, cgroups.list())
+    const user = relative(folder, dirname(provided[0]!))
+    const want = {
+      'cgroup.subtree_control': '+cpu +pids',
+      'all/cpu.weight': '50',
+      'all/cgroup.subtree_control': '+cpu +memory +pids',
+      [`${user}/pids.max`]: '99',
+      [`${user}/cgroup.subtree_control`]: '+cpu +memory',
+      [`${user}/s/cpu.weight`]: '10',
+      [`${user}/s/cgroup.subtree_control`]: '+memory',
+    }
+    for (const [file, text] of Object.entries(want)) t.equal(readFileSync(join(folder, file), 'utf8'), text, file)
   },
 )
 

@@ -65,7 +65,10 @@ export function readCgroupFacts(): CgroupFacts {
 }
 
 /** Returns the directory of this process's cgroup: the v1 cgroup of `controller` if given, otherwise the v2 cgroup. */
-export function locateCgroup({ membership, mounts }: CgroupFacts, controller?: 'cpu' | 'memory'): string | undefined {
+export function locateCgroup(
+  { membership, mounts }: CgroupFacts,
+  controller?: 'cpu' | 'memory' | 'pids',
+): string | undefined {
   for (const line of membership.split('\n')) {
     const [, id, controllers = '', path] = /^(\d+):([^:]*):(.*)$/.exec(line) ?? []
     if (controller === undefined ? id === '0' && controllers === '' : controllers.split(',').includes(controller))

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { CGROUP_PREFIX, Cgroup } from './cgroup.ts'
 import { type CgroupPlace, readCgroupFacts } from './cgroup-place.ts'
-import { findCpuPlace, ServiceCgroups } from './cpu/service-cgroups.ts'
+import { findCpuPlace, findPidsFolder, listFolders, ServiceCgroups } from './cpu/service-cgroups.ts'
 import type { UserIdentity } from './accounts.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
@@ -13,10 +13,9 @@ const BYTES_PER_MIB = 1024 * 1024
 /** Creates the cgroups for the instances of one data directory. */
 export class Cgroups {
   readonly version: CgroupPlace['version']
-  /** Null unless `shareCpu` has succeeded. */
+  /** Null unless `share` has succeeded. */
   services: ServiceCgroups | null = null
   readonly #folder: string
-  readonly #owner: string
   readonly #prefix: string
 
   /**
@@ -26,26 +25,32 @@ export class Cgroups {
   constructor(place: CgroupPlace, dataDir: string) {
     this.version = place.version
     this.#folder = place.folder
-    const { dev, ino } = statSync(dataDir)
-    this.#owner = createHash('sha256').update(`${dataDir} ${dev} ${ino}`).digest('hex').slice(0, 10)
-    this.#prefix = `${CGROUP_PREFIX}${this.#owner}-`
+    this.#prefix = `${CGROUP_PREFIX}${nameOwner(dataDir)}-`
     if (place.version === 2) this.#enableMemory()
     this.create(`trial-${process.pid}`, 1, null).remove()
   }
 
-  /** Begins to keep cgroups for services, if Waiter may use the CPU controller. */
-  shareCpu(log: Logger): this {
-    const place = findCpuPlace({ version: this.version, folder: this.#folder }, readCgroupFacts())
+  /**
+   * Begins to keep cgroups for users and their services, if Waiter may use the CPU controller.
+   *
+   * @param schedulerDir the real path of the scheduler's directory, by which its instances and the host's tasks meet
+   * @param pidsMax the limit on the processes and threads of one user
+   */
+  share(schedulerDir: string, pidsMax: number | null, log: Logger): this {
+    const facts = readCgroupFacts()
+    const place = findCpuPlace({ version: this.version, folder: this.#folder }, facts)
     if (place === null) return this
-    const services = new ServiceCgroups(place, `${CGROUP_PREFIX}services-${this.#owner}`)
-    const trial = `trial-${process.pid}`
+    const folder = findPidsFolder(place, facts)
+    const pids = pidsMax === null || folder === undefined ? undefined : { folder, max: pidsMax }
+    const services = new ServiceCgroups(place, `${CGROUP_PREFIX}services-${nameOwner(schedulerDir)}`, pids)
+    const name = `trial-${process.pid}`
     try {
-      services.provide(trial, null)
+      services.provide({ name, user: '', identity: null })
       this.services = services
     } catch (cause) {
       log.info({ ...place, cause: String(cause) }, 'cannot create cgroups for the CPU; instances get nice values')
     }
-    services.removeUnused(trial)
+    services.removeUnused(name)
     return this
   }
 
@@ -62,17 +67,18 @@ export class Cgroups {
   /** Lists the cgroups of this data directory, including those left by an earlier Waiter. */
   list(): readonly string[] {
     const parents = [this.#folder, ...((this.version === 2 && this.services?.list()) || [])]
-    return parents.flatMap(parent =>
-      readdirSync(parent)
-        .filter(name => name.startsWith(this.#prefix))
-        .map(name => join(parent, name)),
-    )
+    return parents.flatMap(listFolders).filter(path => basename(path).startsWith(this.#prefix))
   }
 
   #enableMemory(): void {
     const file = join(this.#folder, 'cgroup.subtree_control')
     if (!readFileSync(file, 'latin1').split(/\s+/).includes('memory')) writeFileSync(file, '+memory')
   }
+}
+
+function nameOwner(directory: string): string {
+  const { dev, ino } = statSync(directory)
+  return createHash('sha256').update(`${directory} ${dev} ${ino}`).digest('hex').slice(0, 10)
 }
 
 /** Returns null if there is no place for cgroups, or Waiter is not permitted to create them there. */
@@ -84,6 +90,25 @@ export function openCgroups(place: CgroupPlace | null, dataDir: string, log: Log
     log.info({ ...place, cause: String(cause) }, 'cannot create cgroups; instances run without them')
     return null
   }
+}
+
+interface CgroupSettings {
+  readonly cgroupPlace: CgroupPlace | null
+  readonly userPidsMax: number | null
+  readonly log: Logger
+}
+
+/** Opens the cgroups of a directory, and those in which users share the host (`Cgroups.share`). */
+export function openSharedCgroups(
+  settings: CgroupSettings,
+  dataDir: string,
+  schedulerDir: string = dataDir,
+): Cgroups | null {
+  const { cgroupPlace, userPidsMax, log } = settings
+  const cgroups = openCgroups(cgroupPlace, dataDir, log)?.share(schedulerDir, userPidsMax, log) ?? null
+  if (userPidsMax !== null && !cgroups?.services?.limitsProcesses)
+    log.warn({}, 'user-pids-max has no effect, because it needs cgroups with the controllers cpu and pids')
+  return cgroups
 }
 
 /** The delay between attempts to remove a cgroup, which may stay busy for a moment after its last process is gone. */

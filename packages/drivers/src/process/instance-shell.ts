@@ -32,8 +32,8 @@ export interface ShellStart {
   readonly environment: Readonly<Record<string, string>>
   readonly identity: UserIdentity | null
   readonly cgroup: Cgroup | null
-  /** The path of the cgroup in which the service gets its share of the CPU. With version 2, it contains `cgroup`. */
-  readonly serviceCgroup?: string | undefined
+  /** The cgroup in which the service gets its share, in each hierarchy. With version 2, it contains `cgroup`. */
+  readonly serviceCgroups?: readonly string[]
 }
 
 /**
@@ -102,13 +102,15 @@ function chooseNpmShell(environment: ShellStart['environment'], shell: string): 
 }
 
 /** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */
-function describePrelude({ environment, cgroup, serviceCgroup }: ShellStart): Record<string, string> {
+function describePrelude({ environment, cgroup, serviceCgroups = [] }: ShellStart): Record<string, string> {
+  const [cpu, pids] = cgroup?.version === 1 ? serviceCgroups : []
   const ownFile = environment['BASH_ENV']
   return {
     BASH_ENV: '/dev/fd/3',
     ...(ownFile === undefined ? {} : { WAITER_BASH_ENV: ownFile }),
     ...(cgroup === null ? {} : cgroup.version === 1 ? { WAITER_CGROUP: cgroup.tasks } : { WAITER_GATE: '4' }),
-    ...(cgroup?.version === 1 && serviceCgroup !== undefined && { WAITER_CPU_CGROUP: join(serviceCgroup, 'tasks') }),
+    ...(cpu !== undefined && { WAITER_CPU_CGROUP: join(cpu, 'tasks') }),
+    ...(pids !== undefined && { WAITER_PIDS_CGROUP: join(pids, 'tasks') }),
   }
 }
 
@@ -117,8 +119,9 @@ function renderPrelude(openFiles: number | null): string {
 exec 3<&-
 ${UNVEIL}if [ -n "$WAITER_CGROUP" ]; then { echo 0 >"$WAITER_CGROUP"; } 2>/dev/null; fi
 if [ -n "$WAITER_CPU_CGROUP" ]; then { echo 0 >"$WAITER_CPU_CGROUP"; } 2>/dev/null; fi
+if [ -n "$WAITER_PIDS_CGROUP" ]; then { echo 0 >"$WAITER_PIDS_CGROUP"; } 2>/dev/null; fi
 if [ -n "$WAITER_GATE" ]; then read -r -u 4 _; exec 4<&-; fi
-${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_CGROUP WAITER_CPU_CGROUP WAITER_GATE
+${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_CGROUP WAITER_CPU_CGROUP WAITER_PIDS_CGROUP WAITER_GATE
 if [ -n "$WAITER_BASH_ENV" ]; then
   export BASH_ENV="$WAITER_BASH_ENV"
   unset WAITER_BASH_ENV

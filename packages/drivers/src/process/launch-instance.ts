@@ -100,13 +100,13 @@ async function spawnInstance(
   withReserve('half', () => mkdirSync(allocation.directory, { mode: 0o700 })) // fails if it exists: an id is never used twice
   if (identity !== null) chownSync(allocation.directory, identity.uid, identity.gid)
   const before = createRecord(launch, allocation)
-  const serviceCgroup = provideServiceCgroup(launch, identity)
-  const cgroup = createCgroup(launch, allocation, identity, serviceCgroup)
+  const serviceCgroups = provideServiceCgroups(launch, identity)
+  const cgroup = createCgroup(launch, allocation, identity, serviceCgroups[0])
   const place = cgroup === null ? {} : { cgroup: cgroup.path }
   const stored = { format: 1, bootId: context.bootId, definition, hasEnded: false, ...place } as const
   context.files.writeInstance({ ...stored, pid: null, startTicks: null, record: before })
   const spawnedAtMs = launch.options.clock.wallMs()
-  const child = await startShell(launch, allocation, { identity, cgroup, serviceCgroup })
+  const child = await startShell(launch, allocation, { identity, cgroup, serviceCgroups })
   if (child === null) return null
   const { pid, startTicks } = child
   const record: InstanceRecord = {
@@ -144,7 +144,7 @@ async function spawnInstance(
 async function startShell(
   launch: Launch,
   allocation: InstanceAllocation,
-  placing: Pick<ShellStart, 'identity' | 'cgroup' | 'serviceCgroup'>,
+  placing: Pick<ShellStart, 'identity' | 'cgroup' | 'serviceCgroups'>,
 ): Promise<Child | null> {
   const { cgroup } = placing
   const { context, options, definition } = launch
@@ -163,12 +163,18 @@ async function startShell(
   return null
 }
 
-function provideServiceCgroup({ context, definition }: Launch, identity: UserIdentity | null): string | undefined {
+function provideServiceCgroups({ context, definition }: Launch, identity: UserIdentity | null): readonly string[] {
   try {
-    return context.cgroups?.services?.provide(definition.id, identity)
+    return (
+      context.cgroups?.services?.provide({
+        name: definition.id,
+        user: definition.effective['run-as-user'],
+        identity,
+      }) ?? []
+    )
   } catch (cause) {
     context.log.warn({ serviceId: definition.id, cause: String(cause) }, 'cannot create a cgroup for a service')
-    return undefined
+    return []
   }
 }
 

@@ -85,6 +85,8 @@ export interface ProcessSchedulerOptions {
    * The parent of the instances' cgroups, or null for no cgroups. Default: a place where this process may create them.
    */
   readonly cgroupPlace?: CgroupPlace | null
+  /** The limit on the processes and threads of one `run-as-user`. Default: none. */
+  readonly userPidsMax?: number | null
   /** Returns the password that the user `waiter` sends to a service. Default: empty. */
   readonly passwordFor?: (id: ServiceId) => string
   /**
@@ -139,6 +141,7 @@ export function resolveProcessOptions(options: ProcessSchedulerOptions): Resolve
     starterEnvironment: selectStarterEnvironment(process.env),
     openFiles: options.openFiles === undefined ? findOpenFilesLimit() : options.openFiles,
     cgroupPlace: findCgroupPlace(cgroupFacts),
+    userPidsMax: null,
     readHostMemory: () => readHostMemory(cgroupFacts),
     hostCpu: findHostCpu(cgroupFacts),
     passwordFor: () => '',

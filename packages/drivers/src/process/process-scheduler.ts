@@ -23,7 +23,7 @@ import { computeStopGraceMs, isResting, noteServiceUse, waitAtMost } from '@wait
 import { type ServiceDefinition, secretsRefOf } from '@waiter/services'
 import { adoptServices } from './adopt.ts'
 import { assertRunnable } from './assert-runnable.ts'
-import { openCgroups } from './cgroups.ts'
+import { openSharedCgroups } from './cgroups.ts'
 import type { ContainerRuntime } from './container-runtime.ts'
 import { CpuShares } from './cpu/cpu-shares.ts'
 import { DirectoryOwnership } from './directory-ownership.ts'
@@ -373,13 +373,13 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
   }
 
   #createContext(): InstanceContext {
-    const { clock, log, prng, portRange, portQuarantineMs, passwordFor, shell, openFiles, cgroupPlace } = this.#options
+    const { clock, log, prng, portRange, portQuarantineMs, passwordFor, shell, openFiles } = this.#options
     return {
       clock,
       log,
       members: new Members(this.#files.sandboxes.of),
       shell: new InstanceShell({ shell, dataDir: this.#files.dataDir, openFiles, spawner: this.#spawner, log }),
-      cgroups: openCgroups(cgroupPlace, this.#files.dataDir, log)?.shareCpu(log) ?? null,
+      cgroups: openSharedCgroups(this.#options, this.#files.dataDir),
       launchTurns: new Turns(LAUNCHES_PER_TURN),
       ports: new PortPool({ range: portRange, quarantineMs: portQuarantineMs, prng, nowMs: () => clock.nowMs() }),
       files: this.#files,

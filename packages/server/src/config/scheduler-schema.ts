@@ -198,6 +198,14 @@ export const scheduler = section('The scheduler, which runs the instances.', {
       .describe(
         'The [limit](../operations/disk-space.md#limit-data-directories) on each data directory. Default: none.',
       ),
+    'user-pids-max': z
+      .int()
+      .min(16)
+      .max(4_194_304)
+      .optional()
+      .describe(
+        'The limit on processes and threads of one `run-as-user` on a host. It needs [cgroups](../operations/running.md#cgroups). Default: none.',
+      ),
     'build-timeout-secs': z
       .int()
       .min(1)

@@ -40,6 +40,7 @@ export function openHostRunner(
     buildMsMax: settings['build-timeout-secs'] * 1000,
     openFiles: message.openFiles,
     ...(settings.cgroups ? {} : { cgroupPlace: null }),
+    userPidsMax: settings['user-pids-max'] ?? null,
     log,
   })
 }

@@ -77,6 +77,7 @@ export async function openHostScheduler(
       forward: (chunk, definition) => forwarder?.forward(chunk, definition),
     },
     openFiles: message.openFiles,
+    userPidsMax: processSettings['user-pids-max'] ?? null,
     ...(processSettings.cgroups ? {} : { cgroupPlace: null }),
   })
   void containers?.images.follow(scheduler)

@@ -21,7 +21,7 @@ import { type PullLine, PullProgress } from './pull-progress.ts'
 
 export const PULLS_MAX = 4
 /** One user's slow registry must leave room for the pulls of others. */
-const PULLS_PER_OWNER_MAX = 2
+export const PULLS_PER_OWNER_MAX = 2
 const OWNERS_MAX = 1_000
 
 export interface ImagePullerOptions {

@@ -1,11 +1,15 @@
-import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import type { ServiceId } from '@waiter/base'
+import { hash } from 'node:crypto'
+import { chownSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-place.ts'
 
+/** The file with a cgroup's weight, and its default value. */
+const WEIGHTS = { 1: ['cpu.shares', 1024], 2: ['cpu.weight', 100] } as const
 /** All services together weigh half as much as Waiter, which has the default weight. */
-const WEIGHTS = { 1: ['cpu.shares', '512'], 2: ['cpu.weight', '50'] } as const
+const ALL_WEIGHT = 0.5
+/** Another process may remove an empty parent while a cgroup is being created. */
+const TRIES_MAX = 3
 
 /**
  * Finds the parent for the cgroups that share the CPU, or returns null if Waiter has no CPU controller.
@@ -18,62 +22,129 @@ export function findCpuPlace(place: CgroupPlace, facts: CgroupFacts): CgroupPlac
     // If both controllers have one hierarchy, an instance would leave its memory limit behind.
     return folder === undefined || folder === place.folder ? null : { version: 1, folder }
   }
-  // Waiter may enable the controller in a cgroup that was delegated to it, but not for the whole machine.
-  const isRoot = facts.read(join(place.folder, 'cgroup.type')) === undefined
-  const offered = facts.read(join(place.folder, isRoot ? 'cgroup.subtree_control' : 'cgroup.controllers'))
-  return offered?.split(/\s+/).includes('cpu') ? place : null
+  return offers(place.folder, 'cpu', facts) ? place : null
+}
+
+/** Finds the parent for the cgroups that limit processes, by the rules of `findCpuPlace`. */
+export function findPidsFolder(cpu: CgroupPlace, facts: CgroupFacts): string | undefined {
+  if (cpu.version === 1) return locateCgroup(facts, 'pids')
+  return offers(cpu.folder, 'pids', facts) ? cpu.folder : undefined
+}
+
+/** Waiter may enable a controller in a cgroup that was delegated to it, but not for the whole machine. */
+function offers(folder: string, controller: string, { read }: CgroupFacts): boolean {
+  const isRoot = read(join(folder, 'cgroup.type')) === undefined
+  const offered = read(join(folder, isRoot ? 'cgroup.subtree_control' : 'cgroup.controllers'))
+  return offered?.split(/\s+/).includes(controller) === true
+}
+
+/** The limit on the processes and threads of one user, and the parent of the cgroups that enforce it. */
+export interface PidsLimit {
+  readonly folder: string
+  readonly max: number
+}
+
+/** A service or a task that needs a cgroup. */
+export interface Sharer {
+  readonly name: string
+  /** The `run-as-user`. */
+  readonly user: string
+  /** The account whose processes may enter the cgroup, if that is not Waiter's own. */
+  readonly identity: UserIdentity | null
+  /** Its weight among the services and tasks of its user. Default: 1. */
+  readonly weight?: number
 }
 
 /**
- * Keeps a cgroup for each service, below one for all services. So Linux shares the CPU first between Waiter and the
- * services, and then equally among the services. With version 2, the cgroups of instances lie in that of their service.
+ * Keeps a cgroup for each service and each task, below one for its user, below one for all. So Linux shares the CPU
+ * first between Waiter and the rest, then equally among the users, and then among the services and tasks of each. The
+ * cgroup of a user also limits processes. With version 2, the cgroup of an instance lies in that of its service.
  */
 export class ServiceCgroups {
-  readonly #place: CgroupPlace
-  readonly #folder: string
+  readonly #version: CgroupPlace['version']
+  readonly #pidsMax: number | undefined
+  /** The cgroups for all, the first for the CPU and the last for processes. With version 2 they are the same. */
+  readonly #roots: readonly string[]
 
   /** @param name must not begin like the names of instances' cgroups, or an earlier release would kill what is in it */
-  constructor(place: CgroupPlace, name: string) {
-    this.#place = place
-    this.#folder = join(place.folder, name)
+  constructor(place: CgroupPlace, name: string, pids?: PidsLimit) {
+    this.#version = place.version
+    this.#pidsMax = pids?.max
+    this.#roots = Array.from(new Set([place.folder, pids?.folder ?? place.folder]), parent => join(parent, name))
   }
 
-  /**
-   * Creates the cgroup of a service unless it exists, and returns its path.
-   *
-   * @param owner the user whose processes may enter it, if that is not Waiter's own user
-   */
-  provide(id: ServiceId, owner: UserIdentity | null): string {
-    const { version, folder: parent } = this.#place
-    const folder = join(this.#folder, id)
-    if (!existsSync(folder)) {
-      if (version === 2) enable(parent, '+cpu')
-      mkdirSync(this.#folder, { recursive: true })
-      writeFileSync(join(this.#folder, WEIGHTS[version][0]), WEIGHTS[version][1])
-      if (version === 2) enable(this.#folder, '+cpu +memory')
-      mkdirSync(folder)
-    }
-    if (version === 2) enable(folder, '+memory')
-    else if (owner !== null) chownSync(join(folder, 'tasks'), owner.uid, owner.gid)
-    return folder
-  }
-
-  /** Lists the cgroups of all services, including those left by an earlier Waiter. */
-  list(): readonly string[] {
-    if (!existsSync(this.#folder)) return []
-    const entries = readdirSync(this.#folder, { withFileTypes: true })
-    return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(this.#folder, name))
-  }
-
-  /** Removes the cgroup of one service, or of all. Linux refuses that for a cgroup that is in use. */
-  removeUnused(id?: ServiceId): void {
-    for (const folder of [...(id === undefined ? this.list() : [join(this.#folder, id)]), this.#folder]) {
+  /** Creates a cgroup unless it exists. Returns its path in each hierarchy, beginning with that of the CPU. */
+  provide(sharer: Sharer): readonly string[] {
+    for (let tries = 1; ; tries++) {
       try {
-        rmdirSync(folder)
-      } catch {
-        // The cgroup is in use, or gone.
+        return this.#roots.map(root => this.#provideIn(root, sharer))
+      } catch (error) {
+        if (tries === TRIES_MAX) throw error
       }
     }
+  }
+
+  get limitsProcesses(): boolean {
+    return this.#pidsMax !== undefined
+  }
+
+  /** Lists the cgroups of all services and tasks, including those left by an earlier Waiter. */
+  list(): readonly string[] {
+    return this.#roots.flatMap(listFolders).flatMap(listFolders)
+  }
+
+  /** Removes the cgroup of one service or task, or of all, and the parents that become empty. */
+  removeUnused(name?: string): void {
+    const users = this.#roots.flatMap(listFolders)
+    removeFolders([
+      ...(name === undefined ? this.list() : users.map(user => join(user, name))),
+      ...users,
+      ...this.#roots,
+    ])
+  }
+
+  #provideIn(root: string, { name, user, identity, weight = 1 }: Sharer): string {
+    const ofUser = join(root, `user-${hash('sha256', user).slice(0, 12)}`)
+    const folder = join(ofUser, name)
+    const pidsMax = root === this.#roots.at(-1) ? this.#pidsMax : undefined
+    mkdirSync(folder, { recursive: true })
+    if (this.#version === 2) {
+      const pids = pidsMax === undefined ? '' : ' +pids'
+      enable(dirname(root), `+cpu${pids}`)
+      enable(root, `+cpu +memory${pids}`)
+      enable(ofUser, '+cpu +memory')
+      enable(folder, '+memory')
+    } else if (identity !== null) chownSync(join(folder, 'tasks'), identity.uid, identity.gid)
+    if (pidsMax !== undefined) writeFileSync(join(ofUser, 'pids.max'), String(pidsMax))
+    if (root !== this.#roots[0]) return folder
+    const [file, standard] = WEIGHTS[this.#version]
+    writeFileSync(join(root, file), String(standard * ALL_WEIGHT))
+    if (weight !== 1) writeFileSync(join(folder, file), String(Math.round(standard * weight)))
+    return folder
+  }
+}
+
+/** Removes what `provide` has returned, and the parents that become empty. */
+export function removeProvided(folders: readonly string[]): void {
+  removeFolders(folders.flatMap(folder => [folder, dirname(folder), dirname(dirname(folder))]))
+}
+
+function removeFolders(folders: readonly string[]): void {
+  for (const folder of folders) {
+    try {
+      rmdirSync(folder)
+    } catch {
+      // The cgroup is in use, or gone.
+    }
+  }
+}
+
+export function listFolders(parent: string): readonly string[] {
+  try {
+    const entries = readdirSync(parent, { withFileTypes: true })
+    return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(parent, name))
+  } catch {
+    return [] // The cgroup is gone.
   }
 }
 

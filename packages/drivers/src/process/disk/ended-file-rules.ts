@@ -4,7 +4,7 @@ import { type DiskSize, findDiskShortage } from '@waiter/releases'
 /** How many ended instances of a service keep their files. */
 const INSTANCES_MAX = 2
 /** The limits on these files for one owner. */
-const OWNER_BYTES_MAX = 1024 ** 3
+export const OWNER_BYTES_MAX: number = 1024 ** 3
 const OWNER_DISK_SHARE_MAX = 0.05
 
 /** The files that an ended instance has left, apart from its output. */

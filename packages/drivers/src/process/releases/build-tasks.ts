@@ -110,6 +110,7 @@ async function describeCommand(host: ReleaseHost, build: BuildCommand): Promise<
     command: order.command,
     directory: host.directories.pathOf(held.name),
     ownsDirectory: true,
+    user: order.user,
     identity,
     memMb: order.memMb,
     hasLowPriority: true,

@@ -67,6 +67,7 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
     shell: findShell() ?? '/bin/bash',
     openFiles: null,
     cgroupPlace: findCgroupPlace(readCgroupFacts()),
+    userPidsMax: null,
     ...options,
     clock,
     log,

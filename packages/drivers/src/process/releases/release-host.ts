@@ -28,6 +28,8 @@ export interface ReleaseHost {
   readonly shell: string
   readonly openFiles: number | null
   readonly cgroupPlace: CgroupPlace | null
+  /** The limit on the processes and threads of one `run-as-user`. */
+  readonly userPidsMax: number | null
   readonly buildMsMax: number
   readonly clock: Clock
   readonly log: Logger

@@ -2,12 +2,12 @@
 import { execFile } from 'node:child_process'
 import { readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
-import { join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import { TASK_ENDS, type TaskEnd, type TerminalSize } from '@waiter/services'
 import type { UserIdentity } from '../accounts.ts'
 import { Cgroup } from '../cgroup.ts'
 import { removeTree } from '../clean-up.ts'
+import { removeProvided } from '../cpu/service-cgroups.ts'
 import { OutputPipe } from './output-pipe.ts'
 import type { ProcessLaunch } from './process-tasks.ts'
 import { runToEnd } from './run-to-end.ts'
@@ -15,9 +15,8 @@ import type { TaskKeeping } from './task-driver.ts'
 import { keepTask } from './task-keeper.ts'
 
 const SIGNAL_EXIT_BASE = 128
-/** Both values give a task about a tenth of the CPU time of an instance that competes with it. */
+/** Gives a task about a tenth of the CPU time of an instance that competes with it. */
 const NICENESS = 10
-const CPU_WEIGHT = 10
 
 await keepTask(runProcess)
 
@@ -39,7 +38,7 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
       onSpawn: ({ pid, stdin, outputs }) => {
         isSpawned = true
         for (const [index, pipe] of pipes.entries()) pipe.read(outputs[index] ?? null)
-        if (launch.hasLowPriority) lowerPriority(pid, cgroup)
+        if (launch.hasLowPriority) lowerPriority(pid)
         keeper.attach({ stdin, signal: name => signalGroup(pid, name), resize: size => resize(pid, identity, size) })
       },
     })
@@ -53,17 +52,14 @@ async function runProcess(launch: ProcessLaunch, keeper: TaskKeeping): Promise<T
   } finally {
     keeper.flush()
     await Promise.all(pipes.map(pipe => pipe.close()))
+    removeProvided(launch.shares)
     removeTree(sandbox, silentLogger)
   }
 }
 
-/** Linux may share the CPU among cgroups, among sessions, or among processes, so all three weights are lowered. */
-function lowerPriority(pid: number, cgroup: Cgroup | null): void {
-  const attempts = [
-    () => setPriority(pid, NICENESS),
-    () => writeFileSync(`/proc/${pid}/autogroup`, String(NICENESS)),
-    () => cgroup?.version === 2 && writeFileSync(join(cgroup.path, 'cpu.weight'), String(CPU_WEIGHT)),
-  ]
+/** Without cgroups, Linux may share the CPU among sessions or among processes, so both weights are lowered. */
+function lowerPriority(pid: number): void {
+  const attempts = [() => setPriority(pid, NICENESS), () => writeFileSync(`/proc/${pid}/autogroup`, String(NICENESS))]
   for (const attempt of attempts) {
     try {
       attempt()

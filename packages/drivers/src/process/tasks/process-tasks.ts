@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import type { TerminalSize } from '@waiter/services'
 import type { UserIdentity } from '../accounts.ts'
 import { Cgroup } from '../cgroup.ts'
-import { type Cgroups, openCgroups } from '../cgroups.ts'
+import { type Cgroups, openSharedCgroups } from '../cgroups.ts'
 import { endTree, removeTree } from '../clean-up.ts'
 import { Members } from '../members.ts'
 import type { ReleaseHost } from '../releases/release-host.ts'
@@ -20,6 +20,8 @@ export interface ProcessCommand {
   readonly ownsDirectory?: boolean
   /** The variables besides HOME and those that every instance inherits. */
   readonly environment: Readonly<Record<string, string>>
+  /** The `run-as-user`, of whose share of the host the command takes. */
+  readonly user: string
   readonly identity: UserIdentity | null
   readonly memMb: number
   readonly hasLowPriority?: boolean
@@ -39,9 +41,17 @@ export interface ProcessLaunch extends ProcessCommand {
   /** The task's HOME, which is removed at its end. */
   readonly sandbox: string
   readonly cgroup: string | null
+  /** The cgroup in which the task gets its share, in each hierarchy. With version 2, it contains `cgroup`. */
+  readonly shares: readonly string[]
 }
 
-type ProcessTaskHost = Pick<ReleaseHost, 'shell' | 'openFiles' | 'starterEnvironment' | 'cgroupPlace' | 'log'>
+/** The weight of a task with low priority, beside a service of its user. */
+const LOW_WEIGHT = 0.1
+
+type ProcessTaskHost = Pick<
+  ReleaseHost,
+  'shell' | 'openFiles' | 'starterEnvironment' | 'cgroupPlace' | 'userPidsMax' | 'log'
+>
 
 /** Runs tasks as processes of this machine. */
 export class ProcessTasks implements TaskDriver {
@@ -61,6 +71,7 @@ export class ProcessTasks implements TaskDriver {
       command: order.command,
       directory: additions.workingDirectory,
       environment: { HOST: '127.0.0.1', ...environment },
+      user: order.definition.effective['run-as-user'],
       identity,
       memMb: order.definition.effective.mem,
       hasInput: order.client !== undefined,
@@ -71,11 +82,13 @@ export class ProcessTasks implements TaskDriver {
   /** Creates the HOME and the cgroup of a task, and returns what its keeper needs. */
   describeCommand(id: string, command: ProcessCommand): ProcessLaunch {
     const { shell, openFiles, starterEnvironment } = this.#host
-    const { identity, environment, memMb } = command
+    const { user, identity, environment, memMb } = command
     const { homes, cgroups } = this.#open()
     const sandbox = join(homes, id)
     mkdirSync(sandbox, { mode: 0o700 })
     if (identity !== null) chownSync(sandbox, identity.uid, identity.gid)
+    const weight = command.hasLowPriority ? LOW_WEIGHT : 1
+    const shares = cgroups?.services?.provide({ name: `task-${id}`, user, identity, weight }) ?? []
     // Bash would run the file in BASH_ENV before the limits are in place.
     const { BASH_ENV: _, ...own } = environment
     return {
@@ -85,7 +98,8 @@ export class ProcessTasks implements TaskDriver {
       directory: command.directory ?? sandbox,
       environment: { ...starterEnvironment, HOME: sandbox, ...own, WAITER_SANDBOX: sandbox },
       sandbox,
-      cgroup: cgroups?.create(id, memMb, identity).path ?? null,
+      cgroup: cgroups?.create(id, memMb, identity, shares[0]).path ?? null,
+      shares,
     }
   }
 
@@ -95,6 +109,7 @@ export class ProcessTasks implements TaskDriver {
     const path = cgroups?.list().find(one => one.endsWith(`-${id}`))
     const tree = { pid: null, startTicks: null, sandbox, cgroup: path === undefined ? null : Cgroup.find(path) }
     await endTree({ ...tree, known: new Set() }, new Members(() => null), this.#host.log)
+    cgroups?.services?.removeUnused(`task-${id}`)
     removeTree(sandbox, this.#host.log)
   }
 
@@ -102,7 +117,7 @@ export class ProcessTasks implements TaskDriver {
     if (this.#opened !== undefined) return this.#opened
     makePassable(join(this.#dataDir, 'task-homes'))
     const homes = realpathSync(join(this.#dataDir, 'task-homes'))
-    this.#opened = { homes, cgroups: openCgroups(this.#host.cgroupPlace, homes, this.#host.log) }
+    this.#opened = { homes, cgroups: openSharedCgroups(this.#host, homes, realpathSync(this.#dataDir)) }
     return this.#opened
   }
 }

@@ -101,6 +101,8 @@ async function supervise(run: Command, started: Started): Promise<Outcome> {
     run.onSpawn({ pid: tree.pid!, stdin: child.stdin!, outputs: [child.stdout, child.stderr] })
     // Outside its cgroup, the command is held to its limit by the measurement below.
     if (cgroup !== null) await moveToCgroup(cgroup.path, tree.pid!).catch(() => undefined)
+    for (const path of cgroup?.version === 1 ? run.shares : [])
+      await moveToCgroup(path, tree.pid!).catch(() => undefined)
     gate.write('\n')
     while (outcome === undefined) {
       await waitAtMost(clock, MEMORY_CHECK_MS, ended.promise)
