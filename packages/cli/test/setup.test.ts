@@ -1,8 +1,12 @@
 import { X509Certificate } from 'node:crypto'
+import { chmodSync, statSync } from 'node:fs'
 import t from 'tap'
+import { parse } from 'yaml'
+import { loadSettings } from '../../server/src/config/load-settings.ts'
 import { planAcmeSection } from '../src/setup/acme-section.ts'
 import { planContainers } from '../src/setup/containers.ts'
 import { planFirstFiles } from '../src/setup/first-files.ts'
+import { renderLimits } from '../src/setup/limits.ts'
 import { Machine } from '../src/setup/machine.ts'
 import { copyRelease } from '../src/setup/release.ts'
 import { createCommandLine } from './support/command-line.ts'
@@ -91,4 +95,30 @@ t.test('--containers adds its section once, and refuses commands only on a new s
     const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])
     t.match(stdout, /remove .*\/containers\.conf\n.*remove .*podman\.socket\.d\/waiter\.conf/)
   }
+})
+
+t.test('the limits of a new installation follow from the size of the machine', async t => {
+  for (const [memGib, mem, pids] of [
+    [1, 1_024, 2_048],
+    [8, 4_096, 8_192],
+    [256, 131_072, 16_384],
+  ] as const)
+    t.strictSame(parse(renderLimits({ memBytes: memGib * 2 ** 30, diskBytes: 40e9 })), {
+      scaling: { quotas: { '*': { mem }, waiter: {} } },
+      'scheduler-config': { process: { 'user-pids-max': pids, 'data-directory-bytes-max': 20e9 } },
+    })
+})
+
+t.test('a new installation gets limits, and keeps them when --containers follows', async t => {
+  const machine = new Machine(`${cli.directory}/limits`)
+  const file = machine.locate('/etc/waiter/waiter.yaml')
+  for (const step of planFirstFiles(machine)) await step.run()
+  chmodSync(file, 0o640)
+  for (let round = 0; round < 2; round++)
+    for (const step of planContainers(machine, PODMAN).files) if (!step.text.includes('systemctl')) await step.run()
+  t.match(loadSettings(file), {
+    scaling: { quotas: { '*': { mem: Number } } },
+    'scheduler-config': { process: { 'user-pids-max': Number }, containers: { socket: PODMAN } },
+  })
+  t.equal(statSync(file).mode & 0o777, 0o640)
 })

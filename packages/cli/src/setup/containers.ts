@@ -21,6 +21,7 @@ ExecStartPost=/bin/chmod o+x /run/podman
 `
 /** Waiter writes this file at its first start. */
 const SIGN_OF_USE = '/var/lib/waiter/members.json'
+const SECTION_HEAD = /^scheduler-config:\n(?= {2}process:)/m
 const GROUP_READS_AND_WRITES = 0o060
 
 export interface ContainersPlan {
@@ -41,19 +42,19 @@ export function planContainers(machine: Machine, wanted: string | true): Contain
   const socket = wanted === true ? (scheduler?.containers?.socket ?? findSocket(machine)) : wanted
   if (!/^\/[\w./-]+$/.test(socket))
     throw cliError('usage', `--containers: ${JSON.stringify(socket)} is not an absolute path such as /run/docker.sock`)
-  if (scheduler !== undefined && scheduler.containers?.socket !== socket)
+  const isAdded = scheduler === undefined || isAsSetUp(machine, scheduler)
+  if (!isAdded && scheduler.containers?.socket !== socket)
     throw cliError(
       'setup',
       `${SERVER_CONFIG} already has a section scheduler-config. Set "containers: { socket: ${socket} }" in it, and repeat the command.`,
     )
   // Commands could open the socket, too. But a server that is in use may already depend on them.
-  const allowsCommands =
-    scheduler === undefined ? machine.has(SIGN_OF_USE) : scheduler.containers?.['allow-commands'] !== false
+  const allowsCommands = isAdded ? machine.has(SIGN_OF_USE) : scheduler.containers?.['allow-commands'] !== false
   const isPodman = socket === PODMAN_SOCKET || socket === `/var${PODMAN_SOCKET}`
   return {
     files: [
       ...(isPodman ? planPodmanGrant(machine) : planGroupGrant(machine, socket)),
-      ...(scheduler === undefined ? [sectionStep(machine, socket, allowsCommands)] : []),
+      ...(isAdded ? [sectionStep(machine, socket, allowsCommands)] : []),
     ],
     starts: isPodman ? [commandStep('apply the access', 'systemctl', 'restart', 'podman.socket')] : [],
     warning: `Whoever may open ${socket} can become root on this machine. This plan lets Waiter open it.\n${
@@ -93,11 +94,20 @@ function fileStep(machine: Machine, path: string, purpose: string, text: string)
 }
 
 function sectionStep(machine: Machine, socket: string, allowsCommands: boolean): Step {
-  const section = `scheduler-config:\n  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n`
+  const section = `  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n`
   return {
     text: `add scheduler-config.containers to ${SERVER_CONFIG}: images run on ${socket}`,
-    run: () => machine.append(SERVER_CONFIG, `\n${section}`),
+    run: () => {
+      const text = machine.read(SERVER_CONFIG) ?? ''
+      if (SECTION_HEAD.test(text)) machine.rewrite(SERVER_CONFIG, text.replace(SECTION_HEAD, `$&${section}`))
+      else machine.append(SERVER_CONFIG, `\nscheduler-config:\n${section}`)
+    },
   }
+}
+
+/** Tells whether the section has the form in which setup writes it, so that a further key can go below its head. */
+function isAsSetUp(machine: Machine, scheduler: SchedulerConfig): boolean {
+  return Object.keys(scheduler).join() === 'process' && SECTION_HEAD.test(machine.read(SERVER_CONFIG) ?? '')
 }
 
 function findSocket(machine: Machine): string {

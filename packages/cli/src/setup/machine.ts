@@ -1,13 +1,16 @@
 import { execFileSync } from 'node:child_process'
 import {
   appendFileSync,
+  chownSync,
   existsSync,
   lstatSync,
   mkdirSync,
   readFileSync,
   readlinkSync,
+  realpathSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -68,6 +71,14 @@ export class Machine {
   /** Adds text to a file of the operator, which keeps its owner and its permissions. */
   append(path: string, text: string): void {
     appendFileSync(this.locate(path), text, { flush: true })
+  }
+
+  /** Replaces the text of a file of the operator, which keeps its owner and its permissions. */
+  rewrite(path: string, text: string): void {
+    const file = realpathSync(this.locate(path))
+    const { mode, uid, gid } = statSync(file)
+    replaceFile(file, text, { mode: mode & 0o777, isDurable: true })
+    chownSync(file, uid, gid)
   }
 
   link(path: string, target: string): void {
