@@ -57,7 +57,12 @@ export const BUILD_SECTION: LimitSection = {
     ],
     ['time that an unused build cache stays', duration(UNUSED_CACHE_KEPT_MS), 'it is removed', FIXED],
     ['time to download and unpack a release', duration(FETCH_MS_MAX), 'the host tries again', FIXED],
-    ['downloads by pods and tasks, per router process', count(DOWNLOADS_MAX), '503 `WTR_TOO_MANY_DOWNLOADS`', FIXED],
+    [
+      'downloads by pods and tasks, per router process',
+      `${DOWNLOADS_MAX}, shared`,
+      '503 `WTR_TOO_MANY_DOWNLOADS`',
+      FIXED,
+    ],
     ["silence in a pod's download", duration(DOWNLOAD_SILENCE_SECS * 1000), 'the pod tries again', FIXED],
     [
       "attempts at a pod's download",

@@ -150,7 +150,7 @@ export const LIMITS: readonly LimitSection[] = [
         'the oldest is loaded again when needed',
         FIXED,
       ],
-      ['orders of certificates at once', count(ORDERS_AT_ONCE_MAX), 'the others wait', FIXED],
+      ['orders of certificates at once', `${ORDERS_AT_ONCE_MAX}, shared`, 'the others wait', FIXED],
       ['orders for one host name in an hour', count(ATTEMPTS_PER_HOUR_MAX), 'the next one waits', FIXED],
       [
         'orders of certificates in three hours',
@@ -255,7 +255,7 @@ export const LIMITS: readonly LimitSection[] = [
         FIXED,
       ],
       ['tokens in one sum of `/history`', count(HISTORY_TOKENS_MAX), '400', FIXED],
-      ['questions about the statistics that wait', count(HISTORY_QUESTIONS_MAX), '503', FIXED],
+      ['questions about the statistics that wait', `${HISTORY_QUESTIONS_MAX}, shared`, '503', FIXED],
       [
         'recorded demand in one answer',
         `${DEMAND_LIMITS.hours} hours, ${count(DEMAND_LIMITS.intervals)} intervals`,
@@ -363,7 +363,7 @@ export const LIMITS: readonly LimitSection[] = [
       ],
       [
         'asynchronous requests of a router process',
-        count(HELD_MAX),
+        `${count(HELD_MAX)}, shared`,
         'served, but their slots are free at once; the log says so',
         FIXED,
       ],

@@ -1,6 +1,7 @@
 import { type BackoffLimits, computeRetryMs } from './backoff.ts'
 import type { CancelTimer, Clock } from './clocks.ts'
 import type { Millis } from './ids.ts'
+import { OwnerShares } from './owner-shares.ts'
 import type { Signal } from './sleep.ts'
 
 /** The delay after which a key is due again. With `Infinity` or no delay, the key waits for its next mark. */
@@ -12,6 +13,8 @@ export interface WorkQueueOptions<Key> {
   readonly work: (key: Key) => NextDelay | Promise<NextDelay>
   /** How many keys are worked on at once. For synchronous work, this is the number in one turn of the event loop. */
   readonly atOnce: number
+  /** If set, owners share `atOnce`, and take turns. It is asked when a key is marked. */
+  readonly ownerOf?: (key: Key) => string
   /** Repeats work that has failed, with back-off for each key. Without it, a failure is an unhandled rejection. */
   readonly retry?: BackoffLimits & { readonly onError: (error: unknown, key: Key) => void }
   /** If true, the queue collects marks, but does no work until `start`. */
@@ -22,12 +25,16 @@ export interface WorkQueueOptions<Key> {
 }
 
 /**
- * Works on each marked key once, however often it was marked, and never on one key twice at a time. Keys take their
- * turns in the order of their marks. The queue has at most one mark and one timer for each key.
+ * Works on each marked key once, however often it was marked, and never on one key twice at a time. An owner's keys take
+ * their turns in the order of their marks. The queue has at most one mark and one timer for each key.
  */
 export class WorkQueue<Key = string> {
   readonly #options: WorkQueueOptions<Key>
-  readonly #marked = new Set<Key>()
+  /** The marked keys, each with its owner. */
+  readonly #marked = new Map<Key, string>()
+  /** The marked keys of each owner. The owner whose last turn is longest ago comes first. */
+  readonly #lines = new Map<string, Set<Key>>()
+  readonly #shares: OwnerShares
   readonly #running = new Map<Key, Promise<void>>()
   readonly #timers = new Map<Key, { readonly atMs: Millis; readonly cancel: CancelTimer }>()
   /** How often in a row the work on each key has failed. */
@@ -37,11 +44,13 @@ export class WorkQueue<Key = string> {
 
   constructor(options: WorkQueueOptions<Key>) {
     this.#options = options
+    this.#shares = new OwnerShares(options.atOnce)
     this.#isPaused = options.isPaused ?? false
     options.signal.addEventListener('abort', () => {
       for (const { cancel } of this.#timers.values()) cancel()
       this.#timers.clear()
       this.#marked.clear()
+      this.#lines.clear()
     })
   }
 
@@ -64,14 +73,18 @@ export class WorkQueue<Key = string> {
   mark(key: Key): void {
     if (this.#options.signal.aborted) return
     this.#cancelTimer(key)
-    this.#marked.add(key)
+    if (!this.#marked.has(key)) {
+      const owner = this.#options.ownerOf?.(key) ?? ''
+      this.#marked.set(key, owner)
+      this.#lines.set(owner, (this.#lines.get(owner) ?? new Set()).add(key))
+    }
     this.#schedule()
   }
 
   /** Drops the key's mark, timer and back-off. Work that is running goes on. */
   unmark(key: Key): void {
     this.#cancelTimer(key)
-    this.#marked.delete(key)
+    this.#dropMark(key)
     this.#failures.delete(key)
   }
 
@@ -102,16 +115,35 @@ export class WorkQueue<Key = string> {
     this.#isScheduled = true
     this.#options.clock.soon(() => {
       this.#isScheduled = false
-      for (const key of this.#marked) {
-        if (this.#running.size >= this.#options.atOnce) break
-        if (this.#running.has(key)) continue
-        this.#marked.delete(key)
-        this.#running.set(
-          key,
-          this.#run(key).then(delayMs => this.#finish(key, delayMs)),
-        )
+      // An owner who gets a turn moves to the end of the map, so this loop comes to that owner again.
+      for (const [owner, line] of this.#lines) {
+        if (this.#shares.hasRoom(owner)) this.#beginNext(owner, line)
+        else if (this.#shares.heldBy(owner) === 0) break
       }
     })
+  }
+
+  #beginNext(owner: string, line: Set<Key>): void {
+    for (const key of line) {
+      if (this.#running.has(key)) continue
+      this.#dropMark(key)
+      if (this.#lines.delete(owner)) this.#lines.set(owner, line)
+      this.#shares.take(owner)
+      this.#running.set(
+        key,
+        this.#run(key).then(delayMs => this.#finish(key, owner, delayMs)),
+      )
+      return
+    }
+  }
+
+  #dropMark(key: Key): void {
+    const owner = this.#marked.get(key)
+    if (owner === undefined) return
+    this.#marked.delete(key)
+    const line = this.#lines.get(owner)
+    line?.delete(key)
+    if (line?.size === 0) this.#lines.delete(owner)
   }
 
   async #run(key: Key): Promise<NextDelay> {
@@ -130,7 +162,8 @@ export class WorkQueue<Key = string> {
     }
   }
 
-  #finish(key: Key, delayMs: NextDelay): void {
+  #finish(key: Key, owner: string, delayMs: NextDelay): void {
+    this.#shares.release(owner)
     this.#running.delete(key)
     if (delayMs !== undefined) this.markAfter(key, delayMs)
     this.#schedule()

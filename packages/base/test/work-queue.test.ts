@@ -93,3 +93,14 @@ t.test('a paused queue collects marks, and an ended one leaves nothing behind', 
   await clock.advance(1_000)
   t.strictSame(runs, ['a@10', 'finished'])
 })
+
+t.test('an owner whose work hangs leaves the others their share, and owners take turns', async t => {
+  const work = (key: string) => (key.startsWith('b') ? new Promise<void>(() => undefined) : undefined)
+  const { clock, queue, runs } = open({ work, ownerOf: key => key.charAt(0) })
+  for (const key of ['b1', 'b2', 'b3']) queue.mark(key)
+  await clock.settle()
+  for (const key of ['a1', 'a2', 'a3', 'c1', 'c2']) queue.mark(key)
+  await clock.settle()
+  t.equal(runs.join(' ').replaceAll('@0', ''), 'b1 b2 a1 c1 a2 c2 a3')
+  t.equal(queue.size, 1)
+})

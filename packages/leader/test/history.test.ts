@@ -36,7 +36,7 @@ class HistoryWorld extends World {
   }
 
   async readDemand(seconds: number) {
-    const answer = this.leader.readDemand('app', seconds)
+    const answer = this.leader.readDemand('app', seconds, 'ann')
     await this.clock.settle()
     return await answer
   }

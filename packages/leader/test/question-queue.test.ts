@@ -7,8 +7,8 @@ function setUp() {
   const queue = new QuestionQueue(clock)
   const answered: number[] = []
   /** Asks a question that takes as many milliseconds as its size says. */
-  const ask = (size: number): Promise<void> =>
-    queue.add(size, async () => {
+  const ask = (size: number, user = 'bob'): Promise<void> =>
+    queue.add(user, size, async () => {
       await new Promise<void>(resolve => clock.schedule(size, resolve))
       answered.push(size)
     })
@@ -34,10 +34,22 @@ t.test('a small question passes the large ones, and takes the place of one in a 
   t.strictSame(answered, [10_000, 5], 'the rest after a slow answer has a limit')
 })
 
+t.test(
+  "a large question takes a place in a queue that another user has filled, and waits for one of that user's",
+  async t => {
+    const { clock, answered, ask } = setUp()
+    const small = Array.from({ length: HISTORY_QUESTIONS_MAX }, () => ask(1))
+    void ask(50, 'alice')
+    await t.rejects(small.at(-1)!, { status: 503 })
+    await clock.advance(53)
+    t.strictSame(answered, [1, 1, 50, 1])
+  },
+)
+
 t.test('a question that fails does not stop the next', async t => {
   const { queue } = setUp()
-  const failing = queue.add(1, () => Promise.reject(new Error('unreadable')))
-  const next = queue.add(1, async () => 'answer')
+  const failing = queue.add('bob', 1, () => Promise.reject(new Error('unreadable')))
+  const next = queue.add('bob', 1, async () => 'answer')
   await t.rejects(failing, { message: 'unreadable' })
   t.equal(await next, 'answer')
 })

@@ -56,6 +56,7 @@ export class CertificateKeeper {
     this.#queue = new WorkQueue({
       work: name => this.#review(name),
       atOnce: ORDERS_AT_ONCE_MAX,
+      ownerOf: name => this.#wanted.latestUserOf(name)?.owner ?? '',
       retry: { firstMs: STORE_RETRY_MS, maxMs: STORE_RETRY_MS, onError },
       isPaused: true,
       clock,

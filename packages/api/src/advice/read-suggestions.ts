@@ -36,9 +36,9 @@ export async function readSuggestions(
   if (!resolved.ok || !mayInspect(requester, resolved.value.core, entitlements)) return []
   const { serviceId, core } = resolved.value
   const [day, week, tokenWeek, overridden, { answers }] = await Promise.all([
-    readHistory(parts, { serviceId }, '24h'),
-    readHistory(parts, { serviceId }, '7d'),
-    readHistory(parts, { tokens: [token] }, '7d'),
+    readHistory(parts, { serviceId, user: requester }, '24h'),
+    readHistory(parts, { serviceId, user: requester }, '7d'),
+    readHistory(parts, { tokens: [token], user: requester }, '7d'),
     parts.overrides.read(serviceId),
     askRouters(leaderOf(parts), 'quiet-senders', { serviceId }, ASK_MS),
   ])

@@ -33,7 +33,7 @@ export function addHistoryRoute(endpoints: Endpoints, parts: ApiParts): void {
       const tokens = token?.split(',')
       if (tokens?.includes('') || serviceId === '') throw badRequest('token and service-id must not be empty')
       const { readHistory } = await import('../status/read-history.ts')
-      return call.json(await readHistory(parts, { tokens, serviceId }, period))
+      return call.json(await readHistory(parts, { tokens, serviceId, user: call.env.requester }, period))
     },
   )
 }

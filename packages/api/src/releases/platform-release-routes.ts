@@ -1,4 +1,4 @@
-import { WaiterError } from '@waiter/base'
+import { OwnerShares, WaiterError } from '@waiter/base'
 import { DOWNLOAD_PATH, DOWNLOAD_USER, isReleaseId, isSignatureOf, readSignature } from '@waiter/releases'
 import { findDeployProblem, type JsonObject } from '@waiter/services'
 import { z } from 'zod'
@@ -8,12 +8,21 @@ import { tokenFailure } from '../writers/token-service.ts'
 import { releasesOf } from './release-access.ts'
 import { sendArchive } from './send-archive.ts'
 
-/** How many downloads one router process serves at once. */
+/** How many downloads one router process serves at once. The owners of the releases share it. */
 export const DOWNLOADS_MAX = 128
 
 /** Registers the endpoints for releases that run as pods or tasks. */
 export function addPlatformReleaseRoutes(endpoints: Endpoints, parts: ApiParts): void {
-  let downloads = 0
+  const downloads = new OwnerShares(DOWNLOADS_MAX)
+  const withShare = async <Result>(owner: string, work: () => Promise<Result>): Promise<Result> => {
+    if (!downloads.hasRoom(owner)) throw tooManyDownloads()
+    downloads.take(owner)
+    try {
+      return await work()
+    } finally {
+      downloads.release(owner)
+    }
+  }
   endpoints.add(
     {
       method: 'get',
@@ -28,14 +37,10 @@ export function addPlatformReleaseRoutes(endpoints: Endpoints, parts: ApiParts):
       const id = param('id')
       const signature = readSignature(call.req.header('authorization'))
       if (!isReleaseId(id) || signature === undefined) throw notFound()
-      if (downloads >= DOWNLOADS_MAX) throw tooManyDownloads()
-      downloads += 1
-      try {
-        if (!isSignatureOf((await releasesOf(parts).find([id])).get(id), signature)) throw notFound()
-        return await sendArchive(call, parts, id)
-      } finally {
-        downloads -= 1
-      }
+      // A download has no owner until its signature is checked, so all checks have one share together.
+      const record = (await withShare('', () => releasesOf(parts).find([id]))).get(id)
+      if (!isSignatureOf(record, signature)) throw notFound()
+      return await withShare(record?.owners[0] ?? '', () => sendArchive(call, parts, id))
     },
   )
   endpoints.add(

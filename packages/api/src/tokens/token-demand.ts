@@ -37,7 +37,7 @@ export function addTokenDemandRoute(endpoints: Endpoints, parts: ApiParts): void
       const { record } = await parts.tokenService.read(token)
       if (record === undefined || record.deleted === true)
         throw new WaiterError(`Token not found: ${token}`, { code: 'WTR_TOKEN_REFUSED', status: 404 })
-      const demand = await leaderOf(parts).readDemand(token, seconds)
+      const demand = await leaderOf(parts).readDemand(token, seconds, call.env.requester)
       const iso = (ms: number): string => new Date(ms).toISOString()
       return call.json({
         token,

@@ -70,10 +70,10 @@ export class History {
     return this.#stopping
   }
 
-  read({ period, tokens = [], serviceId }: HistoryQuery): Promise<UsageHistory> {
+  read({ period, tokens = [], serviceId, user = '' }: HistoryQuery): Promise<UsageHistory> {
     const keys = new Set(tokens.length > 0 ? tokens.map(tokenKey) : [serviceKey(serviceId ?? ALL_SERVICES)])
     const { stepMs, steps } = axisOf(period, 0)
-    return this.#questions.add(sizeOf(keys.size, steps * stepMs), async () => {
+    return this.#questions.add(user, sizeOf(keys.size, steps * stepMs), async () => {
       const axis = axisOf(period, this.#options.clock.wallMs())
       const { series, beginsMs, isComplete } = await this.#find(
         keys,
@@ -92,9 +92,9 @@ export class History {
   }
 
   /** Routers count per service, so tokens that share a service each get all its traffic. */
-  readDemand(token: string, seconds: number): Promise<RecordedDemand> {
+  readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
     const lengthMs = Math.min(DEMAND_LIMITS.hours * 3_600, seconds) * 1_000
-    return this.#questions.add(sizeOf(1, lengthMs), async () => {
+    return this.#questions.add(user, sizeOf(1, lengthMs), async () => {
       const untilMs = Math.ceil(this.#options.clock.wallMs())
       const askedMs = untilMs - lengthMs
       const { series, beginsMs } = await this.#find(new Set([tokenKey(token)]), { tokens: [token] }, askedMs)

@@ -1,4 +1,4 @@
-import { type Clock, type Millis, WaiterError } from '@waiter/base'
+import { type Clock, type Millis, orderByShare, WaiterError } from '@waiter/base'
 
 /** The limit on questions that wait or run. */
 export const HISTORY_QUESTIONS_MAX = 64
@@ -10,6 +10,7 @@ const ADVANCE_MS = 2_000
 const REST_MS_MAX = 3_000
 
 interface Question {
+  readonly user: string
   readonly size: number
   answer(): Promise<void>
   refuse(error: Error): void
@@ -17,13 +18,13 @@ interface Question {
 
 /**
  * Answers one question about the history at a time, so that only one takes memory and a write waits for at most one.
- * The queue rests between answers, because any user may ask and the leader has other work. The smallest question goes
- * first, so that large ones cannot lock dashboards out.
+ * The queue rests between answers, because any user may ask and the leader has other work. Users take turns, and
+ * the smallest question of each goes first, so that large ones cannot lock dashboards out.
  */
 export class QuestionQueue {
   readonly #clock: Clock
-  /** The waiting questions, smallest first. */
-  readonly #waiting: Question[] = []
+  /** The waiting questions of each user, smallest first. The user whose last turn is longest ago comes first. */
+  readonly #waiting = new Map<string, Question[]>()
   #isBusy = false
   /** The answers so far have used their share of the time until this moment. */
   #usedUntilMs: Millis = Number.NEGATIVE_INFINITY
@@ -34,24 +35,44 @@ export class QuestionQueue {
 
   /**
    * @param size an estimate of the work, in any unit
-   * @throws WaiterError (503) if too many questions wait and this is the largest
+   * @throws WaiterError (503) if too many questions wait, and this is the largest of the user who has the most
    */
-  add<Answer>(size: number, work: () => Promise<Answer>): Promise<Answer> {
+  add<Answer>(user: string, size: number, work: () => Promise<Answer>): Promise<Answer> {
     return new Promise((resolve, refuse) => {
-      const place = this.#waiting.findLastIndex(other => other.size <= size) + 1
-      this.#waiting.splice(place, 0, { size, answer: () => work().then(resolve, refuse), refuse })
-      if (this.#waiting.length >= HISTORY_QUESTIONS_MAX) this.#waiting.pop()?.refuse(createTooMany())
+      const own = this.#waiting.get(user) ?? []
+      const place = own.findLastIndex(other => other.size <= size) + 1
+      own.splice(place, 0, { user, size, answer: () => work().then(resolve, refuse), refuse })
+      this.#waiting.set(user, own)
+      this.#refuseSurplus()
       if (!this.#isBusy) void this.#answerAll()
     })
   }
 
+  #refuseSurplus(): void {
+    const surplus = orderByShare([...this.#waiting.values()].flat(), ({ user }) => user)[HISTORY_QUESTIONS_MAX - 1]
+    if (surplus === undefined) return
+    const own = this.#waiting.get(surplus.user)!
+    own.pop()
+    if (own.length === 0) this.#waiting.delete(surplus.user)
+    surplus.refuse(createTooMany())
+  }
+
+  #takeNext(): Question | undefined {
+    for (const [user, own] of this.#waiting) {
+      this.#waiting.delete(user)
+      if (own.length > 1) this.#waiting.set(user, own)
+      return own.shift()
+    }
+    return undefined
+  }
+
   async #answerAll(): Promise<void> {
     this.#isBusy = true
-    while (this.#waiting.length > 0) {
+    while (this.#waiting.size > 0) {
       const restMs = this.#usedUntilMs - ADVANCE_MS - this.#clock.nowMs()
       if (restMs > 0) await new Promise<void>(resolve => this.#clock.schedule(restMs, resolve))
       const startMs = this.#clock.nowMs()
-      await this.#waiting.shift()?.answer()
+      await this.#takeNext()?.answer()
       const endMs = this.#clock.nowMs()
       const usedUntilMs = Math.max(this.#usedUntilMs, startMs) + (endMs - startMs) / SHARE
       this.#usedUntilMs = Math.min(usedUntilMs, endMs + ADVANCE_MS + REST_MS_MAX)

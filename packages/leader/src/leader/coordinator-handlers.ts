@@ -104,8 +104,10 @@ export function createCoordinatorHandlers(current: () => Leader, log: Logger): C
         const { answers, silentRouterIds } = await current().askRouters(question, timeoutMs)
         return { answers: [...answers], silentRouterIds: [...silentRouterIds] }
       }),
-    readDemand: ({ request: { token, seconds } }, callback) =>
-      void unary(callback, async () => ({ demandJson: JSON.stringify(await current().readDemand(token, seconds)) })),
+    readDemand: ({ request: { token, seconds, user } }, callback) =>
+      void unary(callback, async () => ({
+        demandJson: JSON.stringify(await current().readDemand(token, seconds, user)),
+      })),
     placeTask: ({ request }, callback) =>
       void unary(callback, async () => ({ place: await current().tasks.place(JSON.parse(request.definitionJson)) })),
     startTask: ({ request }, callback) =>

@@ -286,9 +286,9 @@ export class Leader {
     return await this.#history.read(query)
   }
 
-  async readDemand(token: string, seconds: number): Promise<RecordedDemand> {
+  async readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
     assert(this.#history !== undefined, 'this leader keeps no history')
-    return await this.#history.readDemand(token, seconds)
+    return await this.#history.readDemand(token, seconds, user)
   }
 
   /** Streams the healthy instances: a full list, then changes. @returns a function that ends the watch */

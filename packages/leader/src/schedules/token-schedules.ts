@@ -10,7 +10,7 @@ const CLOCK_CHECK_MS = 5_000
 /** The pause before a call that no router has begun is ordered again, or a plan that has failed is made again. */
 const RETRY_MS = 2_000
 const ORDER_TIMEOUT_MS = 5_000
-/** How many tokens are reconciled at a time. Many schedules name the same minute. */
+/** How many tokens are reconciled at a time. Many schedules name the same minute, so owners take turns. */
 const TOKENS_AT_ONCE = 16
 
 export interface TokenSchedulesParts {
@@ -44,7 +44,8 @@ export class TokenSchedules {
     const onError = (err: unknown, token: string): void =>
       state.log.warn({ err, token }, 'could not carry out a schedule; retrying')
     const retry = { firstMs: RETRY_MS, maxMs: RETRY_MS, onError }
-    this.#queue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_AT_ONCE, retry })
+    const ownerOf = (name: string): string => parts.findLive(name)?.owner ?? ''
+    this.#queue = state.openQueue({ work: name => this.#reconcile(name), atOnce: TOKENS_AT_ONCE, ownerOf, retry })
   }
 
   /** Begins with these tokens, and removes the records that an earlier leader has left of others. */

@@ -119,7 +119,7 @@ export interface LeaderApi {
    */
   reportExternalMetrics(rows: readonly ExternalMetricsRow[]): Promise<{ readonly isUsed: boolean }>
   /** Returns a token's requests in the last `seconds`, as far as they are recorded. */
-  readDemand(token: string, seconds: number): Promise<RecordedDemand>
+  readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand>
   /** Resolves to undefined if the leader's release keeps no history. */
   readHistory(query: HistoryQuery): Promise<UsageHistory | undefined>
   /** Chooses the host for a task of a service. */

@@ -186,9 +186,9 @@ export class LeaderCalls implements LeaderApi {
     return (await this.#call(call, TASK_CALL_MS_MAX)).waiting || undefined
   }
 
-  async readDemand(token: string, seconds: number): Promise<RecordedDemand> {
+  async readDemand(token: string, seconds: number, user: string): Promise<RecordedDemand> {
     const response = await this.#call<ReadDemandResponse>((client, ...rest) =>
-      client.readDemand({ token, seconds }, ...rest),
+      client.readDemand({ token, seconds, user }, ...rest),
     ).catch(error => {
       if (!isUnimplemented(error)) throw error
       throw new WaiterError('The leader runs a release that records no demand. Upgrade it.', {

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@waiter/base'
+import { type Clock, type Logger, OwnerShares } from '@waiter/base'
 import type { AuthorizationMode } from '@waiter/services'
 import { ASYNC_SLOT_MS_MAX, AsyncMonitor, type AsyncVerdict, type Slot, type StatusCheck } from '@waiter/slots'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -6,7 +6,7 @@ import type { StatusQuestion } from './ask-status.ts'
 import { judgeLocation, type LocationBase } from './async-location.ts'
 import type { AsyncTicket, AsyncTickets } from './async-tickets.ts'
 
-/** Limits the asynchronous requests that hold slots on one router. Further ones are served without holding a slot. */
+/** Owners share this limit on the requests that hold slots on one router. Further ones are served without a slot. */
 export const HELD_MAX = 10_000
 
 export interface AsyncRequestsOptions {
@@ -58,6 +58,7 @@ export class AsyncRequests {
   readonly tickets: AsyncTickets
   readonly #options: AsyncRequestsOptions
   readonly #held = new Map<string, Held>()
+  readonly #shares = new OwnerShares(HELD_MAX)
   #isStopped = false
 
   constructor(options: AsyncRequestsOptions) {
@@ -97,7 +98,7 @@ export class AsyncRequests {
     return {
       url: this.tickets.urlOf('status', ticket),
       begin: () => {
-        if (!this.#mayHold()) return false
+        if (!this.#mayHold(runtime)) return false
         this.#hold(ticket, request, this.#options.clock.nowMs())
         return true
       },
@@ -108,7 +109,7 @@ export class AsyncRequests {
   adopt(ticket: AsyncTicket, request: Pick<AnsweredRequest, 'runtime' | 'base' | 'headers'>): boolean {
     const { clock, log } = this.#options
     const ageMs = Math.max(0, clock.wallMs() - ticket.acceptedAtMs)
-    if (this.#held.has(ticket.requestId) || !this.#mayHold() || ageMs >= ASYNC_SLOT_MS_MAX) return false
+    if (this.#held.has(ticket.requestId) || !this.#mayHold(request.runtime) || ageMs >= ASYNC_SLOT_MS_MAX) return false
     const slot = request.runtime.machine.reserveOn(ticket.instanceId)
     if (slot === undefined) return false
     log.info(
@@ -137,8 +138,9 @@ export class AsyncRequests {
     this.#held.clear()
   }
 
-  #mayHold(): boolean {
-    if (this.#held.size < HELD_MAX) return !this.#isStopped
+  #mayHold(runtime: ServiceRuntime): boolean {
+    // Below the limit every owner has room, and working out a share would cost each request a sort.
+    if (this.#held.size < HELD_MAX || this.#shares.hasRoom(ownerOf(runtime))) return !this.#isStopped
     this.#options.log.warn({ count: HELD_MAX }, 'asynchronous request limit reached; not holding another slot')
     return false
   }
@@ -149,6 +151,7 @@ export class AsyncRequests {
     const question = { ...base, target: ticket.location, headers: request.headers() }
     const held: Held = { ticket, runtime, slot, monitor, question, cancelTimer: () => undefined }
     this.#held.set(ticket.requestId, held)
+    this.#shares.take(ownerOf(runtime))
     runtime.keepAsync(slot)
     this.#checkAt(held, monitor.firstCheckAtMs)
   }
@@ -173,6 +176,11 @@ export class AsyncRequests {
   #end(held: Held, status: 'success' | 'instance-error'): void {
     held.cancelTimer()
     this.#held.delete(held.ticket.requestId)
+    this.#shares.release(ownerOf(held.runtime))
     held.runtime.endAsync(held.slot, status)
   }
+}
+
+function ownerOf({ definition }: ServiceRuntime): string {
+  return definition.effective['run-as-user']
 }

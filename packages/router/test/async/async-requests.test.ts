@@ -1,5 +1,6 @@
 import { ASYNC_SLOT_MS_MAX, BorrowedSlot, type StatusCheck } from '@waiter/slots'
 import t from 'tap'
+import { HELD_MAX } from '../../src/async/async-requests.ts'
 import { exampleTicket } from '../support/async.ts'
 import type { FakeExchange } from '../support/fake-exchange.ts'
 import { completed, ID, type World, world } from '../support/request-world.ts'
@@ -227,4 +228,22 @@ t.test('keeps a borrowed slot until the work has ended', async t => {
   w.asyncRequests.complete('r-1')
   t.strictSame(released, [`${ID}.z success`])
   t.match(w.counts, over)
+})
+
+t.test('an owner who holds all slots for asynchronous requests leaves another owner a share', async t => {
+  const w = world(t, { 'run-as-user': 'bob', 'concurrency-level': HELD_MAX })
+  const other = world(t, { 'run-as-user': 'alice' })
+  w.assign({ a: HELD_MAX, b: 2 })
+  other.assign({ a: 1 })
+  const base = { protocol: 'http', host: '127.0.0.1', port: 10_001, target: '' } as const
+  const ticket = exampleTicket({ serviceId: ID, location: '/status', acceptedAtMs: w.nowMs })
+  const hold = ({ runtime }: World, instance: string, requestId: string): boolean =>
+    w.asyncRequests.adopt(
+      { ...ticket, instanceId: `${ID}.${instance}`, requestId },
+      { runtime, base, headers: () => ({}) },
+    )
+  for (let count = 0; count < HELD_MAX; count++) hold(w, 'a', `bob-${count}`)
+  t.strictSame([w.asyncRequests.count, hold(w, 'b', 'more'), hold(other, 'a', 'alice')], [HELD_MAX, false, true])
+  for (const id of ['alice', 'bob-0']) w.asyncRequests.complete(id)
+  t.ok(hold(w, 'b', 'more'))
 })

@@ -39,6 +39,8 @@ export interface HistoryQuery {
   readonly period: HistoryPeriod
   readonly tokens?: readonly string[] | undefined
   readonly serviceId?: string | undefined
+  /** Who asks. Users take turns. Releases before 0.4.0 leave it out. */
+  readonly user?: string | undefined
 }
 
 export interface HistoryAxis {

@@ -617,6 +617,8 @@ export interface ReadDemandRequest {
   token: string;
   /** How far to look back. */
   seconds: number;
+  /** Who asks. Users take turns. Releases before 0.4.0 leave it empty. */
+  user: string;
 }
 
 export interface ReadDemandResponse {
@@ -5576,7 +5578,7 @@ export const StartTaskResponse: MessageFns<StartTaskResponse> = {
 };
 
 function createBaseReadDemandRequest(): ReadDemandRequest {
-  return { token: "", seconds: 0 };
+  return { token: "", seconds: 0, user: "" };
 }
 
 export const ReadDemandRequest: MessageFns<ReadDemandRequest> = {
@@ -5586,6 +5588,9 @@ export const ReadDemandRequest: MessageFns<ReadDemandRequest> = {
     }
     if (message.seconds !== 0) {
       writer.uint32(16).uint32(message.seconds);
+    }
+    if (message.user !== "") {
+      writer.uint32(26).string(message.user);
     }
     return writer;
   },
@@ -5617,6 +5622,14 @@ export const ReadDemandRequest: MessageFns<ReadDemandRequest> = {
             }
 
             message.seconds = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.user = reader.string();
             continue;
           }
         }
