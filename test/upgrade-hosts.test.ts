@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { eventually, type StartedWaiter } from '@waiter/testkit'
+import { eventually, request, type StartedWaiter } from '@waiter/testkit'
 import t, { type Test } from 'tap'
 import { createCommandLine } from '../packages/cli/test/support/command-line.ts'
 import { writeFiles } from '../packages/cli/test/support/folders.ts'
@@ -143,6 +143,24 @@ async function expectReleaseLine(t: Test, upgraded: StartedWaiter, token: string
   t.match(await run(['run', token, '--', 'true']), { code: 1, stderr: /runs Waiter 0\.3\.0.*Upgrade all hosts first/ })
 }
 
+/** A private site that today's command deploys answers the routers of both releases, and nobody else. */
+async function expectPrivateSite(
+  t: Test,
+  all: readonly StartedWaiter[],
+  via: StartedWaiter,
+  token: string,
+): Promise<void> {
+  const { runHere: run, directory, remove } = createCommandLine(via.url)
+  t.teardown(remove)
+  writeFiles(join(directory, token), { 'index.html': token })
+  t.match(await run(['deploy', token, '--watch-secs', '0']), { code: 0 }, token)
+  for (const waiter of all) {
+    const { text, headers } = await waiter.request({ headers: { 'x-waiter-token': token, 'x-waiter-debug': 'true' } })
+    const instance = { host: String(headers['x-waiter-backend-host']), port: Number(headers['x-waiter-backend-port']) }
+    t.strictSame([text, (await request(instance)).status], [token, 401], token)
+  }
+}
+
 async function expectRun(t: Test, { url }: StartedWaiter, token: string): Promise<void> {
   const { run, remove } = createCommandLine(url)
   t.teardown(remove)
@@ -225,6 +243,7 @@ async function upgradeHosts(t: Test, release: Release): Promise<void> {
         await expectScaling(t, all, how, `scaled-by-${who}`, leads)
         tokens.push(`scaled-by-${who}-1`)
         if (release === '0.3.0') await expectReleaseLine(t, upgraded, `migrated-by-${who}`, who === 'new' ? 1 : 0)
+        if (canDeploy(release)) await expectPrivateSite(t, all, follower, `site-by-${who}`)
         await expectOverview(t, upgraded, leads)
         await expectBorrowing(t, { lender: old, borrower: upgraded }, `from-released-to-new-${who}`, leads)
         await expectBorrowing(t, { lender: upgraded, borrower: old }, `from-new-to-released-${who}`, leads)

@@ -186,6 +186,23 @@ t.test('the name of any folder gives a token name that is a host name', async t 
   t.not(deriveTokenName('网站'), deriveTokenName('商店'))
 })
 
+t.test('a static site answers only Waiter if it needs a login and routers serve it', async t => {
+  const plan = await planOf(t, { 'index.html': 'home' })
+  const compose = (fileKeys: BodyInput['fileKeys'], stored = {}) =>
+    composeBody({ token: 'shop', plan, fileKeys, stored, user: 'al', routerUrl: 'http://localhost' })
+  const first = compose({})
+  t.match(first, { cmd: / --private /, 'health-check-authentication': 'standard' })
+  for (const keys of [
+    { authentication: 'disabled' },
+    { 'health-check-authentication': 'disabled' },
+    { 'routing-mode': 'headless' },
+  ]) {
+    const body = compose(keys, first)
+    t.notMatch(body['cmd'], '--private', JSON.stringify(keys))
+    t.not(body['health-check-authentication'], 'standard')
+  }
+})
+
 t.test('the token to write', async t => {
   const plan = await planOf(t, scripts({ start: 'node a.js' }))
   const compose = (input: Partial<BodyInput>) =>

@@ -8,10 +8,22 @@ import t, { type Test } from 'tap'
 import { STATIC_SERVER_TEXT } from '../src/deploy/static/server-texts.ts'
 import { createFolder, type Files } from './support/folders.ts'
 
-async function serve(t: Test, directory: string, files: Files, prefixes: readonly string[] = []) {
+async function serve(
+  t: Test,
+  directory: string,
+  files: Files,
+  prefixes: readonly string[] = [],
+  flags: readonly string[] = [],
+) {
   const cwd = createFolder(t, { ...files, '.waiter/serve.mjs': STATIC_SERVER_TEXT })
-  const env = { PORT0: '0', HOST: '127.0.0.1', WAITER_SERVICE_ID: directory }
-  const child = spawn(process.execPath, ['.waiter/serve.mjs', directory, ...prefixes], {
+  const env = {
+    PORT0: '0',
+    HOST: '127.0.0.1',
+    WAITER_SERVICE_ID: directory,
+    WAITER_USERNAME: 'waiter',
+    WAITER_PASSWORD: 'right',
+  }
+  const child = spawn(process.execPath, ['.waiter/serve.mjs', ...flags, directory, ...prefixes], {
     cwd,
     env,
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -110,4 +122,15 @@ t.test('a site under path prefixes', async t => {
     t.match(await get(path), { status: 301, headers: { location } }, path)
   for (const path of ['/other/a', '/docsa', '/docs/docs/a', '/docs/.secret', '/docs/.waiter/serve.mjs'])
     t.equal((await get(path)).status, 404, path)
+})
+
+t.test('a private site answers only requests with the credentials of its service', async t => {
+  const { get } = await serve(t, 'dist', { 'dist/index.html': 'home' }, ['/shop'], ['--private'])
+  const basic = (password: string): string => `Basic ${Buffer.from(`waiter:${password}`).toString('base64')}`
+  for (const name of ['authorization', 'x-waiter-authorization']) {
+    t.equal((await get('/shop/', { authorization: 'Bearer theirs', [name]: basic('right') })).text, 'home', name)
+    for (const password of ['wrong', '', 'rightright'])
+      t.equal((await get('/', { [name]: basic(password) })).status, 401)
+  }
+  for (const path of ['/', '/absent']) t.equal((await get(path, {}, 'HEAD')).status, 401, path)
 })

@@ -11,6 +11,7 @@ import { awaitCertificates } from './await-certificates.ts'
 import { FIXED_PORT, PortFinder } from './fixed-port.ts'
 import type { KeyFlags } from './flag-keys.ts'
 import { HealthPathFinder } from './health-path.ts'
+import { describePrivacy } from './privacy.ts'
 import { withRetries } from './retry.ts'
 import { type Rollout, rollOut } from './roll-out.ts'
 import { nameTemporaryFiles } from './temporary-files.ts'
@@ -118,6 +119,8 @@ async function follow(
     const how = hasFolder ? `write hosts: [NAME] in ${APP_FILE}` : 'add --host NAME'
     tell(`The name ${token} must lead to Waiter in your DNS. To use another name, ${how}.`)
   }
+  const limit = written.isFirst ? await describePrivacy(api, body) : undefined
+  if (limit !== undefined) tell(limit)
   io.out(printable(url))
   return EXIT.ok
 }

@@ -1,5 +1,5 @@
 import { quoteWord } from '@waiter/base'
-import { BUILT_IMAGE, hostEntriesOf, tokenUrls } from '@waiter/services'
+import { BUILT_IMAGE, hostEntriesOf, isBypassService, type ServiceDescription, tokenUrls } from '@waiter/services'
 import { isMap, type JsonObject, type JsonValue, mergeDeep } from '../documents/json-document.ts'
 import { withoutSystemKeys } from '../documents/system-keys.ts'
 import { RECORD, readRecord } from './deploy-keys.ts'
@@ -27,6 +27,7 @@ export const STATIC_SERVER = '.waiter/serve.mjs'
 /** The maps whose entries are kept or removed one by one. Other values are replaced as a whole. */
 const MERGED_MAPS = ['env', 'metadata']
 const PORT = 'env.PORT'
+const CHECK_LOGIN = 'health-check-authentication'
 /** The defaults in which sites and servers differ. */
 const SITE_DEFAULTS = { 'concurrency-level': [200], cpus: [0.1], mem: [256] }
 const SERVER_DEFAULTS = { 'concurrency-level': [20, 80, 250], cpus: [0.5], mem: [512] }
@@ -83,6 +84,7 @@ export function composeBody({
   const folderKeys = overlay(chooseExposedPort(port, [kept, fileKeys, flagKeys]), {
     ...('dockerfile' in plan.start && { image: BUILT_IMAGE }),
     ...('static' in plan.start && { 'health-check-url': '/' }),
+    ...('static' in plan.start && isPrivate(wanted) && { [CHECK_LOGIN]: 'standard' }),
     ...(plan.checksHostName &&
       (flagKeys['hosts'] ?? fileKeys['hosts']) !== undefined && { 'health-check-host': checkedHost }),
     ...fileKeys,
@@ -163,10 +165,18 @@ function listStaleDefaults(stored: JsonObject, { record, start }: Plan): readonl
   return defaults.flatMap(([key, values]) => (values.includes(Number(stored[key])) ? key : []))
 }
 
+/** Returns true if a site answers only Waiter. That needs health checks with credentials, which its owner can turn off. */
+function isPrivate(wanted: JsonObject): boolean {
+  // The server has not validated these values yet.
+  const routing = { 'routing-mode': String(wanted['routing-mode']), metadata: wanted['metadata'] }
+  if (isBypassService(routing as ServiceDescription)) return false
+  return wanted['authentication'] !== 'disabled' && wanted[CHECK_LOGIN] !== 'disabled'
+}
+
 function commandOf({ start }: Pick<Plan, 'start'>, wanted: JsonObject): JsonObject {
   if ('static' in start) {
     const prefixes = new Set(hostEntriesOf(wanted).flatMap(({ prefix }) => prefix || []))
-    const words = [start.static, ...[...prefixes].sort()].map(quoteWord)
+    const words = [...(isPrivate(wanted) ? ['--private'] : []), start.static, ...[...prefixes].sort()].map(quoteWord)
     return { cmd: `exec "\${WAITER_NODE:-node}" ${STATIC_SERVER} ${words.join(' ')}` }
   }
   return 'cmd' in start ? { cmd: start.cmd } : {}

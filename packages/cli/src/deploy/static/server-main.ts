@@ -1,8 +1,8 @@
 /**
- * Serves a directory as a static site: `node serve.mjs DIRECTORY [PREFIX...]`. `waiter deploy` copies this file into the
- * release, so it may import only Node's own modules.
+ * Serves a directory as a static site: `node serve.mjs [--private] DIRECTORY [PREFIX...]`. `waiter deploy` copies
+ * this file into the release, so it may import only Node's own modules.
  */
-import { createHash } from 'node:crypto'
+import { createHash, timingSafeEqual } from 'node:crypto'
 import { createReadStream, existsSync, realpathSync } from 'node:fs'
 import { realpath, stat } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -73,8 +73,9 @@ const HIDDEN = /(?!^\/\.well-known(?:\/|$))\/\./
 /** Longer than the time for which routers keep idle connections, so that the router closes them first. */
 const KEEP_ALIVE_MS = 620_000
 
+const isPrivate = process.argv[2] === '--private'
 /** The prefixes are those of the token's `hosts`. Routers leave them in the path. */
-const [directory = '.', ...prefixes] = process.argv.slice(2)
+const [directory = '.', ...prefixes] = process.argv.slice(isPrivate ? 3 : 2)
 if (!existsSync(join(directory, 'index.html'))) {
   console.error(`Error: the site has no ${join(directory, 'index.html')}.`)
   console.error('In waiter-app.yaml, name the directory of the site (static: DIRECTORY), or a server (cmd: COMMAND).')
@@ -86,6 +87,9 @@ const isSinglePage = directory !== '.' && !existsSync(join(root, '404.html'))
 /** All instances of a version share this etag. File times differ between hosts, and so they cannot be used. */
 const serviceId = process.env['WAITER_SERVICE_ID'] ?? String(Math.random())
 const etag = `"${createHash('sha256').update(serviceId).digest('hex').slice(0, 16)}"`
+const { WAITER_USERNAME: user, WAITER_PASSWORD: password } = process.env
+/** Waiter's credentials for this service. Without a password, no request has them. */
+const credentials = password ? Buffer.from(`Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`) : undefined
 
 const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
   answer(request, response).catch(() => response.destroy())
@@ -95,6 +99,8 @@ server.listen(Number(process.env['PORT0'] ?? process.env['PORT']), process.env['
 )
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  if (isPrivate && !isFromWaiter(request))
+    return refuse(response, 401, { 'www-authenticate': 'Basic realm="instance"' })
   if (request.method !== 'GET' && request.method !== 'HEAD') return refuse(response, 405, { allow: 'GET, HEAD' })
   const [, rawPath = '', query = ''] = /^([^?]*)(.*)$/s.exec(request.url ?? '') ?? []
   const path = decodePath(rawPath)
@@ -116,6 +122,14 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   if (isRoute) return await send(request, response, fallback)
   response.writeHead(404, { 'content-type': fallback.type, 'content-length': fallback.bytes })
   await pipeline(createReadStream(fallback.path), response)
+}
+
+/** Routers of all releases send the credentials in one of these headers, depending on the token. So do health checks. */
+function isFromWaiter({ headers }: IncomingMessage): boolean {
+  return [headers.authorization, headers['x-waiter-authorization']].some(value => {
+    const shown = Buffer.from(String(value))
+    return shown.length === credentials?.length && timingSafeEqual(shown, credentials)
+  })
 }
 
 /** Lists the places to look at: the full path, for a site that has its prefix as a directory, and then the path without it. */

@@ -1,0 +1,19 @@
+import { WaiterError } from '@waiter/base'
+import type { JsonObject } from '../documents/json-document.ts'
+import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import { STATIC_SERVER } from './token-body.ts'
+
+/** Says how far the login protects a service from other users. Returns undefined if it is public, or if there are none. */
+export async function describePrivacy(api: WaiterApi, body: JsonObject): Promise<string | undefined> {
+  if (body['authentication'] === 'disabled') return undefined
+  const settings = await api.readSettings().catch((error: unknown) => {
+    if (!(error instanceof WaiterError)) throw error
+    return {}
+  })
+  const kind = textOf(objectOf(settings, 'authenticator-config'), 'kind')
+  if (kind === '' || kind === 'one-user') return undefined
+  const way = String(body['cmd']).includes(`${STATIC_SERVER} --private `)
+    ? 'can read its files if they run under the same account'
+    : 'may reach it without one'
+  return `Requests through Waiter need a login. Programs on the same host ${way}: see docs/operations/security.md.`
+}
