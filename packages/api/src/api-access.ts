@@ -109,7 +109,8 @@ async function identify(
     // Authentication failed. If the token also redirects to HTTPS, send that redirect instead of the error, so that the
     // client is not asked for credentials over HTTP.
     const isRedirected = early !== undefined && early.status < 400
-    return { isRefused: true, error: isRedirected ? early : authentication.error, answerHeaders: [] }
+    const error = isRedirected ? early : parts.admission.refuseLogin(exchange, authentication.error)
+    return { isRefused: true, error, answerHeaders: [] }
   }
   const answerHeaders = parts.authentication.cookiesFor(authentication, exchange, parts.clientFacts.isHttps(exchange))
   return { isRefused: false, identity: authentication.identity, answerHeaders }

@@ -94,8 +94,8 @@ export interface ApiParts {
   readonly withdrawals: StoreMirror<WithdrawalRecord>
   /** Undefined until the router is connected. */
   readonly leader: () => LeaderLink | undefined
-  readonly finder: Pick<ServiceFinder, 'discover' | 'resolve'>
-  readonly admission: Pick<AdmissionGates, 'refuseEarly'>
+  readonly finder: Pick<ServiceFinder, 'discover' | 'resolve' | 'select'>
+  readonly admission: Pick<AdmissionGates, 'refuseEarly' | 'refuseLogin'>
   readonly authentication: RequestAuthentication
   readonly clientFacts: ClientFacts
   readonly foreignPages: ForeignPages

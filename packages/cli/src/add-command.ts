@@ -25,6 +25,11 @@ export function withFormats(command: Command): void {
     .addOption(new Option('--yaml', 'print YAML').conflicts('json'))
 }
 
+/** Adds the flag of the commands that start a token's service. */
+export function withAsMe(command: Command): Command {
+  return command.option('--as-me', "as an administrator, run another user's token under your own account")
+}
+
 /** Collects the values of a repeatable option. */
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), value]

@@ -1,5 +1,5 @@
 import { Command, CommanderError, Option } from 'commander'
-import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, collect, orFolderToken, seconds, wholeNumber, withAsMe, withFormats } from './add-command.ts'
 import { addClientCommands, addSelfCommands } from './client-commands.ts'
 import type { OwnLogsOptions } from './commands/own-logs.ts'
 import { completeArguments } from './complete-arguments.ts'
@@ -359,10 +359,12 @@ function addDelete(add: AddCommand): void {
 
 function addKill(add: AddCommand): void {
   withFormats(
-    add('kill <token-or-id>', 'stop a service; the next request starts it again', async (context, name, options) => {
-      const { kill } = await import('./commands/kill.ts')
-      return await kill(context, name, options)
-    })
+    withAsMe(
+      add('kill <token-or-id>', 'stop a service; the next request starts it again', async (context, name, options) => {
+        const { kill } = await import('./commands/kill.ts')
+        return await kill(context, name, options)
+      }),
+    )
       .option('-f, --force', 'do not ask if the token has several services')
       .option('--all-clusters', 'in every cluster where it runs')
       .option('-s, --service-id', 'the name is the id of a service')
@@ -377,10 +379,12 @@ function addKill(add: AddCommand): void {
 
 function addPing(add: AddCommand): void {
   withFormats(
-    add('ping <token-or-id>', 'start a service and wait until it runs', async (context, name, options) => {
-      const { ping } = await import('./commands/ping.ts')
-      return await ping(context, name, options)
-    })
+    withAsMe(
+      add('ping <token-or-id>', 'start a service and wait until it runs', async (context, name, options) => {
+        const { ping } = await import('./commands/ping.ts')
+        return await ping(context, name, options)
+      }),
+    )
       .option('-t, --timeout <seconds>', 'how long to wait', seconds(), TIMEOUT_S)
       .option('-s, --service-id', 'the name is the id of a service')
       .option('-n, --no-wait', 'do not wait until it runs')

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, orFolderToken, seconds, wholeNumber, withFormats } from './add-command.ts'
+import { type AddCommand, orFolderToken, seconds, wholeNumber, withAsMe, withFormats } from './add-command.ts'
 
 const INTERVAL_S = 2
 const ENTRIES = 10
@@ -42,11 +42,15 @@ export function addStatusCommands(add: AddCommand): void {
   const rollback = addAction('rollback', 'go back to the last good version, and print the keys that change')
   withFormats(withWait(rollback.option('--to <version>', 'to this version or etag of waiter history')))
   withWait(addAction('retry', 'try a withdrawn version again'))
-  withWait(addAction('restart', 'replace the instances of a token'), 'wait until new instances have replaced all')
+  addWait(addAction('restart', 'replace the instances of a token'), 'wait until new instances have replaced all')
   addAction('unlock', 'confirm that the single instance of a token on an unreachable host has ended')
 }
 
-export function withWait(command: Command, meaning = 'start the version, and report whether it serves'): Command {
+export function withWait(command: Command): Command {
+  return withAsMe(addWait(command, 'start the version, and report whether it serves'))
+}
+
+function addWait(command: Command, meaning: string): Command {
   return command
     .option('--wait', meaning)
     .option('--wait-timeout <seconds>', 'the same, with a limit other than 300', seconds())

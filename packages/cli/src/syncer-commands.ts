@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type AddCommand, wholeNumber } from './add-command.ts'
+import { type AddCommand, wholeNumber, withAsMe } from './add-command.ts'
 import type { SyncOptions } from './commands/sync-clusters.ts'
 import type { PingTokenOptions, SanitizeOptions } from './commands/syncer-files.ts'
 import { type CommandContext, restrictTo } from './context.ts'
@@ -70,12 +70,9 @@ function addUpkeep(add: AddCommand, syncer: Command): void {
     const { pingToken } = await import('./commands/syncer-files.ts')
     return await pingToken(restrictTo(context, urls), token, options)
   }
-  add('ping-token <token> [clusters...]', 'check whether its service answers in each cluster', ping, syncer).option(
-    '-q, --queue-timeout <ms>',
-    'how long it may take',
-    wholeNumber(1, QUEUE_MS_MAX),
-    QUEUE_MS,
-  )
+  withAsMe(
+    add('ping-token <token> [clusters...]', 'check whether its service answers in each cluster', ping, syncer),
+  ).option('-q, --queue-timeout <ms>', 'how long it may take', wholeNumber(1, QUEUE_MS_MAX), QUEUE_MS)
 }
 
 function withDryRun(command: Command): Command {

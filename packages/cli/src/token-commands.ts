@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { type AddCommand, collect, seconds, wholeNumber } from './add-command.ts'
+import { type AddCommand, collect, seconds, wholeNumber, withAsMe } from './add-command.ts'
 import { withWait } from './status-commands.ts'
 
 const TIMEOUT_S = 300
@@ -112,7 +112,7 @@ function addStop(command: Command): void {
 }
 
 function addStart(command: Command): void {
-  command
+  withAsMe(command)
     .option('--all-clusters', 'in every cluster')
     .option('--ping', 'start its service', true)
     .option('--no-ping', 'do not start its service')
@@ -124,13 +124,15 @@ function addStart(command: Command): void {
 
 function addReady(add: AddCommand): void {
   const port = new Option('-p, --port <port>', 'TLS port of its host').argParser(wholeNumber(1, 65_535)).default(443)
-  add(
-    'ready <token>',
-    'wait until a service answers with the expected version, and has TLS',
-    async (context, token, options) => {
-      const { ready } = await import('./commands/ready.ts')
-      return await ready(context, token, options)
-    },
+  withAsMe(
+    add(
+      'ready <token>',
+      'wait until a service answers with the expected version, and has TLS',
+      async (context, token, options) => {
+        const { ready } = await import('./commands/ready.ts')
+        return await ready(context, token, options)
+      },
+    ),
   )
     .option('--ping-timeout <seconds>', 'how long to wait for an answer', seconds(), TIMEOUT_S)
     .option('--connect-timeout <seconds>', 'how long to wait for TLS', seconds(), TIMEOUT_S)

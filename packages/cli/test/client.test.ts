@@ -73,7 +73,7 @@ t.test('retries a read while there is no leader, but not a write', async t => {
 
 t.test('does not retry a ping, which has its own long timeout', async t => {
   const { api, requests } = await start(t, request => void request.socket.destroy())
-  await t.rejects(api.ping('x', 1_000), { code: 'WTR_CLI_UNREACHABLE' })
+  await t.rejects(api.ping('x', 1_000, {}), { code: 'WTR_CLI_UNREACHABLE' })
   t.equal(requests(), 1)
 })
 

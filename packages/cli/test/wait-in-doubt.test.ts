@@ -13,7 +13,8 @@ async function follow(reports: readonly object[], options: object = {}) {
     return { etag: 'E-1', version: '2', reason: 'Why.', instances: 1, ...left.shift() }
   }
   const io = { out: () => undefined, err: (line: string) => lines.push(line) } as unknown as Io
-  const written = { api: { call } as unknown as WaiterApi, token: 'shop', etag: 'E-1' }
+  const readSettings = async () => ({})
+  const written = { api: { call, readSettings } as unknown as WaiterApi, token: 'shop', etag: 'E-1' }
   const outcomes = await followAll(io, [written], { wait: true, observeMs: 0, pollMsMax: 50, ...options })
   return { state: outcomes.get('shop')?.state, left: left.length, lines }
 }

@@ -53,6 +53,8 @@ export interface RouterOptions {
   readonly hasPrivateMetrics?: boolean
   /** Returns this router's HTTPS port, if it has one. */
   readonly httpsPort?: () => number | undefined
+  /** Returns true if browsers can reach this host name by HTTPS. Absent without TLS. */
+  readonly hasCertificate?: ((host: string) => boolean) | undefined
   readonly store: KeyValueStore
   /**
    * The directory for store snapshots while they are sent or checked. It defaults to the system's temporary directory.

@@ -30,6 +30,7 @@ export {
 } from './access/auth-cookie.ts'
 export { type AuthorizationMode, chooseAuthorizationMode } from './access/authorization-mode.ts'
 export { authorizeRequest } from './access/authorize-request.ts'
+export { chooseStarter } from './access/choose-starter.ts'
 export {
   type ConsentContent,
   type ConsentGrant,

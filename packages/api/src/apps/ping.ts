@@ -1,19 +1,21 @@
 import type { RequestError } from '@waiter/auth'
-import { quoteWord } from '@waiter/base'
+import { err, ok, quoteWord, type Result } from '@waiter/base'
 import { askRouters, debugHeadersOf, requestErrorOf, type ServiceRuntime, visibleDetails } from '@waiter/router'
 import {
+  chooseStarter,
   type Descriptor,
   type DescriptorError,
   type Discovery,
   findWithdrawal,
+  isDescriptionHeader,
   isOfFormerOwner,
   mergeDefaults,
   stopsBeforeStart,
 } from '@waiter/services'
 import { type ApiCall, type ApiParts, addHeaders, answer, mayLookInside } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
-import { include, text } from '../contract/query.ts'
-import { pingSchema } from '../schemas/ping.ts'
+import { flag, include, text } from '../contract/query.ts'
+import { FOR_OWNER, pingSchema } from '../schemas/ping.ts'
 import { type PingResult, pingService } from './ping-service.ts'
 import { visibleDescription } from './visible-description.ts'
 
@@ -42,6 +44,7 @@ export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
         access: 'use',
         query: {
           exclude: text('`service-state`: do not ask all routers.'),
+          'for-owner': flag(FOR_OWNER),
           include: include('include', ['fallback']),
         },
         answers: {
@@ -50,17 +53,25 @@ export function addPingRoutes(endpoints: Endpoints, parts: ApiParts): void {
         },
       },
       ({ call, query }) =>
-        ping(parts, call, { isLatest: !query.include.has('fallback'), hasState: query.exclude !== 'service-state' }),
+        ping(parts, call, {
+          isLatest: !query.include.has('fallback'),
+          hasState: query.exclude !== 'service-state',
+          isForOwner: query['for-owner'],
+        }),
     )
 }
 
-async function ping(
-  parts: ApiParts,
-  call: ApiCall,
-  { isLatest, hasState }: { readonly isLatest: boolean; readonly hasState: boolean },
-): Promise<Response> {
+interface PingQuery {
+  readonly isLatest: boolean
+  readonly hasState: boolean
+  readonly isForOwner: boolean
+}
+
+async function ping(parts: ApiParts, call: ApiCall, { isLatest, hasState, isForOwner }: PingQuery): Promise<Response> {
   const { exchange, context, identity, waiterHeaders } = call.env
-  const discovery = await parts.finder.discover(exchange, waiterHeaders)
+  // Both the user and the service come from this one reading, because the token may be written at any moment.
+  const selection = await parts.finder.select(exchange, waiterHeaders)
+  const discovery = selection.discovery.ok ? selection.discovery.value : undefined
   const token = waiterHeaders.get('token') ?? discovery?.records[0]?.token
   const refuse = (result: PingResult): Response =>
     call.json({
@@ -69,12 +80,13 @@ async function ping(
     })
   const early = discovery && parts.admission.refuseEarly(exchange, discovery)
   if (early !== undefined && early.status >= 400) return refuse({ result: 'waiter-response', error: early })
-  const resolution = await parts.finder.resolve(
-    exchange,
-    waiterHeaders,
-    { principal: identity?.principal },
-    { isLatest },
-  )
+  const owner = isForOwner ? chooseOwner(parts, call, discovery) : ok(undefined)
+  if (!owner.ok) return refuse({ result: 'descriptor-error', error: owner.error })
+  const requester = { principal: owner.value ?? identity?.principal }
+  const resolution =
+    isLatest || owner.value !== undefined
+      ? selection.resolveLatestFor(requester)
+      : selection.resolveFor(requester, exchange.head)
   // Skip the HTTPS redirect if the token lacks required parameters, so that the caller immediately learns which ones.
   const isIncomplete = !resolution.ok && INCOMPLETE.has(resolution.error.kind)
   if (discovery !== undefined && early !== undefined && !isIncomplete) return redirect(parts, call, early, discovery)
@@ -92,7 +104,21 @@ async function ping(
     'ping-response': renderResult(parts, call, result, { token, serviceId: runtime.id, isInsider }),
     'service-description': visibleDescription(descriptor.core, isInsider),
     'service-state': hasState ? await agree(parts, runtime, result) : { result: 'excluded', 'service-id': runtime.id },
+    'started-for': owner.value,
   })
+}
+
+/** Returns the user whose service the ping goes to in place of the caller's. That is usually the token's owner. */
+function chooseOwner(
+  { options: { entitlements, services: config } }: ApiParts,
+  { env: { identity, waiterHeaders } }: ApiCall,
+  discovery: Discovery | undefined,
+): Result<string | undefined, RequestError> {
+  const [first] = discovery?.records ?? []
+  if (first === undefined || identity === undefined) return ok(undefined)
+  if (discovery?.sources.length !== 1 || [...waiterHeaders.keys()].some(isDescriptionHeader))
+    return err({ status: 400, message: 'for-owner takes one token, and no headers that describe a service' })
+  return ok(chooseStarter(first.record, { requester: identity.principal, entitlements, config }))
 }
 
 /** A withdrawn version that must not run beside the last good one gets no instance, so its ping would only time out. */

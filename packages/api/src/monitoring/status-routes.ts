@@ -3,6 +3,7 @@ import { type ApiCall, type ApiParts, baseUrlOf } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, integer, text } from '../contract/query.ts'
 import { addPullsToRows, addPullToDeployment } from '../images/show-pulls.ts'
+import { FOR_OWNER } from '../schemas/ping.ts'
 import {
   deploymentSchema,
   explanationSchema,
@@ -123,12 +124,13 @@ function addDeploymentRoutes(endpoints: Endpoints, parts: ApiParts): void {
       description: 'It answers at once. Repeat it to follow the deployment.',
       query: {
         ...common.query,
+        'for-owner': flag(FOR_OWNER),
         'knows-doubt': flag('The client reads `doubt`. Otherwise, a version in doubt has the state `starting`.'),
       },
       answers: { 200: { description: 'How far the version has come.', json: deploymentSchema } },
     },
     async ({ call, query }) => {
-      const report = await (await open(call, query.token)).deploy()
+      const report = await (await open(call, query.token)).deploy({ isForOwner: query['for-owner'] })
       const shown = await addPullToDeployment(parts, requireName('token', query.token), report)
       return call.json(query['knows-doubt'] ? shown : showDoubtAsStart(shown))
     },

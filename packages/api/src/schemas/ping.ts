@@ -1,6 +1,13 @@
 import { z } from 'zod'
 import { descriptionSchema } from './service.ts'
 
+export const FOR_OWNER =
+  "An administrator starts a token without `run-as-user` as its owner, and not under the caller's account."
+export const startedForSchema: z.ZodType = z
+  .string()
+  .optional()
+  .describe("The user whom `for-owner` has chosen in the caller's place.")
+
 /** The response of `/waiter-ping`. */
 export const pingSchema: z.ZodType = z.strictObject({
   'ping-response': z.strictObject({
@@ -28,4 +35,5 @@ export const pingSchema: z.ZodType = z.strictObject({
     }),
     z.strictObject({ result: z.literal('excluded'), 'service-id': z.string() }),
   ]),
+  'started-for': startedForSchema,
 })

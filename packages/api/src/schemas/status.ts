@@ -1,5 +1,6 @@
 import { STEP_STATES, SYMPTOMS } from '@waiter/services'
 import { z } from 'zod'
+import { startedForSchema } from './ping.ts'
 
 // These schemas only describe responses, so they are built when `/openapi.json` is first read.
 
@@ -172,6 +173,7 @@ export const deploymentSchema: z.ZodType = z.lazy(() =>
       .string()
       .optional()
       .describe('Present while requests of a new version go wrong, and Waiter may be about to withdraw it.'),
+    'started-for': startedForSchema,
     'other-port': z
       .int()
       .optional()

@@ -1,5 +1,6 @@
 import { quoteWord, type WaiterError } from '@waiter/base'
 import {
+  chooseStarter,
   descriptionKey,
   findUnmetCondition,
   isPermitted,
@@ -69,12 +70,14 @@ export class Deployments {
   }
 
   /** Starts the latest version as a request would, unless it is already running, and returns its rollout state. */
-  async deploy(): Promise<DeploymentReport> {
+  async deploy({ isForOwner = false }: { readonly isForOwner?: boolean } = {}): Promise<DeploymentReport> {
     const { token, requester } = this.#call
     const record = await this.#readToChange()
-    const { standing, details } = await this.#inspector.inspect(token, record, requester)
+    const { services: config, entitlements } = this.#parts.options
+    const owner = isForOwner ? chooseStarter(record, { requester, config, entitlements }) : undefined
+    const { standing, details } = await this.#inspector.inspect(token, record, owner ?? requester)
     const deployment = deploymentOf(standing)
-    if (deployment.state === 'idle') this.#start(standing)
+    if (deployment.state === 'idle') this.#start(standing, owner ?? requester)
     const failure = this.#inspector.failureOf(details, [standing.latest.serviceId], requester, standing)
     const { service, succession } = standing.latest
     const doubt = succession?.isInDoubt ? { doubt: succession.reason } : {}
@@ -83,7 +86,8 @@ export class Deployments {
     const elsewhere = describeTrafficElsewhere(standing, details)
     const steps = await reportSteps(this.#parts, token, record)
     const otherPort = service?.otherPort === undefined ? {} : { 'other-port': service.otherPort }
-    const notes = { ...doubt, ...otherPort, ...(elsewhere.length > 0 && { elsewhere }) }
+    const starter = owner === undefined ? {} : { 'started-for': owner }
+    const notes = { ...doubt, ...otherPort, ...starter, ...(elsewhere.length > 0 && { elsewhere }) }
     return { ...deployment, instances: service?.healthy ?? 0, symptom, ...notes, ...failure, ...steps }
   }
 
@@ -202,9 +206,8 @@ export class Deployments {
     return view?.summary.isOnTheFly === false && sources.every(({ token }) => token === this.#call.token)
   }
 
-  #start(standing: TokenStanding): void {
+  #start(standing: TokenStanding, requester: string): void {
     const { token, record } = standing
-    const { requester } = this.#call
     const { services: config, entitlements } = this.#parts.options
     const resolved = resolveVersion(record, { token, requester, config, entitlements })
     if (!resolved.ok) throw tokenFailure(resolved.error)
@@ -217,8 +220,9 @@ export class Deployments {
       )
     const { link } = this.#inspector
     const succession = planSuccession(standing, resolved.value)
-    if (succession === undefined) link.needService(definition, sourceTokens)
-    else link.wantSuccession(succession)
+    if (succession !== undefined) link.wantSuccession(succession)
+    // The leader ignores a succession if it has forgotten an idle predecessor, so ask as a waiting request would.
+    if (standing.predecessor?.isHealthy !== true) link.needService(definition, sourceTokens)
   }
 
   async #write(read: TokenRecord, body: JsonObject, { isRetry }: { isRetry: boolean }): Promise<TokenPostDecision> {

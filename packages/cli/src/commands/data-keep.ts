@@ -8,7 +8,7 @@ import type { WaiterApi } from '../http/waiter-api.ts'
 import { computeChanges, renderChange } from '../output/changes.ts'
 import { printable } from '../output/printable.ts'
 import { ask } from '../status/status-api.ts'
-import { progressOf, waitIfWanted } from '../status/wait.ts'
+import { progressOf, startVersion, waitIfWanted } from '../status/wait.ts'
 import { chooseTarget } from './find.ts'
 
 const RECHECK = { everyMs: 200, timesMax: 100 }
@@ -53,7 +53,7 @@ export async function keepPaths(
 /** A token that has waited for the choice counts as failed until its host has tried again, and has made the copy. */
 async function awaitNextTry(api: WaiterApi, token: string): Promise<void> {
   for (let times = 0; times < RECHECK.timesMax; times++) {
-    if ((await ask(api, 'POST /token-deploy', { token })).state !== 'failed') return
+    if ((await startVersion(api, token)).state !== 'failed') return
     await delay(RECHECK.everyMs)
   }
 }

@@ -15,9 +15,10 @@ import {
   searchServicesOf,
 } from './find.ts'
 import { killServices } from './kill-services.ts'
+import type { AsMeOptions } from './owners-service.ts'
 import { ping } from './ping.ts'
 
-export interface KillOptions extends FormatOptions, AllClustersOptions {
+export interface KillOptions extends FormatOptions, AllClustersOptions, AsMeOptions {
   readonly timeout: number
   readonly serviceId?: boolean
   readonly force?: boolean
@@ -51,7 +52,8 @@ export async function kill(context: CommandContext, name: string, options: KillO
   if (note !== undefined) io.err(printable(`waiter: ${note}`))
   const apis = only === undefined ? reachable.apis : [only]
   const again = { timeout: options.pingTimeout, wait: options.pingWait, serviceId: kind === 'service', allClusters }
-  const code = options.ping === true ? await ping({ ...context, io, apis }, name, again) : EXIT.ok
+  const code =
+    options.ping === true ? await ping({ ...context, io, apis }, name, { ...again, asMe: options.asMe }) : EXIT.ok
   return hasMissedCluster(context, reachable, options) ? EXIT.failed : code
 }
 

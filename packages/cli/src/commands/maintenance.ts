@@ -15,6 +15,7 @@ import {
   searchServicesOf,
 } from './find.ts'
 import { killServices } from './kill-services.ts'
+import type { AsMeOptions } from './owners-service.ts'
 import { pingAll } from './ping.ts'
 
 export interface StartMaintenanceOptions extends AllClustersOptions {
@@ -24,7 +25,7 @@ export interface StartMaintenanceOptions extends AllClustersOptions {
   readonly timeout: number
 }
 
-export interface StopMaintenanceOptions extends AllClustersOptions {
+export interface StopMaintenanceOptions extends AllClustersOptions, AsMeOptions {
   readonly ping: boolean
   readonly timeout: number
   readonly wait: boolean

@@ -8,9 +8,10 @@ import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { belongsTo, type Destination, findDestinations } from './find.ts'
+import { type AsMeOptions, describeOwnersService, refuseToLend, runsAsCaller } from './owners-service.ts'
 import { tellProgress } from './tell-progress.ts'
 
-export interface PingOptions extends FormatOptions, AllClustersOptions {
+export interface PingOptions extends FormatOptions, AllClustersOptions, AsMeOptions {
   readonly timeout: number
   readonly serviceId?: boolean
   /** False if `--no-wait` was given. */
@@ -78,12 +79,15 @@ async function pingOne(
 ): Promise<Json> {
   const { api } = found
   const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
+  if (found.kind === 'token' && runsAsCaller(found.stored.body)) await refuseToLend(api, found.token, options)
   io.out(`Pinging ${what} …`)
   const deadlineMs =
     performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_S
   const pinged = new AbortController()
   void tellProgress(io, found, pinged.signal)
-  const answer = await sendPing(found, deadlineMs).finally(() => pinged.abort())
+  const answer = await sendPing(found, deadlineMs, options).finally(() => pinged.abort())
+  const owner = textOf(answer, 'started-for')
+  if (found.kind === 'token' && owner !== '') io.err(`waiter: ${describeOwnersService(found.token, owner)}`)
   const response = objectOf(answer, 'ping-response')
   const state = objectOf(answer, 'service-state')
   const serviceId = textOf(state, 'service-id')
@@ -101,10 +105,10 @@ async function pingOne(
 }
 
 /** Sends a ping. A timeout that is too long for one call is spread over several calls. */
-async function sendPing(found: Destination, deadlineMs: number): Promise<Json> {
+async function sendPing(found: Destination, deadlineMs: number, options: AsMeOptions): Promise<Json> {
   const target = found.kind === 'token' ? found.token : `^SERVICE-ID#${found.serviceId}`
   for (let leftMs = Math.max(1, Math.round(deadlineMs - performance.now())); ; leftMs -= CALL_MS_MAX) {
-    const answer = await found.api.ping(target, Math.min(leftMs, CALL_MS_MAX))
+    const answer = await found.api.ping(target, Math.min(leftMs, CALL_MS_MAX), options)
     if (leftMs <= CALL_MS_MAX || !hasTimedOut(answer)) return answer
   }
 }

@@ -4,12 +4,13 @@ import { cliError, EXIT } from '../errors.ts'
 import { objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { waitForSsl } from './ensure-ssl.ts'
 import { chooseService, findDestinations } from './find.ts'
+import type { AsMeOptions } from './owners-service.ts'
 import { pingAll, skipForeignCopies } from './ping.ts'
 
 const MS_PER_S = 1_000
 const POLL_MS = 2_000
 
-export interface ReadyOptions {
+export interface ReadyOptions extends AsMeOptions {
   readonly pingTimeout: number
   readonly connectTimeout: number
   readonly image?: string
@@ -25,7 +26,7 @@ export interface ReadyOptions {
 export async function ready(context: CommandContext, token: string, options: ReadyOptions): Promise<number> {
   const targets = await skipForeignCopies(context, (await findDestinations(context, token, false)).found)
   for (const target of targets) {
-    const ping = () => pingAll(context, [target], { timeout: options.pingTimeout, wait: true })
+    const ping = () => pingAll(context, [target], { timeout: options.pingTimeout, wait: true, asMe: options.asMe })
     if ((await ping()) !== EXIT.ok) return EXIT.failed
     // If the expected version appeared only after a wait, it has not been pinged yet, so ping again.
     if ((await waitForExpected(target.api, token, options)) && (await ping()) !== EXIT.ok) return EXIT.failed

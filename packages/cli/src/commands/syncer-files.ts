@@ -8,6 +8,7 @@ import { cliError, EXIT } from '../errors.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
+import { type AsMeOptions, describeOwnersService, refuseToLend } from './owners-service.ts'
 import { saveFile } from '../output/save-file.ts'
 
 export interface BackupOptions {
@@ -110,14 +111,20 @@ export async function sanitizeTokens(context: CommandContext, options: SanitizeO
   })
 }
 
-export interface PingTokenOptions {
+export interface PingTokenOptions extends AsMeOptions {
   readonly queueTimeout: number
 }
 
 /** `waiter token-syncer ping-token TOKEN`: checks that the token's service responds through each cluster. */
 export async function pingToken(context: CommandContext, token: string, options: PingTokenOptions): Promise<number> {
   const outcomes = await Promise.allSettled(
-    context.apis.map(async api => objectOf(await api.ping(token, options.queueTimeout), 'ping-response')),
+    context.apis.map(async api => {
+      await refuseToLend(api, token, options)
+      const answer = await api.ping(token, options.queueTimeout, options)
+      const owner = textOf(answer, 'started-for')
+      if (owner !== '') context.io.err(`waiter: ${describeOwnersService(token, owner)}`)
+      return objectOf(answer, 'ping-response')
+    }),
   )
   let isWell = true
   for (const [index, outcome] of outcomes.entries()) {

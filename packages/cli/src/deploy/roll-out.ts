@@ -2,7 +2,7 @@ import { WaiterError } from '@waiter/base'
 import type { Json, WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
 import { ask } from '../status/status-api.ts'
-import { followAll, type Outcome, type WaitOptions, type Written } from '../status/wait.ts'
+import { followAll, type Outcome, startVersion, type WaitOptions, type Written } from '../status/wait.ts'
 import { APP_FILE } from './app-file.ts'
 import { withRetries } from './retry.ts'
 
@@ -47,7 +47,9 @@ export async function rollOut(io: Io, rollout: Rollout, tell: (text: string) => 
     options,
   )
   const outcome = outcomes.get(token) as Outcome
-  const status = outcome.state === 'serving' ? await findBrokenFrontPage(rollout) : undefined
+  // A request of this user would not reach the owner's service, but start another one.
+  const isReachable = outcome.state === 'serving' && outcome['started-for'] === undefined
+  const status = isReachable ? await findBrokenFrontPage(rollout) : undefined
   if (status === undefined) {
     for (const line of served) io.err(line)
     return outcome
@@ -72,7 +74,7 @@ async function startAgainIfFailed(
   { api, token, etag, isUnchanged }: Rollout,
   tell: (text: string) => void,
 ): Promise<string> {
-  const report = await ask(api, 'POST /token-deploy', { token })
+  const report = await startVersion(api, token)
   if (report.etag !== etag) return etag
   const step = report['release-step']
   // Only the user can tell whether a step with an unknown result may run again.

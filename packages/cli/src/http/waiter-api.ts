@@ -277,10 +277,10 @@ export class WaiterApi {
    * Starts a service if needed, and requests its health check page.
    * @param target a token name, or a service id with the prefix `^SERVICE-ID#`
    */
-  async ping(target: string, timeoutMs: number): Promise<Json> {
+  async ping(target: string, timeoutMs: number, { asMe }: { readonly asMe?: boolean | undefined }): Promise<Json> {
     const request: ApiRequest = {
       method: 'GET',
-      path: '/waiter-ping',
+      path: asMe === true ? '/waiter-ping' : '/waiter-ping?for-owner=true',
       headers: { 'x-waiter-token': target, 'x-waiter-timeout': String(timeoutMs) },
       readTimeoutMs: timeoutMs + PING_SLACK_MS,
     }

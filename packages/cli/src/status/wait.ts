@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { Backoff, type BackoffLimits, WaiterError, withoutTerminalCodes } from '@waiter/base'
 import type { Deployment, DeploymentReport } from '@waiter/services/status'
+import { type AsMeOptions, describeOwnersService, refuseToLend } from '../commands/owners-service.ts'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
@@ -8,7 +9,7 @@ import { printable } from '../output/printable.ts'
 import { ask, mayPass } from './status-api.ts'
 import { StepOutput } from './step-output.ts'
 
-export interface WaitOptions {
+export interface WaitOptions extends AsMeOptions {
   readonly wait?: boolean
   readonly waitTimeout?: number
   /** Overrides how long a version is watched after it starts to get requests. */
@@ -130,6 +131,17 @@ export async function followAll(
   return outcomes
 }
 
+/** Starts the latest version of a token unless it runs, and returns how far it has come. */
+export async function startVersion(
+  api: WaiterApi,
+  token: string,
+  options: AsMeOptions = {},
+  query: Readonly<Record<string, string>> = {},
+): Promise<DeploymentReport> {
+  await refuseToLend(api, token, options)
+  return await ask(api, 'POST /token-deploy', { token, ...query, 'for-owner': options.asMe ? undefined : 'true' })
+}
+
 /** Yields the reports of a deployment, and prints the output of its release step. A step or a job has its own time limit. */
 async function* pollDeployment(
   io: Io,
@@ -140,10 +152,15 @@ async function* pollDeployment(
   const output = new StepOutput(api, token, line => io.err(`  | ${line}`.trimEnd()))
   let hasSeenRunning = false
   let shown: string | undefined
-  const read = () => ask(api, 'POST /token-deploy', { token, 'knows-doubt': 'true' })
+  let owner: string | undefined
+  const read = () => startVersion(api, token, options, { 'knows-doubt': 'true' })
   const hasOwnLimit = (report: DeploymentReport): boolean =>
     report['is-step-running'] === true || isJobAwaited(report, options)
   for await (const report of poll(read, tell, options, hasOwnLimit)) {
+    if (owner === undefined && report['started-for'] !== undefined) {
+      owner = report['started-for']
+      io.err(`waiter: ${describeOwnersService(token, owner)}`)
+    }
     const step = report['release-step']
     hasSeenRunning ||= step?.state === 'running'
     // A step that had succeeded before this write is no news.

@@ -12,6 +12,7 @@ import {
   type Descriptor,
   type Discovery,
   type FixedAnswer,
+  isFromBrowser,
   redirectToHttps,
   type WaiterHeaders,
 } from '@waiter/services'
@@ -66,8 +67,12 @@ export interface AdmissionOptions {
    */
   readonly consent?: (request: IncomingRequest, identity: Identity) => Descriptor | RequestError
   readonly interstitials: Interstitials
+  /** Returns true if browsers can reach this host name by HTTPS. Absent without TLS. */
+  readonly hasCertificate?: ((host: string) => boolean) | undefined
 }
 
+const UNAUTHORIZED = 401
+const TEMPORARY_REDIRECT = 307
 const NO_HEADERS: readonly HeaderPair[] = []
 /** The CORS headers for the response, or the error that rejects a cross-origin request. */
 type PageAdmission = { readonly answerHeaders: readonly HeaderPair[] } | RequestError
@@ -106,6 +111,25 @@ export class AdmissionGates {
     const { maintenance } = discovery
     if (maintenance !== undefined) return requestErrorOf(maintenanceError(maintenance).error)
     if (!discovery.isHttpsRedirected || this.#options.clientFacts.isHttps(exchange)) return undefined
+    return this.#redirect(exchange)
+  }
+
+  /**
+   * Returns the response to a request whose authentication has failed. A browser would ask its user for a key and send
+   * that unencrypted, so it is sent to HTTPS first if that is possible.
+   */
+  refuseLogin(exchange: Exchange, error: RequestError): RequestError {
+    const { head } = exchange
+    if (error.status !== UNAUTHORIZED || exchange.isSecure || !isFromBrowser(head)) return error
+    // Any proxy is believed here, because a redirect behind one that ends TLS would never end.
+    const isBehindTls =
+      /https/i.test(head.get('x-forwarded-proto') ?? '') || /proto="?https/i.test(head.get('forwarded') ?? '')
+    if (isBehindTls || this.#options.hasCertificate?.(head.host) !== true) return error
+    // A browser must not remember the redirect, because the name may lose its certificate, or become public.
+    return { ...this.#redirect(exchange), status: TEMPORARY_REDIRECT }
+  }
+
+  #redirect(exchange: Exchange): RequestError {
     const { head } = exchange
     const { status, location } = redirectToHttps({
       method: head.method,
@@ -118,7 +142,7 @@ export class AdmissionGates {
   }
 
   #onAuthenticated(request: IncomingRequest, authentication: Authentication): Admission {
-    if (authentication.kind === 'refused') return refuse(authentication.error)
+    if (authentication.kind === 'refused') return refuse(this.refuseLogin(request.exchange, authentication.error))
     const { identity } = authentication
     const answerHeaders = this.#getsCookie(request)
       ? this.#options.authentication.cookiesFor(

@@ -142,6 +142,7 @@ function createGates(options: RouterOptions, { table, tokens }: Pick<RouterState
     foreignPages,
     cors,
     consent: consents.judge,
+    hasCertificate: options.hasCertificate,
     interstitials,
   })
   return { isWaiterHost, clientFacts, authentication, foreignPages, cors, consents, interstitials, admission }

@@ -94,6 +94,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     trustedProxies: settings['trusted-proxies'],
     hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
     httpsPort,
+    hasCertificate: tls && (host => tls.files.covers(host) || tls.acme?.find(host) !== undefined),
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store,
     cluster,

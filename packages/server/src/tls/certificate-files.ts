@@ -1,5 +1,6 @@
 import { type Logger, WaiterError } from '@waiter/base'
 import { type Certificate, type Certificates, loadCertificate, type TlsVersion } from '@waiter/proxy'
+import { foldHost, wildcardOf } from '@waiter/services'
 import { FileChanges } from '../file-changes.ts'
 import { readPem } from './read-pem.ts'
 
@@ -69,6 +70,13 @@ export class CertificateFiles {
 
   get certificates(): Certificates {
     return this.#entries.map(({ certificate }) => certificate)
+  }
+
+  /** Returns true if a valid certificate has this host name. One for `localhost` is a placeholder, and does not count. */
+  covers(host: string): boolean {
+    const name = foldHost(host)
+    const isFor = (listed: string): boolean => [name, wildcardOf(name)].includes(foldHost(listed))
+    return name !== 'localhost' && this.certificates.some(one => one.validToMs > Date.now() && one.names.some(isFor))
   }
 
   /** Warnings for the operator. */

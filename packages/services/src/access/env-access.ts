@@ -11,7 +11,7 @@ import { isPermitted, roleTowards, roleTowardsToken } from './permissions.ts'
 export const ENV_OWNER_VARIABLE = 'WAITER_ENV_OWNER'
 
 /** The parameters that determine which program runs, and in which environment. */
-const WHAT_RUNS = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'release', 'scheduler']
+export const WHAT_RUNS: readonly string[] = ['cmd', 'cmd-type', 'env', 'image', 'profile', 'release', 'scheduler']
 /**
  * Parameters that give a pod credentials. Like `env`, they are withheld from a service that may not get the token's
  * secrets.

@@ -189,6 +189,8 @@ export interface DeploymentReport extends Deployment, Pick<Explanation, 'advice'
   readonly instances: number
   /** Absent if the leader runs a release before 0.4.0. */
   readonly symptom?: Symptom | null | undefined
+  /** The user whose service the report is about, if `for-owner` has chosen another one than the caller. */
+  readonly 'started-for'?: string | undefined
   /** The only port on which a starting process listens, if that is not `$PORT0`. */
   readonly 'other-port'?: number | undefined
   /** Present while requests of a version on probation go wrong, and a verdict may follow soon. */
