@@ -30,7 +30,9 @@ export function connectionProblem(cluster: Cluster, error: Error): WaiterError {
 
 /** Builds the error for an unexpected response, with Waiter's message. */
 export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer): WaiterError {
-  if (answer.status === UNAUTHORIZED)
+  const said = readWaiterError(answer)
+  // Some routes answer 401 also to a known user who lacks a right.
+  if (answer.status === UNAUTHORIZED && said?.code !== 'WTR_FORBIDDEN')
     return cliError(
       'authentication',
       `Authentication failed on ${labelOf(cluster)}. ${
@@ -39,7 +41,6 @@ export function refusal(cluster: Cluster, request: ApiRequest, answer: ApiAnswer
           : 'It does not know the user or key of waiter login, or of http.auth in .waiter.json.'
       }`,
     )
-  const said = readWaiterError(answer)
   const location = answer.header('location')
   const what =
     said?.message ??
