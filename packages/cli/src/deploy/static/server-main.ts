@@ -74,6 +74,8 @@ const HIDDEN = /(?!^\/\.well-known(?:\/|$))\/\./
 const KEEP_ALIVE_MS = 620_000
 
 const isPrivate = process.argv[2] === '--private'
+/** A NetworkPolicy guards a pod. Its template keeps the first password, which a new cluster secret would make wrong for good. */
+const checksPassword = isPrivate && process.env['KUBERNETES_SERVICE_HOST'] === undefined
 /** The prefixes are those of the token's `hosts`. Routers leave them in the path. */
 const [directory = '.', ...prefixes] = process.argv.slice(isPrivate ? 3 : 2)
 if (!existsSync(join(directory, 'index.html'))) {
@@ -99,7 +101,7 @@ server.listen(Number(process.env['PORT0'] ?? process.env['PORT']), process.env['
 )
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-  if (isPrivate && !isFromWaiter(request))
+  if (checksPassword && !isFromWaiter(request))
     return refuse(response, 401, { 'www-authenticate': 'Basic realm="instance"' })
   if (request.method !== 'GET' && request.method !== 'HEAD') return refuse(response, 405, { allow: 'GET, HEAD' })
   const [, rawPath = '', query = ''] = /^([^?]*)(.*)$/s.exec(request.url ?? '') ?? []

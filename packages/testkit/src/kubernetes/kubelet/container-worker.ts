@@ -206,6 +206,7 @@ export class ContainerWorker {
       PATH: process.env.PATH ?? '/usr/bin:/bin',
       HOME: directory,
       HOSTNAME: pod.metadata.name,
+      KUBERNETES_SERVICE_HOST: 'kubernetes.invalid',
       ...image.env,
       ...environment,
       POD_IP: ip,
