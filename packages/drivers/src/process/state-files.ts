@@ -48,6 +48,8 @@ export interface StoredContainer {
   readonly name: string
   /** Whether the record has ports of the host. Otherwise it has the container's own address and ports. */
   readonly isPublished: boolean
+  /** The container's network, unless it is the engine's default one. Older records lack it. */
+  readonly network?: string | undefined
 }
 
 /** The stored state of one service. */

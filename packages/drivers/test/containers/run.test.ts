@@ -1,7 +1,8 @@
-import { createPrng } from '@waiter/base'
+import { createPrng, silentLogger } from '@waiter/base'
 import type { ServiceDescription } from '@waiter/services'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t from 'tap'
+import { readEngineError } from '../../src/containers/api/engine-error.ts'
 import { guardEngineDisk } from '../../src/containers/images/engine-disk.ts'
 import { ContainerAddresses } from '../../src/containers/run/container-addresses.ts'
 import { type ExitFacts, explainContainerExit } from '../../src/containers/run/container-exit.ts'
@@ -9,6 +10,7 @@ import { type ContainerSpecInput, createContainerSpec } from '../../src/containe
 import { judgeEngine, listEngineWarnings } from '../../src/containers/run/engine-facts.ts'
 import { LOG_START, LogCursor, splitFrames } from '../../src/containers/run/log-frames.ts'
 import { listAddresses, toAddress } from '../../src/containers/run/own-network.ts'
+import { SeparateNetworks } from '../../src/containers/run/separate-networks.ts'
 import { assertRunnable } from '../../src/process/assert-runnable.ts'
 import { PortPool } from '../../src/process/port-pool.ts'
 
@@ -177,18 +179,22 @@ t.test('addresses come from the present subnet, without its gateway, and rest af
   await t.rejects(pool.reserve(1), { code: 'WTR_NO_FREE_PORT' })
 })
 
-t.test("a stop removes Waiter's network also after the engine has refused a start", async t => {
-  const calls: string[] = []
-  const json = async ({ method, path }: { method: string; path: string }) => {
-    calls.push(`${method} ${path}`)
-    return {}
+t.test('with separate owners, a container gets no address if the engine cannot separate it', async t => {
+  const reserve = (release: string, isDirect: boolean) => {
+    const json = async ({ method }: { method: string }) => {
+      throw readEngineError(method, method === 'GET' ? 404 : 500, 'no subnet is free')
+    }
+    const client = { json, version: async () => ({ kind: 'podman', release }) }
+    const engine = { ownerId: 'me', client, separateNetworks: new SeparateNetworks(client as never, 'me') }
+    const [context, options] = [{ log: silentLogger }, { prng: createPrng(1) }]
+    const { signal } = new AbortController()
+    const addresses = new ContainerAddresses(engine as never, context as never, options as never, signal)
+    return addresses.reserve(createExampleDefinition('s', '', { image: 'shop' }), isDirect)
   }
-  const [engine, options] = [{ ownerId: 'me', client: { json } }, { prng: createPrng(1) }]
-  const addresses = new ContainerAddresses(engine as never, {} as never, options as never, new AbortController().signal)
-  await addresses.prepareNetwork()
-  addresses.doubtNetwork()
-  await addresses.removeNetwork()
-  t.equal(calls.at(-1), 'DELETE /networks/waiter-me')
+  for (const isDirect of [true, false]) {
+    await t.rejects(reserve('4.10.0', isDirect), /no subnet is free/)
+    await t.rejects(reserve('4.1.1', isDirect), /needs Podman 4\.2/)
+  }
 })
 
 t.test('a host refuses what it is not configured for, and says what to set', async t => {

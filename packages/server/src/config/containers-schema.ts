@@ -22,6 +22,12 @@ export const containers = z
       .describe(
         'Publish ports even on one server with a root engine. Set it if Waiter cannot reach container addresses.',
       ),
+    'separate-owners': z
+      .boolean()
+      .default(false)
+      .describe(
+        'Containers of different owners [cannot connect to each other](../operations/containers.md#separate-owners).',
+      ),
     'pids-max': z
       .int()
       .min(16)

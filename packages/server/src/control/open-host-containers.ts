@@ -39,7 +39,11 @@ export function openHostContainers(
   settings: ContainerSettings & { readonly socket: string },
   parts: ImageParts & { readonly runner: ReleaseRunner; readonly notes: FileNotes },
 ): HostContainers {
-  const engine = openHostEngine(settings.socket, { hostId: message.host.hostId, directory: message.schedulerDirectory })
+  const engine = openHostEngine(settings.socket, {
+    hostId: message.host.hostId,
+    directory: message.schedulerDirectory,
+    separatesOwners: settings['separate-owners'],
+  })
   const images = openHostImages(message, settings, engine, parts)
   const [{ host }, { notes }, dataDir] = [parts.runner, parts, message.schedulerDirectory]
   const files = new ContainerFiles(engine.client, host, dataDir, notes)

@@ -21,6 +21,8 @@ export interface EngineBuild {
   readonly pidsMax: number
   readonly guardLabels: Readonly<Record<string, string>>
   readonly networkName: string
+  /** The user who builds. */
+  readonly user: string
   readonly timeoutMs: number
   readonly signal: AbortSignal
   onOutput(text: string): void
@@ -52,11 +54,13 @@ export async function runEngineBuild(engine: HostEngine, build: EngineBuild): Pr
   }
   if ((await client.version()).kind === 'docker')
     return await follow(client, { ...common, version: '1', networkmode: await provideNetwork(client, build) }, build)
+  // From Podman's default network, a step reaches the containers of all other networks.
+  const network = await engine.separateNetworks?.provideAutomatic(build.user)
   const ulimits = [`nofile=${OPEN_FILES}:${OPEN_FILES}`, `nproc=${pidsMax}:${pidsMax}`]
   return await withStepGuard(engine, { labels: guardLabels, lifeMs: timeoutMs }, pidNamespace => {
     // Buildah may use the host's network unless it is asked for a namespace.
     const nsoptions = [
-      { Name: 'network', Host: false },
+      { Name: 'network', Host: false, Path: network },
       { Name: 'pid', Host: false, Path: pidNamespace },
     ]
     // With raw sockets, a step could take the address of another user's container on the same bridge.

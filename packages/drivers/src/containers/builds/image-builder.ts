@@ -167,6 +167,7 @@ export class ImageBuilder implements EngineBuilder {
       pidsMax,
       guardLabels: labels.forGuard,
       networkName: labels.networkName,
+      user,
       timeoutMs: host.buildMsMax,
       signal,
       onOutput: output => progress.print(output),

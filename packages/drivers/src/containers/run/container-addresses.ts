@@ -5,13 +5,13 @@ import { containerPortsOf, type ServiceDefinition } from '@waiter/services'
 import type { InstanceContext } from '../../process/instance.ts'
 import { PortPool } from '../../process/port-pool.ts'
 import type { ResolvedProcessOptions } from '../../process/process-options.ts'
+import type { StoredContainer } from '../../process/state-files.ts'
 import { EngineError, hasStatus } from '../api/engine-error.ts'
 import type { HostEngine } from '../host-engine.ts'
 import type { ContainerNetwork } from './container-spec.ts'
-import { listAddresses, provideNetwork, toAddress, toNumber } from './own-network.ts'
+import { listAddresses, type NetworkPlan, provideNetwork, toAddress, toNumber } from './own-network.ts'
 
 const LOOPBACK = '127.0.0.1'
-const REMOVE_MS_MAX = 2_000
 
 /** The place at which routers reach a container. */
 export interface ContainerAddress {
@@ -23,8 +23,17 @@ export interface ContainerAddress {
 /** The fields of an instance's record that name its address. */
 export type HeldAddress = Pick<InstanceRecord, 'host' | 'port' | 'extraPorts'>
 
+type AddressSource = Omit<StoredContainer, 'name'>
+
+/** A network in which Waiter chooses the addresses. */
+interface OwnNetwork {
+  readonly pool: PortPool
+  /** Resolves with whether the network exists. */
+  exists?: Promise<boolean> | undefined
+}
+
 /**
- * Gives each container an address in Waiter's own network or, where routers cannot reach that, ports of the host. Both
+ * Gives each container an address in a network of Waiter or, where routers cannot reach that, ports of the host. Both
  * stay unused for a while after the container has ended.
  */
 export class ContainerAddresses {
@@ -32,85 +41,91 @@ export class ContainerAddresses {
   readonly #context: InstanceContext
   readonly #options: ResolvedProcessOptions
   readonly #signal: AbortSignal
-  readonly #name: string
-  readonly #pool: PortPool
-  /** Resolves with whether Waiter's own network exists. */
-  #network: Promise<boolean> | undefined
-  /** Whether the network has been asked for. Unlike `#network`, this outlasts a doubt. */
-  #mayHaveNetwork = false
+  /** The network of all owners, unless they are separated. */
+  readonly #common: NetworkPlan
+  /** The networks by their names. There is at most one for each owner. */
+  readonly #networks = new Map<string, OwnNetwork>()
 
   constructor(engine: HostEngine, context: InstanceContext, options: ResolvedProcessOptions, signal: AbortSignal) {
     this.#engine = engine
     this.#context = context
     this.#options = options
     this.#signal = signal
-    this.#name = `waiter-${engine.ownerId}`
-    this.#pool = new PortPool({
-      range: { first: 0, last: 0 },
-      quarantineMs: options.portQuarantineMs,
-      prng: options.prng,
-      nowMs: () => options.clock.nowMs(),
-      isFree: async () => true,
-    })
+    this.#common = { name: `waiter-${engine.ownerId}`, addresses: 'fixed' }
   }
 
-  /** Makes sure that Waiter's own network exists. Returns false if the engine refuses it. */
-  prepareNetwork(): Promise<boolean> {
-    this.#mayHaveNetwork = true
-    this.#network ??= this.#createNetwork()
-    return this.#network
+  /** Makes sure that a network exists. Returns false if the engine refuses it. */
+  prepareNetwork(plan: NetworkPlan = this.#common): Promise<boolean> {
+    const network = this.#networkOf(plan.name)
+    network.exists ??= this.#createNetwork(plan, network)
+    return network.exists
   }
 
-  /** Makes the next start look for the network again. `docker network prune` removes it while no container runs. */
-  doubtNetwork(): void {
-    this.#network = undefined
+  /** Makes the next start look for its network again. `docker network prune` removes it while no container runs. */
+  doubtNetworks(): void {
+    for (const network of this.#networks.values()) network.exists = undefined
   }
 
-  /** Removes Waiter's own network. The engine refuses that while a container uses it. */
-  async removeNetwork(): Promise<void> {
-    const call = { method: 'DELETE', path: `/networks/${this.#name}`, timeoutMs: REMOVE_MS_MAX } as const
-    if (this.#mayHaveNetwork) await this.#engine.client.json(call).catch(() => undefined)
-  }
-
-  /** @throws WaiterError `WTR_NO_FREE_PORT` */
+  /** @throws WaiterError `WTR_NO_FREE_PORT`, or if owners are separated and the engine has no network for that */
   async reserve(definition: ServiceDefinition, isDirect: boolean): Promise<ContainerAddress> {
-    const hasNetwork = isDirect && (await this.prepareNetwork())
-    const [number] = hasNetwork ? await this.#pool.reserve(1).catch(() => []) : []
+    const { separateNetworks } = this.#engine
+    const owner = definition.effective['run-as-user']
+    const plan = (await separateNetworks?.plan(owner, 'fixed')) ?? this.#common
+    const hasNetwork = isDirect && (await this.prepareNetwork(plan))
+    const { pool } = this.#networkOf(plan.name)
+    const [number] = hasNetwork ? await pool.reserve(1).catch(() => []) : []
     if (number !== undefined) {
       const address = toAddress(number)
-      const network = { kind: 'direct', name: this.#name, address } as const
+      const network = { kind: 'direct', name: plan.name, address } as const
       return { host: address, ports: containerPortsOf(definition), network }
     }
+    const name = await separateNetworks?.provideAutomatic(owner)
     const address = await this.#findPublishedAddress()
     const ports = await this.#context.ports.reserve(definition.effective.ports)
-    return { host: this.#context.advertise ?? LOOPBACK, ports, network: { kind: 'published', address, ports } }
+    return { host: this.#context.advertise ?? LOOPBACK, ports, network: { kind: 'published', name, address, ports } }
   }
 
-  adopt(isPublished: boolean, held: HeldAddress): void {
-    const [pool, numbers] = this.#locate(isPublished, held)
+  adopt(source: AddressSource, held: HeldAddress): void {
+    const [pool, numbers] = this.#locate(source, held)
     pool.adopt(numbers)
   }
 
   /** @param usedUntilMs when the address last got requests, or null if it never got any */
-  release(isPublished: boolean, held: HeldAddress, usedUntilMs: number | null): void {
-    const [pool, numbers] = this.#locate(isPublished, held)
+  release(source: AddressSource, held: HeldAddress, usedUntilMs: number | null): void {
+    const [pool, numbers] = this.#locate(source, held)
     if (usedUntilMs === null) pool.releaseUnused(numbers)
     else pool.release(numbers, usedUntilMs)
   }
 
-  #locate(isPublished: boolean, { host, port, extraPorts }: HeldAddress): [PortPool, readonly number[]] {
-    return isPublished ? [this.#context.ports, [port, ...extraPorts]] : [this.#pool, [toNumber(host)]]
+  #locate(source: AddressSource, { host, port, extraPorts }: HeldAddress): [PortPool, readonly number[]] {
+    if (source.isPublished) return [this.#context.ports, [port, ...extraPorts]]
+    return [this.#networkOf(source.network ?? this.#common.name).pool, [toNumber(host)]]
   }
 
-  async #createNetwork(): Promise<boolean> {
+  #networkOf(name: string): OwnNetwork {
+    const { portQuarantineMs: quarantineMs, prng, clock } = this.#options
+    const network = this.#networks.get(name) ?? {
+      pool: new PortPool({
+        range: { first: 0, last: 0 },
+        quarantineMs,
+        prng,
+        nowMs: () => clock.nowMs(),
+        isFree: async () => true,
+      }),
+    }
+    this.#networks.set(name, network)
+    return network
+  }
+
+  async #createNetwork(plan: NetworkPlan, network: OwnNetwork): Promise<boolean> {
     const { client, ownerId } = this.#engine
     try {
-      const subnet = await provideNetwork(client, { name: this.#name, ownerId, signal: this.#signal })
-      if (subnet !== undefined) this.#pool.moveTo(listAddresses(subnet))
+      const subnet = await provideNetwork(client, plan, ownerId, this.#signal)
+      if (subnet !== undefined) network.pool.moveTo(listAddresses(subnet))
       return subnet !== undefined
     } catch (error) {
       if (!(error instanceof EngineError) || hasStatus(error, 0)) {
-        this.#network = undefined
+        network.exists = undefined
         throw error
       }
       this.#context.log.warn({ err: error }, 'cannot create a network for containers; publishing their ports instead')

@@ -21,9 +21,12 @@ import {
 import { type EngineFacts, listEngineWarnings } from './engine-facts.ts'
 import { EngineWatch } from './engine-watch.ts'
 import { KernelKills } from './kernel-facts.ts'
+import { removeNetworks } from './own-network.ts'
 
 /** The limit on containers that the engine starts at once. Others wait before their grace period begins. */
 const STARTS_MAX = 8
+const EXPOSED =
+  'despite scheduler-config.containers.separate-owners, each container can reach the ports that this host publishes for others'
 
 export interface ContainerSettings {
   /** Whether ports are published even where routers could reach the containers' own addresses. */
@@ -86,10 +89,10 @@ class ContainerHost implements ContainerRuntime {
       files: parts.settings.files,
       hasKernelKilled: () => this.#isPodman && this.#kills.hasRecent,
       isShuttingDown: () => this.#isShuttingDown,
-      onRefusal: () => this.#addresses.doubtNetwork(),
-      release: ({ name, isPublished }, record) => {
-        this.#workloads.delete(name)
-        this.#addresses.release(isPublished, record, record.healthyAtMs === null ? null : context.clock.nowMs())
+      onRefusal: () => this.#addresses.doubtNetworks(),
+      release: (container, record) => {
+        this.#workloads.delete(container.name)
+        this.#addresses.release(container, record, record.healthyAtMs === null ? null : context.clock.nowMs())
       },
     }
   }
@@ -99,12 +102,12 @@ class ContainerHost implements ContainerRuntime {
   }
 
   adopt(container: StoredContainer, record: InstanceRecord, definition: ServiceDefinition, sandbox: string): Workload {
-    this.#addresses.adopt(container.isPublished, record)
+    this.#addresses.adopt(container, record)
     return this.#add({ container, definition, sandbox, hasServed: record.healthyAtMs !== null })
   }
 
-  rest({ isPublished }: StoredContainer, record: InstanceRecord, endedAtMs: number): void {
-    this.#addresses.release(isPublished, record, endedAtMs)
+  rest(container: StoredContainer, record: InstanceRecord, endedAtMs: number): void {
+    this.#addresses.release(container, record, endedAtMs)
   }
 
   open(): void {
@@ -134,7 +137,8 @@ class ContainerHost implements ContainerRuntime {
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return
     this.#closed.abort()
-    if (this.#isShuttingDown && this.#watch.outage === null) await this.#addresses.removeNetwork()
+    const { client, ownerId } = this.#parts.engine
+    if (this.#isShuttingDown && this.#watch.outage === null) await removeNetworks(client, ownerId)
   }
 
   async #takeTurn(): Promise<() => void> {
@@ -156,7 +160,7 @@ class ContainerHost implements ContainerRuntime {
     const directories = findDirectories(start)
     const environment = this.#computeEnvironment(start)
     const { host, ports, network } = await this.#addresses.reserve(definition, this.#isDirect(facts))
-    const isPublished = network.kind === 'published'
+    const source = { isPublished: network.kind === 'published', network: network.name }
     const input = { definition, image, environment, directories, network, facts, pidsMax: settings.pidsMax }
     let name = ''
     return {
@@ -166,7 +170,7 @@ class ContainerHost implements ContainerRuntime {
         name = this.#prefix + basename(sandbox)
         const spec = createContainerSpec({ ...input, instanceId, ownerId: engine.ownerId })
         return this.#add({
-          container: { name, isPublished },
+          container: { name, ...source },
           definition,
           sandbox,
           hasServed: false,
@@ -176,7 +180,7 @@ class ContainerHost implements ContainerRuntime {
       cancel: () => {
         const [port = 0, ...extraPorts] = ports
         this.#workloads.delete(name)
-        this.#addresses.release(isPublished, { host, port, extraPorts }, null)
+        this.#addresses.release(source, { host, port, extraPorts }, null)
         done()
       },
     }
@@ -211,16 +215,18 @@ class ContainerHost implements ContainerRuntime {
     const { context, engine, options } = this.#parts
     this.#isPodman = (await engine.client.version()).kind === 'podman'
     const sharesAccount = options.allowsCommands && process.getuid?.() !== 0
-    for (const warning of listEngineWarnings(facts, sharesAccount))
+    const separates = engine.separateNetworks !== undefined
+    const isExposed = separates && (context.advertise !== undefined || facts.isInVirtualMachine)
+    for (const warning of [...listEngineWarnings(facts, sharesAccount), ...(isExposed ? [EXPOSED] : [])])
       if (!this.#warned.has(warning)) {
         this.#warned.add(warning)
         context.log.warn({ socket: engine.client.socket }, warning)
       }
-    if (this.#isDirect(facts)) await this.#addresses.prepareNetwork()
+    if (this.#isDirect(facts) && !separates) await this.#addresses.prepareNetwork()
   }
 
   #onFailure(): void {
-    this.#addresses.doubtNetwork()
+    this.#addresses.doubtNetworks()
     for (const workload of this.#workloads.values()) workload.noteOutage()
   }
 

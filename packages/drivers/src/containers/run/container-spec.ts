@@ -12,10 +12,18 @@ const CPU_SHARES = { each: 1024, min: 2, max: 262_144 }
 /** The size at which the engine rotates its own copy of the output. Waiter reads that copy as it is written. */
 const ENGINE_LOG_SIZE = '16m'
 
-/** How routers reach a container: at a fixed address in Waiter's own network, or at ports of the host. */
+/**
+ * How routers reach a container: at a fixed address in a network of Waiter, or at ports of the host. Without a name, the
+ * container is in the engine's default network.
+ */
 export type ContainerNetwork =
   | { readonly kind: 'direct'; readonly name: string; readonly address: string }
-  | { readonly kind: 'published'; readonly address: string; readonly ports: readonly number[] }
+  | {
+      readonly kind: 'published'
+      readonly name?: string | undefined
+      readonly address: string
+      readonly ports: readonly number[]
+    }
 
 /** A directory that Waiter has made for the service. A token cannot choose its place on the host. */
 export type HostDirectory = {
@@ -57,16 +65,20 @@ export function createContainerSpec(input: ContainerSpecInput): object {
     HostConfig: {
       ...common.HostConfig,
       LogConfig: { Type: 'json-file', Config: { 'max-size': ENGINE_LOG_SIZE, 'max-file': '2' } },
-      ...(network.kind === 'direct'
-        ? { NetworkMode: network.name }
-        : { PortBindings: renderBindings(ports, network.address, network.ports) }),
+      ...(network.name !== undefined && { NetworkMode: network.name }),
+      ...(network.kind === 'published' && { PortBindings: renderBindings(ports, network.address, network.ports) }),
     },
     ...(network.kind === 'direct' && { NetworkingConfig: renderEndpoint(network.name, network.address) }),
   }
 }
 
 /** Creates that body for a task. Its keeper attaches to the streams, so the engine keeps no copy of the output. */
-export function createTaskSpec(input: CommonInput, id: string, { command, client }: TaskOrder): object {
+export function createTaskSpec(
+  input: CommonInput,
+  id: string,
+  { command, client }: TaskOrder,
+  network?: string,
+): object {
   // The init process then sends signals to the whole process group, as Waiter does for a process.
   const environment = { ...input.environment, TINI_KILL_PROCESS_GROUP: '1' }
   const common = renderCommon({ ...input, environment }, command, { 'waiter.task': id })
@@ -79,7 +91,11 @@ export function createTaskSpec(input: CommonInput, id: string, { command, client
     AttachStdin: hasInput,
     AttachStdout: true,
     AttachStderr: true,
-    HostConfig: { ...common.HostConfig, LogConfig: { Type: 'none' } },
+    HostConfig: {
+      ...common.HostConfig,
+      LogConfig: { Type: 'none' },
+      ...(network !== undefined && { NetworkMode: network }),
+    },
   }
 }
 

@@ -7,7 +7,15 @@ import { OWNER_LABEL } from './container-spec.ts'
 const FIXED_LABEL = 'waiter.fixed-addresses'
 /** The limit on the addresses that are used of a large subnet. A Linux bridge holds 1,024 containers. */
 const ADDRESSES_MAX = 4_096
+const REMOVE_MS_MAX = 2_000
 const IPV4_SUBNET = /^(\d+\.\d+\.\d+\.\d+)\/(\d+)$/
+
+export interface NetworkPlan {
+  readonly name: string
+  /** Waiter chooses `fixed` addresses, and the engine `automatic` ones. */
+  readonly addresses: 'fixed' | 'automatic'
+  readonly options?: Readonly<Record<string, string>>
+}
 
 interface NetworkAnswer {
   readonly Labels?: Readonly<Record<string, string>> | null
@@ -15,7 +23,7 @@ interface NetworkAnswer {
 }
 
 /**
- * Creates Waiter's bridge network unless it exists, and returns its IPv4 subnet.
+ * Creates a bridge network of Waiter unless it exists, and returns its IPv4 subnet.
  *
  * An engine gives the address of a dead container to the next one at once, and many images listen on the same port. A
  * router could then send a request to another user's service. So Waiter chooses the addresses. Docker allows that only
@@ -23,13 +31,20 @@ interface NetworkAnswer {
  */
 export async function provideNetwork(
   client: EngineClient,
-  { name, ownerId, signal }: { readonly name: string; readonly ownerId: string; readonly signal: AbortSignal },
+  { name, addresses, options = {} }: NetworkPlan,
+  ownerId: string,
+  signal: AbortSignal,
 ): Promise<string | undefined> {
   const path = `/networks/${name}`
   const read = () => unlessGone(client.json<NetworkAnswer>({ method: 'GET', path, signal }))
   const create = async (labels: object, more: object): Promise<void> => {
     const body = { Name: name, Driver: 'bridge', CheckDuplicate: true, Labels: { [OWNER_LABEL]: ownerId, ...labels } }
-    await client.json({ method: 'POST', path: '/networks/create', body: { ...body, ...more }, signal })
+    await client.json({
+      method: 'POST',
+      path: '/networks/create',
+      body: { ...body, Options: options, ...more },
+      signal,
+    })
   }
   let network = await read()
   if (network === undefined) {
@@ -37,10 +52,22 @@ export async function provideNetwork(
     network = await read()
   }
   const subnet = network?.IPAM?.Config?.find(({ Subnet = '' }) => IPV4_SUBNET.test(Subnet))?.Subnet
-  if (subnet === undefined || network?.Labels?.[FIXED_LABEL] !== undefined) return subnet
+  if (addresses === 'automatic' || subnet === undefined || network?.Labels?.[FIXED_LABEL] !== undefined) return subnet
   await client.json({ method: 'DELETE', path, signal })
   await create({ [FIXED_LABEL]: 'true' }, { IPAM: { Config: [{ Subnet: subnet }] } })
   return subnet
+}
+
+/** Removes the networks of this Waiter. The engine refuses that for each one that a container uses. */
+export async function removeNetworks(client: EngineClient, ownerId: string): Promise<void> {
+  const query = { filters: { label: [`${OWNER_LABEL}=${ownerId}`] } }
+  const listed = await client
+    .json<readonly { readonly Name: string }[]>({ method: 'GET', path: '/networks', query, timeoutMs: REMOVE_MS_MAX })
+    .catch(() => [])
+  const names = listed.map(({ Name }) => Name).filter(name => name.startsWith(`waiter-${ownerId}`))
+  await Promise.allSettled(
+    names.map(name => client.json({ method: 'DELETE', path: `/networks/${name}`, timeoutMs: REMOVE_MS_MAX })),
+  )
 }
 
 /** Returns the addresses of a subnet that containers may get, as numbers. The gateway has the first one. */

@@ -21,7 +21,7 @@ export interface ContainerLaunch {
   readonly terminal: TerminalSize | undefined
 }
 
-/** Runs tasks as containers. They are in the engine's default network, and publish no port. */
+/** Runs tasks as containers. They publish no port. */
 export class ContainerTasks implements TaskDriver {
   readonly program: string = fileURLToPath(new URL('container-task-main.ts', import.meta.url))
   readonly #engine: HostEngine
@@ -37,7 +37,7 @@ export class ContainerTasks implements TaskDriver {
   }
 
   async describe({ id, order, environment, additions }: TaskStart): Promise<ContainerLaunch> {
-    const { client, ownerId } = this.#engine
+    const { client, ownerId, separateNetworks } = this.#engine
     const { definition, client: user } = order
     if (additions.image === undefined) throw new Error(`This host has no image for ${definition.id}.`)
     const facts = await readEngineFacts(client, AbortSignal.timeout(CALL_MS_MAX))
@@ -51,7 +51,8 @@ export class ContainerTasks implements TaskDriver {
       facts,
       pidsMax: this.#pidsMax,
     }
-    const spec = createTaskSpec(input, id, order)
+    const network = await separateNetworks?.provideAutomatic(definition.effective['run-as-user'])
+    const spec = createTaskSpec(input, id, order, network)
     return {
       socket: client.socket,
       isPodman: (await client.version()).kind === 'podman',
