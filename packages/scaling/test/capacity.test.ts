@@ -286,10 +286,18 @@ t.test('H13 the instances that worked off the first queue stop with it', async t
   t.ok(states.find(({ at }) => at > trimmed.at + 1).requested < trimmed.requested)
 })
 
+t.test("H13 a moment's queue stops no instance, so steady load does not start and stop them in turn", async t => {
+  const { states } = run({ ...ONE_WORKER, load: [{ seconds: 120, rate: 60 }] })
+  t.strictSame(
+    states.filter(({ at, cause }) => at > 30 && cause === 'queue-gone'),
+    [],
+  )
+})
+
 t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {
   const seen = seenOf({ control: 'ceiling', concurrencyLevel: 1, pending: 1, waiting: 600 })
   const arrivals = { steady: 0, lasting: 300, peak: 300 }
-  const times = { requestSeconds: 0.05, coldSeconds: 0.3, emptySeconds: 0, now: 1 }
+  const times = { requestSeconds: 0.05, coldSeconds: 0.3, sinceBacklogSeconds: 0, now: 1 }
   const limit = limitGrowth({ seen, arrivals, ...times, growth: new Growth(1), pulse: {}, level: 1 })
   t.equal(limit.atMost, Math.ceil(1.3 * 300 * 0.05))
 })

@@ -35,8 +35,10 @@ export interface GrowthFacts {
   readonly requestSeconds: number
   /** For how long requests have waited for the first of the present instances. */
   readonly coldSeconds: number
-  /** For how long no request has waited. */
-  readonly emptySeconds: number
+  /** The time since a queue was last more than a moment's. */
+  readonly sinceBacklogSeconds: number
+  /** The recent mean of the pending requests. A limit that followed each request would start and stop instances in turn. */
+  readonly usualPending: number
   readonly now: number
 }
 
@@ -70,19 +72,20 @@ export function limitGrowth(facts: GrowthFacts): GrowthLimit | undefined {
   if (Number.isFinite(growth.cap)) return { atMost: growth.cap + forStreams, cause: 'no-gain' }
   if (waitsForSlots(facts)) return { atMost: Math.max(1, requested), cause: 'more-slots' }
   const enough = countAfterQueue(facts) + forStreams
-  if (enough < requested) return { atMost: enough, cause: 'queue-gone' }
   // Starts that are under way end when the queue has gone, unless something else justifies them.
   const atMost = Math.max(waiting > 0 ? requested : healthy, Math.min(growth.target, countForStep(facts)) + forStreams)
+  if (enough < atMost) return { atMost: enough, cause: 'queue-gone' }
   if (healthy > 0) return { atMost, cause: 'step' }
   return { atMost: Math.max(atMost, countForStart(facts)), cause: 'first-start' }
 }
 
 /** Soon after a queue, a service keeps what its highest arrivals need. The policy would take the queue for a habit. */
-function countAfterQueue({ seen, estimate, arrivals, level, emptySeconds }: GrowthFacts): number {
-  const isDue = emptySeconds > SETTLED_SECONDS && emptySeconds < AFTER_QUEUE_SECONDS
+function countAfterQueue(facts: GrowthFacts): number {
+  const { seen, estimate, arrivals, level, sinceBacklogSeconds, usualPending } = facts
+  const isDue = sinceBacklogSeconds > SETTLED_SECONDS && sinceBacklogSeconds < AFTER_QUEUE_SECONDS
   const isKnown = seen.control === 'level' && estimate !== undefined && estimate.baseSeconds <= KNOWN_SECONDS_MAX
   if (!isDue || !isKnown) return Number.POSITIVE_INFINITY
-  const busy = Math.max(estimate.instancesFor(arrivals.peak).high, seen.pending / level)
+  const busy = Math.max(estimate.instancesFor(arrivals.peak).high, usualPending / level)
   return Math.ceil(busy + Math.sqrt(busy))
 }
 

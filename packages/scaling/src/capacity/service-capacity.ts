@@ -40,6 +40,8 @@ const SILENCE_DOUBT = 0.5
 const LASTING_SHARE = 0.9
 /** A verdict on the instances is unsure if this many more may be of use. */
 const UNSURE_INSTANCES = 0.5
+/** The pending requests are averaged over about this time. */
+const SMOOTHING_SECONDS = 0.5
 /** A slot is given if this share of it is wanted. */
 const SLOT_SHARE_MIN = 0.3
 const NONE = Number.POSITIVE_INFINITY
@@ -66,6 +68,9 @@ export class ServiceCapacity {
   #queuedAt: number = Number.NEGATIVE_INFINITY
   #pressedAt: number = Number.NEGATIVE_INFINITY
   #emptyAt = 0
+  /** When a queue was last more than a moment's. */
+  #backlogAt: number = Number.NEGATIVE_INFINITY
+  #usualPending = 0
   #coldSeconds = 0
   /** The time that requests have spent at instances before the first answer. */
   #unansweredSeconds = 0
@@ -136,7 +141,8 @@ export class ServiceCapacity {
       arrivals: this.#arrivals,
       requestSeconds,
       coldSeconds: this.#coldSeconds,
-      emptySeconds: this.#now - this.#queuedAt,
+      sinceBacklogSeconds: this.#now - this.#backlogAt,
+      usualPending: this.#usualPending,
       now: this.#now,
     })
     this.#healthy = seen.healthy
@@ -155,12 +161,14 @@ export class ServiceCapacity {
     return pending > DRAINING_FACTOR * Math.max(this.slots, healthy) + 1
   }
 
-  #followQueue({ seconds, waiting, healthy, work }: Observation): void {
+  #followQueue({ seconds, waiting, pending, healthy, work }: Observation): void {
     const [model, now] = [this.#model, this.#now]
     if (waiting > 0 && now > this.#queuedAt + EPISODE_SECONDS && model.last !== undefined) this.#sampler.restart()
     if (waiting > 0) this.#queuedAt = now
     if ((waiting > 0 && this.#healthy > 0) || work.dropped > 0) this.#pressedAt = now
     if (waiting === 0 || healthy === 0) this.#emptyAt = now
+    if (waiting > 0 && (healthy === 0 || now > this.#emptyAt + OVERDUE_SECONDS)) this.#backlogAt = now
+    this.#usualPending += Math.min(1, seconds / SMOOTHING_SECONDS) * (pending - this.#usualPending)
     if (healthy === 0) this.#coldSeconds = waiting > 0 && this.#healthy === 0 ? this.#coldSeconds + seconds : 0
     if (healthy === 0 && model.hasAnswers) model.sleep()
     this.#isTakeover &&= healthy > 0
