@@ -18,7 +18,7 @@ const settings = { ownerBytesMax: 300, keepUnusedMs: 60_000 }
 const archiveOf = (content: string): Buffer => makeArchive([{ path: 'index.html', content }])
 
 /** Hosts with one control process each. The first three vote. Background work runs only when the clock advances. */
-async function createCluster(t: Test, names = ['a', 'b', 'c']) {
+async function createCluster(t: Test, names = ['a', 'b', 'c'], keepUnusedMs = settings.keepUnusedMs) {
   const root = mkdtempSync(join(tmpdir(), 'waiter-releases-test-'))
   const store = createMemoryStore()
   const clock = new VirtualClock(Date.now())
@@ -39,7 +39,7 @@ async function createCluster(t: Test, names = ['a', 'b', 'c']) {
       member: { id, hostId, store, holders: () => holders, onHoldersChange: () => () => {}, revision: clock.nowMs },
       directory: await ArchiveDirectory.open({ path: join(root, hostId), writer: hostId, measureDisk }),
       connect: reach,
-      settings,
+      settings: { ...settings, keepUnusedMs },
       clock,
       log: silentLogger,
     })
@@ -233,6 +233,41 @@ t.test('an administrator collects unused releases early, except held and fresh o
   const collector = new ReleaseCollector({ ...settings, store, records, revision: () => 1, clock, log: silentLogger })
   t.strictSame(await collector.collectNow(['held']), ['unused'])
   t.strictSame([...(await records.list()).keys()].sort(), ['fresh', 'held', 'named'])
+})
+
+t.test('collecting early spares the uploads of a deployment whose command still runs', async t => {
+  const [store, clock] = [createMemoryStore(), new VirtualClock()]
+  const records = new ReleaseRecords(store, settings, clock)
+  const add = (id: string, owner: string) => records.add({ id, bytes: 1, entries: 1, unpackedBytes: 1 }, { owner })
+  await add('earlier', 'ann')
+  clock.advanceSync(60_000)
+  const beganAtMs = clock.wallMs()
+  await Promise.all([add('building', 'ann'), add('abandoned', 'bob')])
+  clock.advanceSync(600_000)
+  const queue = [
+    { user: 'ann', beganAtMs, heardAtMs: clock.wallMs() },
+    { user: 'bob', beganAtMs, heardAtMs: beganAtMs },
+  ]
+  await store.compareAndSet('deployments/shop', 0, JSON.stringify(queue))
+  const collector = new ReleaseCollector({ ...settings, store, records, revision: () => 1, clock, log: silentLogger })
+  t.strictSame((await collector.collectNow([])).toSorted(), ['abandoned', 'earlier'])
+})
+
+t.test('the archives of releases that were collected early go at once, unless they were uploaded again', async t => {
+  const { hosts, files, upload, until } = await createCluster(t, ['a', 'b', 'c'], 3_600_000)
+  const [held, unused, again] = [
+    await upload(archiveOf('1')),
+    await upload(archiveOf('2'), 'bob'),
+    await upload(archiveOf('3'), 'eve'),
+  ]
+  await until(() => files().filter(path => !path.endsWith('.tmp')).length === 9, 'all copies')
+  await until(() => true, 'a later minute')
+  const collected = await hosts.a.collectNow([held])
+  t.strictSame(collected.toSorted(), [unused, again].sort())
+  await upload(archiveOf('3'), 'eve')
+  for (const host of Object.values(hosts)) await host.dropArchives(collected)
+  const countCopies = (id: string): number => files().filter(path => path.includes(id.slice('sha256:'.length))).length
+  t.strictSame([held, unused, again].map(countCopies), [3, 0, 3])
 })
 
 t.test('copies are counted by the votes of their hosts, in both halves of a change of members', async t => {

@@ -1,11 +1,13 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { silentLogger } from '@waiter/base'
 import type { InstanceRecord } from '@waiter/schedulers'
+import { eventually } from '@waiter/testkit'
 import { createExampleDefinition } from '@waiter/testkit/scheduler-contract'
 import t, { type Test } from 'tap'
 import { chooseRemoved } from '../src/process/disk/ended-file-rules.ts'
 import { EndedFiles, type EndedInstance } from '../src/process/disk/ended-files.ts'
+import { removeUsersDirectory } from '../src/process/remove-tree.ts'
 
 const MIB = 2 ** 20
 const ROOMY = { bsize: MIB, blocks: 1_000, bavail: 500 }
@@ -35,7 +37,14 @@ for (const [story, leftovers, disk, removed] of [
 
 function open(t: Test, disk = FULL) {
   const folder = t.testdir()
-  const files = new EndedFiles({ folder, log: silentLogger, isClosed: () => false, measureDisk: async () => disk })
+  const owner = { wantsFiles: false }
+  const files = new EndedFiles({
+    folder,
+    log: silentLogger,
+    isClosed: () => false,
+    observer: { wantsFiles: () => owner.wantsFiles },
+    measureDisk: async () => disk,
+  })
   let count = 0
   const end = (paths: readonly string[], hasServed: boolean, keys = {}): EndedInstance => {
     const sandbox = join(folder, String(count++))
@@ -46,7 +55,7 @@ function open(t: Test, disk = FULL) {
     const record = { serviceId: 's', endedAtMs: count, healthyAtMs: hasServed ? 0 : null } as InstanceRecord
     return { definition: createExampleDefinition('s', 'true', keys), record, sandbox }
   }
-  return { folder, files, end }
+  return { folder, files, end, owner }
 }
 
 const namesIn = ({ sandbox }: EndedInstance): readonly string[] => readdirSync(sandbox).sort()
@@ -84,4 +93,42 @@ t.test('with room on the disk, the newest instances keep their files until these
   t.strictSame(listKept(), [false, false, true, true])
   await files.free()
   t.strictSame(listKept(), [false, false, false, false])
+})
+
+t.test('a directory that its application has replaced with a link to its data is not followed', async t => {
+  const { files, end } = open(t, ROOMY)
+  const [data, early, late] = [end(['notes.db'], true), end([], true), end(['model.bin'], false)]
+  const replace = ({ sandbox }: EndedInstance): void => {
+    rmSync(sandbox, { recursive: true })
+    symlinkSync(data.sandbox, sandbox)
+  }
+  replace(early)
+  await files.add([early, late])
+  replace(late)
+  await files.free()
+  await removeUsersDirectory(early.sandbox, silentLogger)
+  t.strictSame([namesIn(data), existsSync(early.sandbox)], [['notes.db', 'stdout'], false])
+})
+
+t.test('the whole directory of an old instance is removed without following its links', async t => {
+  const { end } = open(t)
+  const [data, ...old] = [end(['notes.db'], true), end([], true), end(['a/b'], true)]
+  for (const { sandbox } of old) {
+    symlinkSync(data.sandbox, join(sandbox, 'link'))
+    await removeUsersDirectory(sandbox, silentLogger)
+    await eventually(() => !existsSync(sandbox) || undefined, 'the removal')
+  }
+  t.strictSame(namesIn(data), ['notes.db', 'stdout'])
+})
+
+t.test('files stay if a listing cannot reach them, or if their owner has taken back keep: []', async t => {
+  const { files, end, owner } = open(t, ROOMY)
+  const [deep, waived] = [end([`${'a/'.repeat(13)}notes.db`], true), end(['notes.db'], true, { keep: [] })]
+  await files.add([deep, waived])
+  owner.wantsFiles = true
+  await files.free()
+  t.strictSame([deep, waived].map(namesIn), [
+    ['a', 'stdout'],
+    ['notes.db', 'stdout'],
+  ])
 })

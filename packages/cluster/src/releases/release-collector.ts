@@ -1,6 +1,7 @@
 import type { Clocks, Logger } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
 import { STORE_PREFIXES } from '@waiter/services'
+import type { DeploymentQueue } from '@waiter/services/deployments'
 import type { KeyValueStore, Version } from '@waiter/store/port'
 import { listNamedReleases, NAMING_PREFIXES } from './named-releases.ts'
 import type { ReleaseRecords, StoredRelease } from './release-records.ts'
@@ -63,20 +64,32 @@ export class ReleaseCollector {
     return keepUnusedMs / LOOKS_PER_GRACE
   }
 
-  /** Deletes the records of unused releases without the grace period, except `held`. @returns their ids */
+  /** Deletes the records of unused releases without the grace period, except `held` and those being deployed. @returns their ids */
   async collectNow(held: readonly string[]): Promise<readonly ReleaseId[]> {
     const { store, clock, log } = this.#options
     const records = await this.#options.records.list()
+    // A deployment ends after it has written its token, so one of these two readings covers its release.
+    const deploying = await this.#listDeploying()
     const kept = new Set([...held, ...(await this.#listUsed(records))])
     const collected: ReleaseId[] = []
-    for (const [id, { version, renewedMs }] of records) {
-      if (kept.has(id) || clock.wallMs() - renewedMs < JUST_RENEWED_MS) continue
+    for (const [id, { version, renewedMs, owners }] of records) {
+      const beginnings = deploying.filter(({ user }) => owners.includes(user)).map(({ beganAtMs }) => beganAtMs)
+      if (kept.has(id) || Math.min(clock.wallMs(), ...beginnings) - renewedMs < JUST_RENEWED_MS) continue
       const outcome = await store.compareAndSet(STORE_PREFIXES.releases + id, version, undefined)
       if (outcome.kind !== 'written') continue
       collected.push(id)
       log.info({ release: id }, 'collected an unused release')
     }
     return collected
+  }
+
+  /** Lists the deployments whose commands still run. No record names their releases while they build or wait. */
+  async #listDeploying(): Promise<DeploymentQueue> {
+    const { store, clock } = this.#options
+    const queues = await Array.fromAsync(store.list(STORE_PREFIXES.deployments))
+    return queues
+      .flatMap(({ value }) => JSON.parse(value) as DeploymentQueue)
+      .filter(({ heardAtMs }) => clock.wallMs() - heardAtMs < JUST_RENEWED_MS)
   }
 
   async #listUsed(records: ReadonlyMap<ReleaseId, StoredRelease>): Promise<ReadonlySet<ReleaseId>> {

@@ -1,3 +1,4 @@
+import type { ServiceDefinition } from '@waiter/services'
 import type { Instance } from './instance.ts'
 
 export type ObservedInstance = Pick<Instance, 'record' | 'setup' | 'workload'>
@@ -10,4 +11,6 @@ export interface InstanceObserver {
   forget(instance: ObservedInstance): void
   /** Called when nothing of the instance runs any more. Never rejects. @returns a line for the instance's log */
   finish(instance: ObservedInstance): Promise<string | undefined>
+  /** Returns true unless the service has no token, or its token now says that nothing needs keeping. */
+  wantsFiles?(definition: ServiceDefinition): boolean
 }

@@ -109,7 +109,7 @@ export class ProcessScheduler implements HostScheduler, AsyncDisposable {
     this.#files = new StateFiles(resolve(options.dataDir), options.log)
     this.#ownership = new DirectoryOwnership(this.#files.dataDir, options.fence)
     const folder = this.#files.sandboxes.directory
-    this.endedFiles = new EndedFiles({ folder, log: options.log, isClosed: () => !this.#checkOwner() })
+    this.endedFiles = new EndedFiles({ ...options, folder, isClosed: () => !this.#checkOwner() })
     this.#spawner = new Spawner(options.log, () => options.clock.nowMs())
     this.#context = this.#createContext()
     this.#standby = new HostStandby({ ...options, startingMemMb: () => sumStartingMemMb(this.#services.values()) })

@@ -5,7 +5,6 @@ import {
   readFileSync,
   realpathSync,
   renameSync,
-  rm,
   rmdirSync,
   rmSync,
   statSync,
@@ -16,6 +15,7 @@ import { type ReplaceOptions, replaceFile, withReserve } from '@waiter/base/node
 import { type InstanceRecord, schedulerError } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
 import { withEndCause } from '@waiter/services'
+import { removeUsersDirectory } from './remove-tree.ts'
 import { Sandboxes } from './sandboxes.ts'
 
 /** The limit on unreadable files kept for inspection. The oldest is removed first. */
@@ -129,10 +129,7 @@ export class StateFiles {
   }
 
   removeSandbox(sandbox: string): void {
-    // Remove asynchronously, because the directory may hold a million files.
-    rm(sandbox, { recursive: true, force: true }, cause => {
-      if (cause !== null) this.#log.warn({ sandbox, cause: String(cause) }, 'cannot remove a working directory')
-    })
+    void removeUsersDirectory(sandbox, this.#log)
   }
 
   /** Removes the directory of a deleted service if it is empty. */

@@ -1,3 +1,4 @@
+import type { ServiceDefinition } from '@waiter/services'
 import { parseImageReference } from '@waiter/services/images'
 import t from 'tap'
 import { contentKeyOf, isListedLocal, planRestore } from '../../src/containers/images/image-names.ts'
@@ -176,6 +177,32 @@ t.test('an image goes when no version has used it for a while, and the names of 
   await w.clock.advance(50_000)
   t.strictSame([...a.engine.names], [[SHOP, idOf('operator')]])
 })
+
+t.test(
+  'freeing space removes unused images early, but none of a version, none just used, and none without a leader',
+  async t => {
+    const w = createWorld(t)
+    const host = w.addHost('a', { unusedMs: 86_400_000 })
+    const pull = (name: string): ServiceDefinition => {
+      w.push(`r.test/${name}:1`, name)
+      return define(name, `r.test/${name}:1`)
+    }
+    const [previous, latest, unused, fresh] = [pull('previous'), pull('latest'), pull('unused'), pull('fresh')]
+    const listLeft = () =>
+      ['previous', 'latest', 'unused', 'fresh'].filter(name => [...host.engine.names.values()].includes(idOf(name)))
+    await host.write('shop', previous)
+    await host.write('shop', latest, previous)
+    await host.start(unused)
+    await w.clock.advance(61_000)
+    await host.start(fresh)
+    w.store.isDown = true
+    await host.images.free()
+    t.equal(listLeft().length, 4)
+    w.store.isDown = false
+    await host.images.free()
+    t.strictSame(listLeft(), ['previous', 'latest', 'fresh'])
+  },
+)
 
 t.test('the images of running services and of variants count as used', async t => {
   const use = (serviceId: string, image = SHOP) => ({ serviceId, owner: 'alice', image })

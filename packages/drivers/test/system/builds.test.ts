@@ -207,6 +207,17 @@ t.test('a cache is removed with the release of its last build, and when it is un
   await sweepUntil(0)
 })
 
+t.test('freeing space removes the caches, except that of a running build', async t => {
+  const host = openHost(t, releases)
+  const source = await upload('freed')
+  await host.build({ source })
+  await untilOutput(host.follow({ source, token: 'busy', command: 'echo; exec sleep 1000' }))
+  const before = listCaches(host.dataDir)
+  await host.runner.free(() => false)
+  t.strictSame([before.length, listCaches(host.dataDir).length], [2, 1])
+  t.match(await host.build({ source, token: 'busy', env: { A: '1' } }), { output: /^Another build/ })
+})
+
 t.test("a build's secrets are inputs, and are masked before anything keeps its output", async t => {
   const secretSealer = { seal: String, renew: String, open: (sealed: string) => atob(sealed) || undefined }
   const host = openHost(t, releases, { secretSealer })

@@ -132,25 +132,29 @@ t.test('other users get a copy of a Node that they cannot reach', async t => {
   t.equal(statSync(join(bin, 'node')).mode & 0o777, 0o755)
 })
 
-t.test('freeing space never removes a release that is in use, was used last, or has written files', async t => {
-  const releases = new FakeReleases(t)
-  const { runner } = openHost(t, releases)
-  const { directories, clock } = runner.host
-  const unpacked = []
-  for (const name of ['unused', 'written', 'running', 'last']) {
-    const release = await releases.upload({ name })
-    const definition = { ...defineService(release), id: name }
-    const path = (await runner.startStep.prepare({ definition, identity: null })).workingDirectory!
-    const doneMs = Math.max(clock.wallMs(), Date.now()) + 20
-    await eventually(() => Math.min(clock.wallMs(), Date.now()) > doneMs || undefined, 'a later time')
-    if (name === 'written') writeFileSync(join(path, 'notes.db'), 'data')
-    unpacked.push({ release, path })
-  }
-  const held = await runner.free(id => id === 'running')
-  t.strictSame(
-    unpacked.map(({ path }) => existsSync(path)),
-    [false, true, true, true],
-  )
-  t.strictSame(held, [unpacked[2]?.release, unpacked[1]?.release])
-  t.equal(directories.listByUse().length, 3)
-})
+t.test(
+  'freeing space never removes a release that is in use, was used last or before, or may have written files',
+  async t => {
+    const releases = new FakeReleases(t)
+    const { runner } = openHost(t, releases)
+    const { directories, clock } = runner.host
+    const unpacked = []
+    for (const name of ['unused', 'written', 'deep', 'running', 'previous', 'last']) {
+      const release = await releases.upload({ name })
+      const definition = { ...defineService(release), id: name }
+      const path = (await runner.startStep.prepare({ definition, identity: null })).workingDirectory!
+      const doneMs = Math.max(clock.wallMs(), Date.now()) + 20
+      await eventually(() => Math.min(clock.wallMs(), Date.now()) > doneMs || undefined, 'a later time')
+      if (name === 'written') writeFileSync(join(path, 'notes.db'), 'data')
+      if (name === 'deep') mkdirSync(join(path, 'a/'.repeat(13)), { recursive: true })
+      unpacked.push({ release, path })
+    }
+    const held = await runner.free((_, services) => services.includes('running'))
+    t.strictSame(
+      unpacked.map(({ path }) => existsSync(path)),
+      [false, true, true, true, true, true],
+    )
+    t.strictSame(held, [unpacked[3]?.release, unpacked[2]?.release, unpacked[1]?.release])
+    t.equal(directories.listByUse().length, 5)
+  },
+)

@@ -55,9 +55,9 @@ export function openHostDisk(message: ControlStart, parts: DiskParts): DiskDuty 
     root,
     tokenOf: notes.tokenOf,
     listDataTokens: () => new Map(dataRecords.all().map(({ name, token }) => [name, token])),
-    freeHost: async hasService => {
+    freeHost: async isInUse => {
       await containers?.images.free()
-      return await runner.free(hasService)
+      return await runner.free(isInUse)
     },
     collect: held => releases.collectNow(held),
     drop: collected => releases.dropArchives(collected),

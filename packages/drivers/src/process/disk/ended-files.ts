@@ -4,7 +4,9 @@ import type { Logger } from '@waiter/base'
 import type { MeasureDisk } from '@waiter/releases'
 import type { InstanceRecord } from '@waiter/schedulers'
 import type { ServiceDefinition } from '@waiter/services'
-import { listHome } from '../kept/find-copies.ts'
+import type { InstanceObserver } from '../instance-observer.ts'
+import { isOwnFile } from '../kept/find-copies.ts'
+import { mayHaveFile } from '../kept/list-files.ts'
 import { chooseRemoved, type Leftover } from './ended-file-rules.ts'
 import { hasOtherFiles, measureOtherFiles, removeOtherFiles } from './sandbox-content.ts'
 
@@ -21,7 +23,7 @@ export interface EndedInstance {
 export interface EndedHome extends Leftover {
   readonly definition: ServiceDefinition
   readonly sandbox: string
-  /** True if users are told to keep some of the files. Only `discard` removes them then, and `bytes` is 0. */
+  /** True if users are told to keep some of the files. Only `discard` removes them then. */
   readonly hasData: boolean
 }
 
@@ -30,6 +32,8 @@ export interface EndedFilesOptions {
   readonly folder: string
   readonly log: Logger
   isClosed(): boolean
+  /** Knows whether the owner of a service with `keep: []` has since taken that back, as to keep these very files. */
+  readonly observer?: Pick<InstanceObserver, 'wantsFiles'> | null
   readonly measureDisk?: MeasureDisk
 }
 
@@ -39,6 +43,7 @@ export interface EndedFilesOptions {
  */
 export class EndedFiles {
   readonly #options: EndedFilesOptions
+  /** Here `hasData` ignores `keep`, which may change while the files are there. */
   readonly #homes = new Map<string, EndedHome>()
   #work: Promise<void> = Promise.resolve()
 
@@ -58,7 +63,7 @@ export class EndedFiles {
 
   list(): readonly EndedHome[] {
     for (const sandbox of this.#homes.keys()) if (!existsSync(sandbox)) this.#homes.delete(sandbox)
-    return [...this.#homes.values()]
+    return Array.from(this.#homes.values(), home => ({ ...home, hasData: this.#isData(home) }))
   }
 
   /** Removes all files that are not an application's data. */
@@ -85,11 +90,17 @@ export class EndedFiles {
     const { image, keep, 'run-as-user': owner } = definition.effective
     // The directory of a container has only its output.
     if (image !== undefined || !(await hasOtherFiles(sandbox))) return
-    const isReported = (isLost || record.healthyAtMs !== null) && keep?.length !== 0
-    const hasData = isReported && (await listHome(sandbox)).length > 0
-    const bytes = hasData ? 0 : ((await measureOtherFiles(sandbox)) ?? Number.POSITIVE_INFINITY)
+    const hasData = (isLost || record.healthyAtMs !== null) && (await mayHaveFile(sandbox, isOwnFile))
+    const mayGo = !hasData || keep?.length === 0
+    const bytes = mayGo ? ((await measureOtherFiles(sandbox)) ?? Number.POSITIVE_INFINITY) : 0
     const endedAtMs = record.endedAtMs ?? record.startedAtMs
     this.#homes.set(sandbox, { definition, sandbox, serviceId: record.serviceId, owner, endedAtMs, bytes, hasData })
+  }
+
+  #isData({ hasData, definition }: EndedHome): boolean {
+    return (
+      hasData && (definition.effective.keep?.length !== 0 || this.#options.observer?.wantsFiles?.(definition) === true)
+    )
   }
 
   async #trim(): Promise<void> {

@@ -3,16 +3,21 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceId } from '@waiter/base'
 import type { ReleaseId } from '@waiter/releases'
-import { listFiles } from '../kept/list-files.ts'
+import { mayHaveFile } from '../kept/list-files.ts'
 import type { ReleaseDirectories } from '../releases/release-directories.ts'
 import { TaskRecords } from '../tasks/task-records.ts'
 
+/** A token's current release, and the one to which it would fall back or be rolled back. */
+const LAST_USED_KEPT = 2
 const TRASH_POLL_MS = 100
 const TRASH_POLLS_MAX = 600
 
+/** Says whether a service of this host may run in a directory, given the release and the services that its marker names. */
+export type IsInUse = (release: ReleaseId, services: readonly ServiceId[]) => boolean
+
 /**
- * Removes the unpacked releases that nothing uses. These stay: the one that each token has used last, because a full
- * disk has no room to unpack it again, and those in which an application has written files.
+ * Removes the unpacked releases that nothing uses. These stay: the two that each token has used last, because a full
+ * disk has no room to unpack them again, and those in which an application may have written files.
  *
  * @param dataDir the directory of the host's scheduler
  * @returns the releases whose directories are in use or have such files
@@ -20,16 +25,15 @@ const TRASH_POLLS_MAX = 600
 export async function freeReleases(
   directories: ReleaseDirectories,
   dataDir: string,
-  hasService: (id: ServiceId) => boolean,
+  isInUse: IsInUse,
 ): Promise<readonly ReleaseId[]> {
   const tasks = new TaskRecords(join(dataDir, 'tasks'))
   const isNeeded = async (name: string): Promise<boolean> => {
     const marker = directories.findMarker(name)
     // No record says in which directory a task runs.
     const hasTasks = tasks.list().some(({ id }) => !id.startsWith('.') && !tasks.isFinished(id))
-    if (marker === undefined || hasTasks || marker.services.some(hasService)) return true
-    const files = await listFiles(directories.pathOf(name))
-    return files.some(({ changedAtMs }) => changedAtMs > (marker.completedAtMs ?? 0))
+    if (marker === undefined || hasTasks || isInUse(marker.release, marker.services)) return true
+    return await mayHaveFile(directories.pathOf(name), ({ changedAtMs }) => changedAtMs > (marker.completedAtMs ?? 0))
   }
   const held: ReleaseId[] = []
   for (const ofTenant of Map.groupBy(directories.listByUse(), ({ name }) => name.split('-')[0]).values())
@@ -37,7 +41,7 @@ export async function freeReleases(
       const outcome = await directories.claims.holdIfFree(name, async claim => {
         const isHeld = await isNeeded(name)
         const isUsedSince = directories.findMarker(name)?.usedAtMs !== ofTenant[place]?.usedAtMs
-        if (!isHeld && !isUsedSince && place > 0) directories.discard(name, claim)
+        if (!isHeld && !isUsedSince && place >= LAST_USED_KEPT) directories.discard(name, claim)
         return isHeld
       })
       if (outcome?.result !== false) held.push(release)

@@ -1,11 +1,12 @@
 import { statfs } from 'node:fs/promises'
-import { alignPause, type Clock, type Logger, type ServiceId, sleep } from '@waiter/base'
+import { alignPause, type Clock, type Logger, sleep } from '@waiter/base'
 import { fillReserve } from '@waiter/base/node'
 import { computeSpareBytes, findLack } from '@waiter/releases'
 import type { ServiceDefinition } from '@waiter/services'
 import type { DiskReport, FullDiskRecord, HostDiskCalls } from '@waiter/services/data'
 import type { ProcessScheduler } from '../process-scheduler.ts'
 import { type DiskPlace, listHostPlaces, measureUsers } from './disk-users.ts'
+import type { IsInUse } from './free-releases.ts'
 
 const CHECK_EVERY_MS = 5_000
 /** A full disk is measured again after this time, or after so many times as long as the last measurement took. */
@@ -25,7 +26,7 @@ export interface HostDiskOptions extends Pick<HostDiskCalls, 'collect' | 'drop'>
   /** Returns the token of each data directory, by the directory's name. */
   listDataTokens(): ReadonlyMap<string, string>
   /** Removes unused release directories, caches and images. @returns the releases that must stay */
-  freeHost(hasService: (id: ServiceId) => boolean): Promise<readonly string[]>
+  freeHost(isInUse: IsInUse): Promise<readonly string[]>
   /** Whether this node's copy of the store has a record of this host. */
   hasRecord(): boolean
   /** Stores the host's record, or deletes it. */
@@ -73,9 +74,15 @@ export class HostDisk implements HostDiskCalls {
   async free(): Promise<readonly string[]> {
     await this.#scheduler.endedFiles.free()
     this.#reportAtMs = 0
-    // The services of a stopped scheduler say nothing about those that run.
     const { stopped, services } = this.#scheduler
-    return await this.#options.freeHost(id => stopped.aborted || services.has(id))
+    // The services of a stopped scheduler say nothing about those that run. And a marker misses a service that has
+    // started while the disk was full, so the release counts too.
+    return await this.#options.freeHost(
+      (release, ids) =>
+        stopped.aborted ||
+        ids.some(id => services.has(id)) ||
+        [...services.values()].some(({ definition }) => definition.effective.release === release),
+    )
   }
 
   async discard(name: string): Promise<number> {

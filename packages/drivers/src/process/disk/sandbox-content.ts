@@ -14,11 +14,13 @@ const OUTPUT_FILES: readonly string[] = OUTPUT_NAMES.flatMap(name => [
 ])
 const FIND = `find . -xdev -mindepth 1 ${OUTPUT_FILES.map(name => `! -path ./${name}`).join(' ')}`
 /** Root needs no second attempt. Other users cannot empty a read-only directory, such as Go's module cache. */
-const CLEAR = `cd -- "$1" || exit
+const CLEAR = `[ -L "$1" ] && exit
+cd -- "$1" || exit
 ${FIND} -delete || { [ "$(id -u)" != 0 ] && ${FIND} -type d ! -perm -700 -exec chmod u+rwx {} \\; && ${FIND} -delete; }`
 
 /** Whether the directory of an instance has anything but its output. */
 export async function hasOtherFiles(sandbox: string): Promise<boolean> {
+  if (!(await lstat(sandbox)).isDirectory()) return false
   for await (const { name } of await opendir(sandbox)) if (!OUTPUT_FILES.includes(name)) return true
   return false
 }
@@ -32,7 +34,7 @@ export async function measureOtherFiles(sandbox: string): Promise<number | undef
 
 /**
  * Removes those files. `find` follows no link, not even one that is swapped in meanwhile, and enters no other file
- * system. The application cannot replace the directory itself, because its parent belongs to Waiter.
+ * system. An application under Waiter's own account may have replaced the directory itself with a link to its data.
  */
 export async function removeOtherFiles(sandbox: string): Promise<void> {
   await promisify(execFile)('/bin/sh', ['-c', CLEAR, 'sh', sandbox], { env: { PATH: process.env['PATH'] } })

@@ -68,6 +68,12 @@ export class FileWatch implements InstanceObserver {
     }
   }
 
+  wantsFiles(definition: ServiceDefinition): boolean {
+    const { notes } = this.#parts
+    const token = notes.tokenOf(definition)
+    return token !== undefined && notes.peekKeep(token)?.length !== 0
+  }
+
   /** Looks at the oldest instance of each service, and tells the router that has asked. */
   async #answer(tenant: Tenant, id: string): Promise<void> {
     const { host, notes } = this.#parts

@@ -25,8 +25,12 @@ export interface CopySources {
 
 /** Lists the files in an instance's own directory, without its output. */
 export async function listHome(sandbox: string): Promise<readonly ListedFile[]> {
-  const isOutput = ({ path }: ListedFile): boolean => OUTPUT_NAMES.some(name => path.split('.')[0] === name)
-  return (await listFiles(sandbox)).filter(file => !isOutput(file))
+  return (await listFiles(sandbox)).filter(isOwnFile)
+}
+
+/** Returns false for the output of an instance. */
+export function isOwnFile({ path }: ListedFile): boolean {
+  return !OUTPUT_NAMES.some(name => path.split('.')[0] === name)
 }
 
 /**

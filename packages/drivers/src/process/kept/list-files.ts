@@ -21,6 +21,8 @@ interface Listing {
   /** The only path that is wanted, if there is one. It may have the name of a cache, and has nothing left out. */
   readonly only: string | undefined
   left: number
+  /** True if a directory was too deep or unreadable. */
+  hasGaps: boolean
 }
 
 /**
@@ -28,9 +30,19 @@ interface Listing {
  * parent and refuses links, so the application cannot lead it elsewhere, not even by swapping a directory meanwhile.
  */
 export async function listFiles(root: string, only?: string): Promise<readonly ListedFile[]> {
-  const listing: Listing = { files: [], only, left: ENTRIES_MAX }
+  return (await list(root, only)).files
+}
+
+/** Returns false only if the listing is complete and has no such file. Ask this before a directory is deleted. */
+export async function mayHaveFile(root: string, isMeant: (file: ListedFile) => boolean): Promise<boolean> {
+  const { files, left, hasGaps } = await list(root, undefined)
+  return left < 0 || hasGaps || files.some(isMeant)
+}
+
+async function list(root: string, only: string | undefined): Promise<Listing> {
+  const listing: Listing = { files: [], only, left: ENTRIES_MAX, hasGaps: false }
   await visit(root, [], listing)
-  return listing.files
+  return listing
 }
 
 async function visit(place: string, names: readonly string[], listing: Listing): Promise<void> {
@@ -42,11 +54,14 @@ async function visit(place: string, names: readonly string[], listing: Listing):
       if (listing.left-- <= 0) return
       const inner = `${pathOf(handle)}/${entry.name}`
       if (entry.isDirectory() && path.length < DEPTH_MAX) await visit(inner, path, listing)
+      else if (entry.isDirectory()) listing.hasGaps = true
       const stats = entry.isFile() ? await lstat(inner).catch(() => undefined) : undefined
       if (stats?.isFile()) listing.files.push({ path: path.join('/'), bytes: stats.size, changedAtMs: stats.ctimeMs })
     }
   } catch (error) {
-    if (!VANISHED.includes((error as NodeJS.ErrnoException).code)) throw error
+    const { code } = error as NodeJS.ErrnoException
+    if (!VANISHED.includes(code)) throw error
+    if (code === 'EACCES') listing.hasGaps = true
   }
 }
 

@@ -2,9 +2,10 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, renameSync, rmdirSync } f
 import { basename, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
-import { withReserve } from '@waiter/base/node'
+import { type ReserveShare, withReserve } from '@waiter/base/node'
 import type { UserIdentity } from '../accounts.ts'
-import { endTree, removeTree } from '../clean-up.ts'
+import { endTree } from '../clean-up.ts'
+import { removeTree } from '../remove-tree.ts'
 import { Members } from '../members.ts'
 import { isAlive, readBootId, readStat } from '../process-table.ts'
 import { makePassable } from '../state-files.ts'
@@ -62,16 +63,24 @@ export class Claims {
   async hold<T>(name: string, signal: AbortSignal, work: (claim: Claim) => Promise<T>): Promise<T> {
     for (; ; await pause(POLL_MS * (1 + Math.random()))) {
       signal.throwIfAborted()
-      const held = await this.holdIfFree(name, work)
+      const held = await this.holdIfFree(name, work, 'half')
       if (held !== undefined) return held.result
     }
   }
 
-  /** Returns undefined without running `work` if somebody else has a claim on the name. */
-  async holdIfFree<T>(name: string, work: (claim: Claim) => Promise<T>): Promise<{ result: T } | undefined> {
+  /**
+   * Returns undefined without running `work` if somebody else has a claim on the name.
+   *
+   * @param reserve a claim takes a block of the disk, and one that frees space must get it when starts no longer do
+   */
+  async holdIfFree<T>(
+    name: string,
+    work: (claim: Claim) => Promise<T>,
+    reserve: ReserveShare = 'all',
+  ): Promise<{ result: T } | undefined> {
     const own = `${name}.${this.#self}.${claimCount++}`
     const claim = new Claim(join(this.#folder, own))
-    withReserve('half', () => mkdirSync(claim.path, { mode: 0o700 }))
+    withReserve(reserve, () => mkdirSync(claim.path, { mode: 0o700 }))
     try {
       const others = readdirSync(this.#folder).filter(other => other !== own && other.startsWith(`${name}.`))
       if (others.some(other => this.#isLive(other))) return undefined

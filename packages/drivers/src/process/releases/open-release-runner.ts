@@ -1,8 +1,8 @@
-import { type ServiceId, silentLogger } from '@waiter/base'
+import { silentLogger } from '@waiter/base'
 import type { MeasureDisk, ReleaseId } from '@waiter/releases'
 import { schedulerClock } from '@waiter/schedulers'
 import { findCgroupPlace, readCgroupFacts } from '../cgroup-place.ts'
-import { freeReleases, waitForTrash } from '../disk/free-releases.ts'
+import { freeReleases, type IsInUse, waitForTrash } from '../disk/free-releases.ts'
 import { findShell } from '../machine-needs.ts'
 import type { StartStep } from '../start-steps.ts'
 import { selectStarterEnvironment } from '../starter-environment.ts'
@@ -33,7 +33,7 @@ export interface ReleaseRunner {
   readonly startStep: StartStep
   readonly builds: Pick<Builds, 'follow' | 'list' | 'stop'>
   /** Removes the build caches and the unused directories now. @returns the releases that must stay */
-  free(hasService: (id: ServiceId) => boolean): Promise<readonly ReleaseId[]>
+  free(isInUse: IsInUse): Promise<readonly ReleaseId[]>
   /** Stops all builds and downloads. Instances keep running. */
   close(): Promise<void>
 }
@@ -86,9 +86,9 @@ export function openReleaseRunner({ dataDir, measureDisk, ...options }: ReleaseR
     host,
     startStep: new ReleaseStep(host),
     builds,
-    free: async hasService => {
+    free: async isInUse => {
       await caches.clear()
-      const held = await freeReleases(directories, dataDir, hasService)
+      const held = await freeReleases(directories, dataDir, isInUse)
       await waitForTrash(directories)
       return held
     },

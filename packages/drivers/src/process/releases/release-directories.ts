@@ -156,7 +156,7 @@ export class ReleaseDirectories {
     if (!existsSync(path)) return
     chmodSync(path, 0o700) // Moving a directory needs the right to write to it.
     const holder = join(claim.path, 'discarded')
-    withReserve('half', () => mkdirSync(holder, { recursive: true, mode: 0o700 }))
+    withReserve('all', () => mkdirSync(holder, { recursive: true, mode: 0o700 }))
     renameSync(path, join(holder, String(readdirSync(holder).length)))
   }
 
