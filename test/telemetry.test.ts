@@ -165,12 +165,12 @@ t.test('promtool accepts the metrics, the alerts and the queries of the dashboar
     .map(({ expr }, index) => ({ record: `query_${index}`, expr: expr.replaceAll('$__rate_interval', '1m') }))
   const queries = JSON.stringify({ groups: [{ name: 'dashboards', rules }] })
   await promtool(['check', 'rules', join(t.testdir({ queries }), 'queries')])
-  // The metrics of certificates, platforms and workers need another configuration, so alerts.test.ts checks them.
+  // The metrics of certificates, platforms, workers and full disks need another configuration, so alerts.test.ts checks them.
   const exported = new Set(page.match(/^waiter_\w+/gm))
   t.strictSame(
     (queries + read('alerts.yaml'))
       .match(/waiter_\w+/g)
-      ?.filter(name => !exported.has(name) && !/certificate|platform|workers/.test(name)),
+      ?.filter(name => !exported.has(name) && !/certificate|platform|workers|disk_used/.test(name)),
     [],
     'they use only metrics that exist',
   )

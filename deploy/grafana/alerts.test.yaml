@@ -103,6 +103,31 @@ tests:
             value: 1
           - { labels: '{alertname="WaiterCertificateFailing",job="anonymous",state="renewal-failing"}', value: 1 }
 
+  - name: a full disk is named with its three largest users, if they are known
+    interval: 1m
+    input_series:
+      - { series: 'waiter_disk_free_inodes_ratio{job="j",instance="a",directory="data"}', values: "0x5" }
+      - { series: 'waiter_disk_free_inodes_ratio{job="j",instance="b",directory="data"}', values: "0x5" }
+      - { series: 'waiter_disk_used_bytes{job="j",instance="a",directory="data",kind="logs"}', values: "1024x5" }
+      - { series: 'waiter_disk_used_bytes{job="j",instance="a",directory="data",kind="other"}', values: "2048x5" }
+      - { series: 'waiter_disk_used_bytes{job="j",instance="a",directory="data",kind="store"}', values: "1x5" }
+      - series: 'waiter_disk_used_bytes{job="j",instance="a",directory="data",kind="data-directory",token="shop"}'
+        values: "3145728x5"
+    alert_rule_test:
+      - alertname: WaiterDiskFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: j, instance: a, directory: data }
+            exp_annotations:
+              summary: The disk of the data directory at a is full. Free space or inodes.
+              description: "Largest: data-directory of shop (3MiB), other (2kiB), logs (1kiB). Run `waiter disk`."
+              runbook_url: docs/operations/alerts.md#waiterdiskfull
+          - exp_labels: { severity: critical, job: j, instance: b, directory: data }
+            exp_annotations:
+              summary: The disk of the data directory at b is full. Free space or inodes.
+              description: Run `waiter disk`.
+              runbook_url: docs/operations/alerts.md#waiterdiskfull
+
   - name: alerts about a service fire without its token
     interval: 1m
     input_series:

@@ -85,6 +85,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of the {{ $labels.directory }} directory at {{ $labels.instance }} is full. Free space or inodes.
+          description: >-
+            {{ with printf "sort_desc(topk(3, waiter_disk_used_bytes{job=%q,instance=%q,directory=%q}))" $labels.job $labels.instance $labels.directory | query -}}
+            Largest: {{ range $place, $user := . }}{{ if $place }}, {{ end }}{{ $user.Labels.kind }}
+            {{- with $user.Labels.token }} of {{ . }}{{ end }} ({{ humanize1024 $user.Value }}B){{ end }}. {{ end -}}
+            Run `waiter disk`.
           runbook_url: docs/operations/alerts.md#waiterdiskfull
 
       - alert: WaiterDiskNearlyFull
