@@ -106,8 +106,8 @@ export interface RouterOptions {
   readonly warnings: () => readonly string[]
   /** Says which host's clock is off, for `waiter status`. */
   readonly findClockProblem?: () => string | undefined
-  /** Returns why the router is cut off from its cluster, for `/ready`. */
-  readonly findContactProblem?: () => string | undefined
+  /** Returns why the router is cut off from its cluster, for `/ready`. `advice` replaces that to check the network. */
+  readonly findContactProblem?: (advice?: string) => string | undefined
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>
   readonly version: string

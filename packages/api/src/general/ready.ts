@@ -3,6 +3,9 @@ import { type ApiParts, answer } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 
 const NO_STORE = { 'cache-control': 'no-store' }
+/** `waiter disk` needs a leader, so this names the files that an operator can safely delete without one. */
+const FULL_DISK =
+  "The disk of Waiter's data directory on this host is full. Enlarge it, or delete the rotated files in logs/ there."
 
 /**
  * Registers `/ready`, the readiness check for load balancers. Unlike `/status`, it also fails if the router is cut off
@@ -25,11 +28,22 @@ export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts
         },
       },
     },
-    ({ call }) => {
-      const message = drain.since === undefined ? options.findContactProblem?.() : 'Router is in drain mode.'
+    async ({ call }) => {
+      const message = drain.since === undefined ? await findProblem(options) : 'Router is in drain mode.'
       return message === undefined
         ? answer(call, 200, { status: 'ok' }, NO_STORE)
         : answer(call, 503, { message }, NO_STORE)
     },
   )
+}
+
+/** A control process ends when the reserve of its disk is used up. The network is then not to blame. */
+async function findProblem({
+  findContactProblem,
+  listFullDisks,
+  nodeId,
+}: ApiParts['options']): Promise<string | undefined> {
+  if (findContactProblem?.() === undefined) return undefined
+  const isFull = (await listFullDisks?.())?.some(({ node }) => node === nodeId)
+  return findContactProblem(isFull ? FULL_DISK : undefined)
 }

@@ -55,15 +55,19 @@ export class ClusterContact {
     if (event === 'refused') this.#outage.refusedAtMs = nowMs
   }
 
-  /** Returns why load balancers should avoid this router, or undefined if they need not. */
-  findProblem(): string | undefined {
+  /**
+   * Returns why load balancers should avoid this router, or undefined if they need not.
+   *
+   * @param advice replaces the guess that the network has isolated the router
+   */
+  findProblem(advice = 'Check the network of this host.'): string | undefined {
     const nowMs = this.#clock.nowMs()
     const outage = this.#outage
     if (outage === undefined || nowMs - outage.sinceMs < ISOLATED_AFTER_MS) return undefined
     if (nowMs - outage.refusedAtMs < REFUSAL_MS_MAX)
       return 'Router refuses its leader, whose term is older than one that it knows. Restart this node.'
     if (nowMs - outage.reachedAtMs < ISOLATED_AFTER_MS) return undefined
-    return 'Router reaches neither a leader nor another node. Check the network of this host.'
+    return `Router reaches neither a leader nor another node. ${advice}`
   }
 
   close(): void {

@@ -122,8 +122,8 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     warnings: () =>
       [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []).concat(clocks.findProblem() ?? []),
     findClockProblem: clocks.findProblem,
-    findContactProblem: () => {
-      const problem = contact?.findProblem()
+    findContactProblem: advice => {
+      const problem = contact?.findProblem(advice)
       return problem && (clocks.findProblem() ?? problem)
     },
     settings: message.shownSettings,
