@@ -44,6 +44,18 @@ outgrow() { ! visit /grow && within status_says memory && journalctl -k | grep '
 reload() { systemctl reload waiter && has_instance; }
 upgrade() { setup new && has_instance; }
 undo() { setup new --undo && ! pgrep -u waiter -a; }
+owner() { ps -o user= -p "$(visit)"; }
+set_up_accounts() {
+  rm -rf /etc/waiter /var/lib/waiter /var/cache/waiter && setup new --accounts && useradd --system alice && deploy &&
+    [ "$(owner)" = waiter ] && WAITER_ADMIN=true admin update www.example.com --admin --run-as-user alice --wait && [ "$(owner)" = alice ]
+}
+is_kept_out() {
+  local path
+  for path in /var/lib/waiter/cluster-secret /etc/waiter/admin.json "/proc/$(visit)/environ" "/proc/$(visit)/cwd/server.js"; do
+    [ -e "$path" ] && ! setpriv --reuid=waiter --regid=waiter --clear-groups cat "$path" || return
+  done
+  ! find $SLICE ! -user root | grep . && grep CapEff "/proc/$(visit)/status" | tee /dev/stderr | grep -qx 'CapEff:.0*'
+}
 
 echo >>/srv/boots
 case $(wc -l </srv/boots) in
@@ -69,6 +81,9 @@ case $(wc -l </srv/boots) in
     check 'the status does not blame the application' is_blameless
     check 'Linux enforces mem, and the status says so' outgrow
     check 'undo leaves no process' undo
+    check 'with --accounts, a service runs as its user' set_up_accounts
+    check 'it has its limit' is_limited
+    check 'other accounts get no secret, and own no cgroup' is_kept_out
     echo finished | say
     ;;
 esac

@@ -1,8 +1,9 @@
 import { X509Certificate } from 'node:crypto'
-import { chmodSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, statSync } from 'node:fs'
 import t from 'tap'
 import { parse } from 'yaml'
 import { loadSettings } from '../../server/src/config/load-settings.ts'
+import { planAccounts } from '../src/setup/accounts.ts'
 import { planAcmeSection } from '../src/setup/acme-section.ts'
 import { planContainers } from '../src/setup/containers.ts'
 import { planFirstFiles } from '../src/setup/first-files.ts'
@@ -80,21 +81,41 @@ t.test('only --containers grants the socket, and the plan says that it gives roo
   t.match(stdout, /podman\.socket\.d\/waiter\.conf.*can become root.*Waiter will refuse them/s)
 })
 
-t.test('--containers adds its section once, and refuses commands only on a new server', async t => {
-  for (const hasRun of [false, true]) {
-    const machine = new Machine(`${cli.directory}/section-${hasRun}`)
-    machine.write('/etc/waiter/waiter.yaml', 'port: 80')
-    if (hasRun) machine.write('/var/lib/waiter/members.json', '')
-    for (const wanted of [PODMAN, true] as const)
-      for (const step of planContainers(machine, wanted).files) if (!step.text.includes('systemctl')) await step.run()
-    t.equal(
-      machine.read('/etc/waiter/waiter.yaml'),
-      `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n`,
-    )
-    t.throws(() => planContainers(machine, '/run/other.sock'), /already has a section scheduler-config/)
-    const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])
-    t.match(stdout, /remove .*\/containers\.conf\n.*remove .*podman\.socket\.d\/waiter\.conf/)
-  }
+t.test(
+  '--containers adds its section once, and only on a new server refuses commands and separates owners',
+  async t => {
+    for (const hasRun of [false, true]) {
+      const machine = new Machine(`${cli.directory}/section-${hasRun}`)
+      machine.write('/etc/waiter/waiter.yaml', 'port: 80')
+      if (hasRun) machine.write('/var/lib/waiter/members.json', '')
+      for (const wanted of [PODMAN, true] as const)
+        for (const step of planContainers(machine, wanted).files) if (!step.text.includes('systemctl')) await step.run()
+      t.equal(
+        machine.read('/etc/waiter/waiter.yaml'),
+        `port: 80\nscheduler-config:\n  containers:\n    socket: ${PODMAN}\n    allow-commands: ${hasRun}\n${hasRun ? '' : '    separate-owners: true\n'}`,
+      )
+      t.throws(() => planContainers(machine, '/run/other.sock'), /already has a section scheduler-config/)
+      const { stdout } = await cli.runHere(['setup', '--root', machine.locate('/'), '--undo'])
+      t.match(stdout, /remove .*\/containers\.conf\n.*remove .*podman\.socket\.d\/waiter\.conf/)
+    }
+  },
+)
+
+t.test('setup offers --accounts to a new server, whose services then share no access to the engine', async t => {
+  const machine = new Machine(`${cli.directory}/accounts`)
+  const plan = (...args: string[]) => cli.runHere(['setup', '--root', machine.locate('/'), ...args])
+  t.match((await plan()).stdout, /set up with --accounts/)
+  t.match((await plan('--accounts')).stdout, /accounts\.conf: Waiter runs as root.*useradd/s)
+  t.match(await plan('--accounts', '--undo'), { code: 2 })
+  for (const step of planAccounts(machine)) await step.run()
+  const { stdout } = await plan('--containers', PODMAN)
+  t.match(stdout, /starts after the engine.*nosuid/s)
+  t.notMatch(stdout, /--accounts|group waiter|refuse them/)
+  t.match((await plan('--undo')).stdout, /waiter\.service\.d\/accounts\.conf\n.*instances\.service\.d\/accounts\.conf/)
+
+  machine.write('/var/lib/waiter/members.json', '')
+  if (process.getuid?.() === 0) chownSync(machine.locate('/var/lib/waiter'), 999, 999)
+  t.match(await plan('--accounts'), { code: 1, stderr: /--accounts is for a new server/ })
 })
 
 t.test('the limits of a new installation follow from the size of the machine', async t => {
@@ -118,7 +139,10 @@ t.test('a new installation gets limits, and keeps them when --containers follows
     for (const step of planContainers(machine, PODMAN).files) if (!step.text.includes('systemctl')) await step.run()
   t.match(loadSettings(file), {
     scaling: { quotas: { '*': { mem: Number } } },
-    'scheduler-config': { process: { 'user-pids-max': Number }, containers: { socket: PODMAN } },
+    'scheduler-config': {
+      process: { 'user-pids-max': Number },
+      containers: { socket: PODMAN, 'separate-owners': true },
+    },
   })
   t.equal(statSync(file).mode & 0o777, 0o640)
 })

@@ -5,7 +5,7 @@ import { findEngineSocket } from '@waiter/server'
 import { parse } from 'yaml'
 import { cliError } from '../errors.ts'
 import { SERVER_CONFIG } from './first-files.ts'
-import { commandStep, MARK, type Machine, type Step, UNITS } from './machine.ts'
+import { commandStep, fileStep, MARK, type Machine, type Step, UNITS } from './machine.ts'
 
 const WAITER_DROP_IN = `${UNITS}/waiter.service.d/containers.conf`
 const PODMAN_DROP_IN = `${UNITS}/podman.socket.d/waiter.conf`
@@ -21,6 +21,8 @@ ExecStartPost=/bin/chmod o+x /run/podman
 `
 /** Waiter writes this file at its first start. */
 const SIGN_OF_USE = '/var/lib/waiter/members.json'
+const SET_UID_WARNING =
+  'A container can leave a set-uid program in its data directory. If users can log in here, mount /var/lib/waiter with nosuid,nodev.'
 const SECTION_HEAD = /^scheduler-config:\n(?= {2}process:)/m
 const GROUP_READS_AND_WRITES = 0o060
 
@@ -36,8 +38,11 @@ export function hasContainersSection(machine: Machine): boolean {
   return readSchedulerConfig(machine)?.containers !== undefined
 }
 
-/** @param wanted the value of `--containers`, or true if it has none */
-export function planContainers(machine: Machine, wanted: string | true): ContainersPlan {
+/**
+ * @param wanted the value of `--containers`, or true if it has none
+ * @param isRoot whether root runs Waiter. It then needs no grant, and services do not share its access.
+ */
+export function planContainers(machine: Machine, wanted: string | true, isRoot = false): ContainersPlan {
   const scheduler = readSchedulerConfig(machine)
   const socket = wanted === true ? (scheduler?.containers?.socket ?? findSocket(machine)) : wanted
   if (!/^\/[\w./-]+$/.test(socket))
@@ -49,14 +54,16 @@ export function planContainers(machine: Machine, wanted: string | true): Contain
       `${SERVER_CONFIG} already has a section scheduler-config. Set "containers: { socket: ${socket} }" in it, and repeat the command.`,
     )
   // Commands could open the socket, too. But a server that is in use may already depend on them.
-  const allowsCommands = isAdded ? machine.has(SIGN_OF_USE) : scheduler.containers?.['allow-commands'] !== false
+  const allowsCommands = isAdded
+    ? isRoot || machine.has(SIGN_OF_USE)
+    : scheduler.containers?.['allow-commands'] !== false
+  const section = isAdded ? [sectionStep(machine, socket, allowsCommands)] : []
   const isPodman = socket === PODMAN_SOCKET || socket === `/var${PODMAN_SOCKET}`
+  const starts = isPodman ? [commandStep('open the socket', 'systemctl', 'restart', 'podman.socket')] : []
+  if (isRoot) return { files: [...planOrder(machine, isPodman), ...section], starts, warning: SET_UID_WARNING }
   return {
-    files: [
-      ...(isPodman ? planPodmanGrant(machine) : planGroupGrant(machine, socket)),
-      ...(isAdded ? [sectionStep(machine, socket, allowsCommands)] : []),
-    ],
-    starts: isPodman ? [commandStep('apply the access', 'systemctl', 'restart', 'podman.socket')] : [],
+    files: [...(isPodman ? planPodmanGrant(machine) : planGroupGrant(machine, socket)), ...section],
+    starts,
     warning: `Whoever may open ${socket} can become root on this machine. This plan lets Waiter open it.\n${
       allowsCommands
         ? 'Services without an image can then open it, too. Set scheduler-config.containers.allow-commands to false to refuse them.'
@@ -68,12 +75,16 @@ export function planContainers(machine: Machine, wanted: string | true): Contain
 function planPodmanGrant(machine: Machine): readonly Step[] {
   return [
     fileStep(machine, PODMAN_DROP_IN, 'the group waiter may open the socket', PODMAN_GRANT),
-    fileStep(
-      machine,
-      WAITER_DROP_IN,
-      'Waiter starts after Podman',
-      `${MARK}\n[Unit]\nAfter=podman.socket podman.service\n`,
-    ),
+    ...planOrder(machine, true),
+  ]
+}
+
+function planOrder(machine: Machine, isPodman: boolean): readonly Step[] {
+  const units = isPodman ? 'podman.socket podman.service' : 'docker.service'
+  const order = fileStep(machine, WAITER_DROP_IN, 'Waiter starts after the engine', `${MARK}\n[Unit]\nAfter=${units}\n`)
+  if (!isPodman) return [order]
+  return [
+    order,
     commandStep("open Podman's socket at boot", 'systemctl', ...machine.rootOption, 'enable', 'podman.socket'),
   ]
 }
@@ -89,12 +100,9 @@ function planGroupGrant(machine: Machine, socket: string): readonly Step[] {
   return [fileStep(machine, WAITER_DROP_IN, `Waiter gets the group of ${socket}`, text)]
 }
 
-function fileStep(machine: Machine, path: string, purpose: string, text: string): Step {
-  return { text: `write ${path}: ${purpose}`, run: () => machine.write(path, text) }
-}
-
 function sectionStep(machine: Machine, socket: string, allowsCommands: boolean): Step {
-  const section = `  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n`
+  const separation = machine.has(SIGN_OF_USE) ? '' : '    separate-owners: true\n'
+  const section = `  containers:\n    socket: ${socket}\n    allow-commands: ${allowsCommands}\n${separation}`
   return {
     text: `add scheduler-config.containers to ${SERVER_CONFIG}: images run on ${socket}`,
     run: () => {

@@ -118,6 +118,10 @@ export function commandStep(purpose: string, program: string, ...args: readonly 
   return { text: `${purpose}: ${[program, ...args].join(' ')}`, run: () => void execute(program, ...args) }
 }
 
+export function fileStep(machine: Machine, path: string, purpose: string, text: string): Step {
+  return { text: `write ${path}: ${purpose}`, run: () => machine.write(path, text) }
+}
+
 export function removalStep(machine: Machine, path: string): Step {
   return { text: `remove ${path}`, run: () => machine.remove(path) }
 }

@@ -1,6 +1,7 @@
 /** Plans the steps that bring the machine to its desired state. Planning changes nothing. */
 import { readdirSync, rmdirSync } from 'node:fs'
 import { cliError } from '../errors.ts'
+import { ACCOUNT_FILES } from './accounts.ts'
 import { planAcmeSection } from './acme-section.ts'
 import { activationStep, CURRENT, PREVIOUS } from './activate.ts'
 import { CONTAINER_FILES, type ContainersPlan } from './containers.ts'
@@ -24,13 +25,14 @@ const MANAGED_FILES = {
   'waiter-backup.service': `${UNITS}/waiter-backup.service`,
   'waiter-backup.timer': `${UNITS}/waiter-backup.timer`,
 }
-const OWN_FILES = [...Object.values(MANAGED_FILES), ...CONTAINER_FILES]
+const OWN_FILES = [...Object.values(MANAGED_FILES), ...CONTAINER_FILES, ...ACCOUNT_FILES]
 
 /** Plans an installation or an upgrade. Both use the same steps, and skip files that are already correct. */
 export function planSetup(
   machine: Machine,
   acmeDomains: string | undefined,
   containers: ContainersPlan | undefined,
+  accounts: readonly Step[],
 ): readonly Step[] {
   refuseForeignFiles(machine)
   const { rootOption } = machine
@@ -44,6 +46,7 @@ export function planSetup(
     commandStep('create missing directories', 'systemd-tmpfiles', ...rootOption, '--create', 'waiter.conf'),
     ...planFirstFiles(machine),
     ...planAcmeSection(machine, acmeDomains),
+    ...accounts,
     ...(containers?.files ?? []),
     commandStep('start at boot', 'systemctl', ...rootOption, 'enable', ...ENABLED_UNITS),
     ...ifBooted(

@@ -1,15 +1,17 @@
 import { resolve } from 'node:path'
 import { cliError } from '../errors.ts'
 import type { Io } from '../io.ts'
+import { hasAccounts, planAccounts } from './accounts.ts'
 import { hasAcmeSection } from './acme-section.ts'
 import { hasContainersSection, planContainers } from './containers.ts'
-import { ADMIN_CONFIG } from './first-files.ts'
+import { ADMIN_CONFIG, SERVER_CONFIG } from './first-files.ts'
 import { Machine, type Step } from './machine.ts'
 import { planSetup, planUndo } from './plan.ts'
 
 export interface SetupOptions {
   readonly yes?: boolean
   readonly undo?: boolean
+  readonly accounts?: boolean
   readonly acme?: string
   readonly containers?: string | true
   readonly root: string
@@ -20,15 +22,18 @@ Next, publish a site: /opt/waiter/current/waiter/docs/operations/one-server.md`
 const ACME_OFFER =
   "For automatic certificates from Let's Encrypt, add --acme and your domain, such as --acme example.com."
 const CONTAINERS_OFFER = 'To run images on Docker or Podman, add --containers. It gives Waiter the powers of root.'
+const ACCOUNTS_OFFER =
+  "Services without an image share Waiter's account, and can read its secrets. For an account for each user, set up with --accounts; that is not possible after the first start."
+const ACCOUNTS_ADVICE = 'Each user needs an account of the same name on this machine: useradd --system NAME'
 const AFTER_UNDO = `The user waiter, the configuration, the data and the backups are kept. To delete them, run on that system:
   rm -rf /etc/waiter /var/lib/waiter /var/lib/waiter-acme /var/cache/waiter /var/backups/waiter && userdel waiter`
 
 /** `waiter setup`: prints a plan, and carries it out with `--yes`. */
 export async function setUp(io: Io, options: SetupOptions): Promise<void> {
-  const { yes = false, undo = false, acme, containers, root } = options
+  const { yes = false, undo = false, root } = options
   if (root === '') throw cliError('usage', '--root needs a directory')
-  if (undo && acme !== undefined) throw cliError('usage', '--acme and --undo do not go together')
-  if (undo && containers !== undefined) throw cliError('usage', '--containers and --undo do not go together')
+  for (const flag of ['accounts', 'acme', 'containers'] as const)
+    if (undo && options[flag] !== undefined) throw cliError('usage', `--${flag} and --undo do not go together`)
   const machine = new Machine(resolve(io.workingDirectory, root))
   const { steps, remarks } = plan(machine, options)
   if (steps.length === 0) return io.out('Waiter is not set up here. There is nothing to undo.')
@@ -47,20 +52,32 @@ export async function setUp(io: Io, options: SetupOptions): Promise<void> {
     io.err(`waiter: backups fail until you write ${ADMIN_CONFIG} with an administrator's key (docs/reference/cli.md)`)
 }
 
-function plan(machine: Machine, options: SetupOptions): { steps: readonly Step[]; remarks: readonly string[] } {
+interface Plan {
+  readonly steps: readonly Step[]
+  readonly remarks: readonly string[]
+}
+
+function plan(machine: Machine, options: SetupOptions): Plan {
   try {
-    if (options.undo) return { steps: planUndo(machine), remarks: [] }
-    const containers = options.containers === undefined ? undefined : planContainers(machine, options.containers)
-    const remarks = [
-      options.acme === undefined && !hasAcmeSection(machine) ? ACME_OFFER : undefined,
-      containers?.warning ?? (hasContainersSection(machine) ? undefined : CONTAINERS_OFFER),
-    ]
-    return { steps: planSetup(machine, options.acme, containers), remarks: remarks.filter(text => text !== undefined) }
+    return options.undo ? { steps: planUndo(machine), remarks: [] } : planWithOffers(machine, options)
   } catch (error) {
     const { syscall, code, message } = error as NodeJS.ErrnoException
     if (syscall === undefined) throw error
     throw cliError('setup', `cannot make a plan: ${message}${code === 'EACCES' ? '. Use sudo.' : ''}`, error)
   }
+}
+
+function planWithOffers(machine: Machine, options: SetupOptions): Plan {
+  const isRoot = options.accounts === true || hasAccounts(machine)
+  const containers = options.containers === undefined ? undefined : planContainers(machine, options.containers, isRoot)
+  const accountsOffer = machine.has(SERVER_CONFIG) ? undefined : ACCOUNTS_OFFER
+  const remarks = [
+    options.acme === undefined && !hasAcmeSection(machine) ? ACME_OFFER : undefined,
+    containers?.warning ?? (hasContainersSection(machine) ? undefined : CONTAINERS_OFFER),
+    isRoot ? ACCOUNTS_ADVICE : accountsOffer,
+  ]
+  const steps = planSetup(machine, options.acme, containers, options.accounts ? planAccounts(machine) : [])
+  return { steps, remarks: remarks.filter(text => text !== undefined) }
 }
 
 async function carryOut(steps: readonly Step[]): Promise<void> {
