@@ -2,7 +2,6 @@
 import { chmodSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fastKitchenCommand, makeCertificate, request, startWaiter } from '@waiter/testkit'
-import type { Command } from 'commander'
 import t from 'tap'
 import type { Io } from '../../packages/cli/src/io.ts'
 import { createProgram } from '../../packages/cli/src/program.ts'
@@ -210,7 +209,7 @@ const TABLE: readonly (readonly [line: string, codes: string, before?: string])[
 const REFUSAL =
   /Authentication failed|does not accept this key|\(403\)|(?:not|n't) allowed|as its owner or as an administrator/
 
-function listCommands(parent: Command): readonly string[] {
+function listCommands(parent: ReturnType<typeof createProgram>): readonly string[] {
   return parent.commands.flatMap(command =>
     command.commands.length === 0 ? command.name() : listCommands(command).map(name => `${command.name()} ${name}`),
   )
