@@ -27,7 +27,7 @@ function run(sketch: Sketch, spec: Partial<ScaleSpec> = {}, isAutoTuned = true) 
       seed: 1,
       onDecision: (at, { capacity, ...counts }) => {
         const { slots, level, growthLimit, finding } = capacity
-        states.push({ at, ...counts, slots, level, cause: growthLimit?.cause, finding })
+        states.push({ at, ...counts, slots, level, ...growthLimit, finding })
       },
     },
   )
@@ -281,7 +281,7 @@ t.test('H6 requests do not queue inside an instance while others are idle', asyn
 
 t.test('H13 the instances that worked off the first queue stop with it', async t => {
   const { states } = run({ ...ONE_WORKER, application: { ...ONE_WORKER.application, startWaitSeconds: 2 } })
-  const trimmed = states.find(({ cause }) => cause === 'queue-gone')
+  const trimmed = states.find(({ cause, atMost, requested }) => cause === 'enough' && atMost < requested)
   t.ok(trimmed.requested > 10, `${trimmed.requested} instances ran`)
   t.ok(states.find(({ at }) => at > trimmed.at + 1).requested < trimmed.requested)
 })
@@ -289,9 +289,27 @@ t.test('H13 the instances that worked off the first queue stop with it', async t
 t.test("H13 a moment's queue stops no instance, so steady load does not start and stop them in turn", async t => {
   const { states } = run({ ...ONE_WORKER, load: [{ seconds: 120, rate: 60 }] })
   t.strictSame(
-    states.filter(({ at, cause }) => at > 30 && cause === 'queue-gone'),
+    states.filter(({ at, cause, atMost, requested }) => at > 30 && cause === 'enough' && atMost < requested),
     [],
   )
+})
+
+t.test('H13 a service grows beyond what its arrivals need only while requests wait', async t => {
+  const estimate = { baseSeconds: 0.05, instancesFor: () => ({ low: 4, high: 4 }), room: {}, usefulInstances: {} }
+  const facts = {
+    estimate,
+    arrivals: {},
+    growth: new Growth(8),
+    pulse: {},
+    level: 1,
+    filled: 2,
+    sinceBacklogSeconds: 60,
+  }
+  const limitOf = (healthy, waiting) =>
+    limitGrowth({ ...facts, seen: seenOf({ healthy, requested: healthy, waiting }) })
+  t.strictSame(limitOf(5, 0), { atMost: 6, cause: 'enough' })
+  t.strictSame(limitOf(8, 0), { atMost: 8, cause: 'enough' })
+  t.equal(limitOf(8, 1).cause, 'step')
 })
 
 t.test('H7 a burst counts once, although it is both arrivals and a queue', async t => {

@@ -11,7 +11,7 @@ export const GROWTH_REASONS = {
   step: 'The service grows in steps, and each must add answers before the next begins.',
   'more-slots': 'The instances that run may be able to take more requests at once, so that is tried first.',
   'no-gain': 'More instances were seen to add no answers. That is tried again from time to time.',
-  'queue-gone': 'The instances that started for a queue are more than the arrivals need.',
+  enough: 'No queue lasts, and so many instances can answer the highest recent arrivals.',
   stall: 'The instances answer nothing before their clients leave, so more of them would not help.',
 } as const
 
@@ -37,8 +37,8 @@ export interface GrowthFacts {
   readonly coldSeconds: number
   /** The time since a queue was last more than a moment's. */
   readonly sinceBacklogSeconds: number
-  /** The recent mean of the pending requests. A limit that followed each request would start and stop instances in turn. */
-  readonly usualPending: number
+  /** The instances that the recent mean of the pending requests fills. Single requests must not move a limit. */
+  readonly filled: number
   readonly now: number
 }
 
@@ -71,22 +71,25 @@ export function limitGrowth(facts: GrowthFacts): GrowthLimit | undefined {
   if (now < pulse.stalledAt + AFTER_STALL_SECONDS) return { atMost: Math.max(1, requested), cause: 'stall' }
   if (Number.isFinite(growth.cap)) return { atMost: growth.cap + forStreams, cause: 'no-gain' }
   if (waitsForSlots(facts)) return { atMost: Math.max(1, requested), cause: 'more-slots' }
-  const enough = countAfterQueue(facts) + forStreams
+  const enough = countEnough(facts) + forStreams
   // Starts that are under way end when the queue has gone, unless something else justifies them.
   const atMost = Math.max(waiting > 0 ? requested : healthy, Math.min(growth.target, countForStep(facts)) + forStreams)
-  if (enough < atMost) return { atMost: enough, cause: 'queue-gone' }
+  if (enough < atMost) return { atMost: enough, cause: 'enough' }
   if (healthy > 0) return { atMost, cause: 'step' }
   return { atMost: Math.max(atMost, countForStart(facts)), cause: 'first-start' }
 }
 
-/** Soon after a queue, a service keeps what its highest arrivals need. The policy would take the queue for a habit. */
-function countAfterQueue(facts: GrowthFacts): number {
-  const { seen, estimate, arrivals, level, sinceBacklogSeconds, usualPending } = facts
-  const isDue = sinceBacklogSeconds > SETTLED_SECONDS && sinceBacklogSeconds < AFTER_QUEUE_SECONDS
+/**
+ * Soon after a backlog, a service keeps what its highest arrivals need, because the policy would take the backlog for a
+ * habit. Later, it gets no more than that unless requests wait.
+ */
+function countEnough({ seen, estimate, arrivals, sinceBacklogSeconds, filled }: GrowthFacts): number {
+  const isSoon = sinceBacklogSeconds < AFTER_QUEUE_SECONDS
+  const isDue = sinceBacklogSeconds > SETTLED_SECONDS && (isSoon || seen.waiting === 0)
   const isKnown = seen.control === 'level' && estimate !== undefined && estimate.baseSeconds <= KNOWN_SECONDS_MAX
   if (!isDue || !isKnown) return Number.POSITIVE_INFINITY
-  const busy = Math.max(estimate.instancesFor(arrivals.peak).high, usualPending / level)
-  return Math.ceil(busy + Math.sqrt(busy))
+  const busy = Math.max(estimate.instancesFor(arrivals.peak).high, filled)
+  return Math.max(Math.ceil(busy + Math.sqrt(busy)), isSoon ? 0 : seen.requested)
 }
 
 /** The longer a start takes, the more waiting a step costs that is too small. */

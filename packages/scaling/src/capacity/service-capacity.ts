@@ -142,7 +142,7 @@ export class ServiceCapacity {
       requestSeconds,
       coldSeconds: this.#coldSeconds,
       sinceBacklogSeconds: this.#now - this.#backlogAt,
-      usualPending: this.#usualPending,
+      filled: this.#usualPending / this.#slotsEach(seen),
       now: this.#now,
     })
     this.#healthy = seen.healthy
@@ -155,6 +155,10 @@ export class ServiceCapacity {
 
   #isHeldBack({ waiting }: Observation): boolean {
     return waiting > 0 && this.slots < NONE && this.#healthy > 0
+  }
+
+  #slotsEach({ healthy, concurrencyLevel }: Observation): number {
+    return Math.min(concurrencyLevel, Math.max(1, this.slots / Math.max(1, healthy)))
   }
 
   #isDraining({ pending, healthy }: Observation): boolean {
@@ -181,7 +185,7 @@ export class ServiceCapacity {
 
   /** Lets the model learn. Returns the sample, if this observation has completed one. */
   #measure(seen: Observation): Sample | undefined {
-    const { healthy, waiting, pending, work, concurrencyLevel } = seen
+    const { healthy, waiting, pending, work } = seen
     const [model, ceiling, sampler, pulse] = [this.#model, this.#ceiling, this.#sampler, this.#pulse]
     const before = this.#healthy
     const isWarming = this.#growth.isWarming(seen, before, this.#now)
@@ -200,8 +204,7 @@ export class ServiceCapacity {
       return undefined
     }
     // By default, a request takes a slot of the oldest instance that has one.
-    const slotsEach = Math.min(concurrencyLevel, Math.max(1, this.slots / healthy))
-    const filled = waiting > 0 ? before : Math.min(before, Math.ceil(pending / slotsEach))
+    const filled = waiting > 0 ? before : Math.min(before, Math.ceil(pending / this.#slotsEach(seen)))
     sampler.add(seen, filled, isWarming || (healthy > 1 && this.#isDraining(seen)))
     const hasRoom = this.control === 'level' && (this.#estimate?.room.middle ?? 0) > 2 * ceiling.limit
     const sample = sampler.take(model.baseSeconds, ceiling.isRising || hasRoom)
