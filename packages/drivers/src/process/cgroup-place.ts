@@ -67,7 +67,7 @@ export function readCgroupFacts(): CgroupFacts {
 /** Returns the directory of this process's cgroup: the v1 cgroup of `controller` if given, otherwise the v2 cgroup. */
 export function locateCgroup(
   { membership, mounts }: CgroupFacts,
-  controller?: 'cpu' | 'memory' | 'pids',
+  controller?: 'cpu' | 'cpuacct' | 'memory' | 'pids',
 ): string | undefined {
   for (const line of membership.split('\n')) {
     const [, id, controllers = '', path] = /^(\d+):([^:]*):(.*)$/.exec(line) ?? []

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@waiter/base'
 import { CGROUP_PREFIX, Cgroup } from './cgroup.ts'
 import { type CgroupPlace, readCgroupFacts } from './cgroup-place.ts'
-import { findCpuPlace, findPidsFolder, listFolders, ServiceCgroups } from './cpu/service-cgroups.ts'
+import { findCpuPlace, findFolder, listFolders, ServiceCgroups } from './cpu/service-cgroups.ts'
 import type { UserIdentity } from './accounts.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
@@ -38,11 +38,15 @@ export class Cgroups {
    */
   share(schedulerDir: string, pidsMax: number | null, log: Logger): this {
     const facts = readCgroupFacts()
-    const place = findCpuPlace({ version: this.version, folder: this.#folder }, facts)
+    const own = { version: this.version, folder: this.#folder }
+    const place = findCpuPlace(own, facts)
     if (place === null) return this
-    const folder = findPidsFolder(place, facts)
+    const folder = findFolder('pids', own, facts)
     const pids = pidsMax === null || folder === undefined ? undefined : { folder, max: pidsMax }
-    const services = new ServiceCgroups(place, `${CGROUP_PREFIX}services-${nameOwner(schedulerDir)}`, pids)
+    const services = new ServiceCgroups(place, `${CGROUP_PREFIX}services-${nameOwner(schedulerDir)}`, {
+      pids,
+      usage: findFolder('cpuacct', own, facts),
+    })
     const name = `trial-${process.pid}`
     try {
       services.provide({ name, user: '', identity: null })

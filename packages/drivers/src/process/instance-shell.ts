@@ -103,25 +103,22 @@ function chooseNpmShell(environment: ShellStart['environment'], shell: string): 
 
 /** Returns the environment variables that configure the Bash prelude. The prelude unsets them. */
 function describePrelude({ environment, cgroup, serviceCgroups = [] }: ShellStart): Record<string, string> {
-  const [cpu, pids] = cgroup?.version === 1 ? serviceCgroups : []
+  const shares = cgroup?.version === 1 ? serviceCgroups : []
   const ownFile = environment['BASH_ENV']
   return {
     BASH_ENV: '/dev/fd/3',
     ...(ownFile === undefined ? {} : { WAITER_BASH_ENV: ownFile }),
     ...(cgroup === null ? {} : cgroup.version === 1 ? { WAITER_CGROUP: cgroup.tasks } : { WAITER_GATE: '4' }),
-    ...(cpu !== undefined && { WAITER_CPU_CGROUP: join(cpu, 'tasks') }),
-    ...(pids !== undefined && { WAITER_PIDS_CGROUP: join(pids, 'tasks') }),
+    ...Object.fromEntries(shares.map((path, at) => [`WAITER_CGROUP_${at}`, join(path, 'tasks')])),
   }
 }
 
 function renderPrelude(openFiles: number | null): string {
   return `# Bash reads this before the command of an instance (BASH_ENV). Written by Waiter.
 exec 3<&-
-${UNVEIL}if [ -n "$WAITER_CGROUP" ]; then { echo 0 >"$WAITER_CGROUP"; } 2>/dev/null; fi
-if [ -n "$WAITER_CPU_CGROUP" ]; then { echo 0 >"$WAITER_CPU_CGROUP"; } 2>/dev/null; fi
-if [ -n "$WAITER_PIDS_CGROUP" ]; then { echo 0 >"$WAITER_PIDS_CGROUP"; } 2>/dev/null; fi
+${UNVEIL}for WAITER_NAME in "\${!WAITER_CGROUP@}"; do echo 0 >"\${!WAITER_NAME}"; unset "$WAITER_NAME"; done 2>/dev/null
 if [ -n "$WAITER_GATE" ]; then read -r -u 4 _; exec 4<&-; fi
-${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_CGROUP WAITER_CPU_CGROUP WAITER_PIDS_CGROUP WAITER_GATE
+${openFiles === null ? '' : `ulimit -S -n ${openFiles} 2>/dev/null\n`}unset BASH_ENV WAITER_NAME WAITER_GATE
 if [ -n "$WAITER_BASH_ENV" ]; then
   export BASH_ENV="$WAITER_BASH_ENV"
   unset WAITER_BASH_ENV

@@ -1,5 +1,6 @@
 import { alignPause, type CancelTimer, type ServiceId } from '@waiter/base'
 import { removeForgottenDirectories } from './adopt.ts'
+import { HeavyUsers } from './cpu/heavy-users.ts'
 import type { Instance, InstanceContext } from './instance.ts'
 import type { OutputCollector } from './output/output-collector.ts'
 import type { ResolvedProcessOptions } from './process-options.ts'
@@ -25,6 +26,8 @@ const ROUND_SHARE_MAX = 0.001
  * higher than for the other periodic checks, because these processes send no exit event.
  */
 const GONE_SHARE_MAX = 0.0025
+/** While several users run something, their CPU weights are set this often for each memory check, with this share of a core. */
+const WEIGHING = { perCheck: 4, shareMax: 0.005 }
 /** The upper limit on the interval of a periodic instance check, however expensive the check is. */
 const ROUND_INTERVAL_MS_MAX = 30_000
 const MICROSECONDS_PER_MS = 1_000
@@ -73,10 +76,31 @@ export function startPeriodicChecks(checks: PeriodicCheckOptions): CancelTimer {
       },
       GONE_SHARE_MAX,
     ),
+    weighUsers(checks),
   ]
   return () => {
     for (const cancel of rounds) cancel()
   }
+}
+
+function weighUsers(checks: PeriodicCheckOptions): CancelTimer {
+  const { context, options } = checks
+  const cgroups = context.cgroups?.services
+  if (cgroups == null) return () => undefined
+  const heavy = new HeavyUsers(options.hostCpu)
+  let users = 0
+  const round = async (): Promise<void> => {
+    if (!checks.isOwner()) return
+    const usedMs = cgroups.readUsedMs()
+    users = usedMs.size
+    cgroups.putLast(heavy.find(usedMs, context.clock.nowMs()))
+  }
+  return repeat(
+    checks,
+    () => options.memoryCheckIntervalMs / (users > 1 ? WEIGHING.perCheck : 1),
+    round,
+    WEIGHING.shareMax,
+  )
 }
 
 /** Runs `round` repeatedly, with a pause of `intervalMs`, or longer if rounds are expensive. Failures are logged. */

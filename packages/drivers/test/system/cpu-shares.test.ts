@@ -8,7 +8,7 @@ import t from 'tap'
 import type { InstanceRecord } from '../../../schedulers/src/scheduler.ts'
 import { locateCgroup, readCgroupFacts } from '../../src/process/cgroup-place.ts'
 import { listThreads } from '../../src/process/cpu/cpu-activity.ts'
-import { findCpuPlace, findPidsFolder } from '../../src/process/cpu/service-cgroups.ts'
+import { findCpuPlace, findFolder } from '../../src/process/cpu/service-cgroups.ts'
 import { HostTaskRunner } from '../../src/process/tasks/host-task-runner.ts'
 import { ProcessTasks } from '../../src/process/tasks/process-tasks.ts'
 import { CGROUP_PLACE } from '../support/cgroup-modes.ts'
@@ -97,7 +97,7 @@ t.test(
   },
 )
 
-const hasPids = cpuPlace !== null && findPidsFolder(cpuPlace, readCgroupFacts()) !== undefined
+const hasPids = cpuPlace !== null && findFolder('pids', CGROUP_PLACE!, readCgroupFacts()) !== undefined
 
 t.test(
   "a task takes of its user's share of the CPU and of processes, and leaves no cgroup",

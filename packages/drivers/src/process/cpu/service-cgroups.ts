@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
-import { chownSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import type { UserIdentity } from '../accounts.ts'
 import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-place.ts'
 
@@ -8,6 +8,10 @@ import { type CgroupFacts, type CgroupPlace, locateCgroup } from '../cgroup-plac
 const WEIGHTS = { 1: ['cpu.shares', 1024], 2: ['cpu.weight', 100] } as const
 /** All services together weigh half as much as Waiter, which has the default weight. */
 const ALL_WEIGHT = 0.5
+/** The weight of a heavy user before Linux 5.15. Later kernels have `cpu.idle`, which also lets others interrupt at once. */
+const HEAVY_WEIGHT = 0.03
+/** The file with the CPU time of a cgroup, the place of the number in it, and its units in a millisecond. */
+const USAGE = { 1: ['cpuacct.usage', /^(\d+)$/m, 1e6], 2: ['cpu.stat', /^usage_usec (\d+)$/m, 1e3] } as const
 /** Another process may remove an empty parent while a cgroup is being created. */
 const TRIES_MAX = 3
 
@@ -25,23 +29,27 @@ export function findCpuPlace(place: CgroupPlace, facts: CgroupFacts): CgroupPlac
   return offers(place.folder, 'cpu', facts) ? place : null
 }
 
-/** Finds the parent for the cgroups that limit processes, by the rules of `findCpuPlace`. */
-export function findPidsFolder(cpu: CgroupPlace, facts: CgroupFacts): string | undefined {
-  if (cpu.version === 1) return locateCgroup(facts, 'pids')
-  return offers(cpu.folder, 'pids', facts) ? cpu.folder : undefined
+/** Finds the parent for the cgroups that limit processes, or count CPU time, by the rules of `findCpuPlace`. */
+export function findFolder(controller: 'pids' | 'cpuacct', place: CgroupPlace, facts: CgroupFacts): string | undefined {
+  if (place.version === 2)
+    return controller === 'cpuacct' || offers(place.folder, controller, facts) ? place.folder : undefined
+  const folder = locateCgroup(facts, controller)
+  return folder === place.folder ? undefined : folder
 }
 
 /** Waiter may enable a controller in a cgroup that was delegated to it, but not for the whole machine. */
-function offers(folder: string, controller: string, { read }: CgroupFacts): boolean {
-  const isRoot = read(join(folder, 'cgroup.type')) === undefined
-  const offered = read(join(folder, isRoot ? 'cgroup.subtree_control' : 'cgroup.controllers'))
+function offers(folder: string, controller: string, facts: CgroupFacts): boolean {
+  const isRoot = facts.read(join(folder, 'cgroup.type')) === undefined
+  const offered = facts.read(join(folder, isRoot ? 'cgroup.subtree_control' : 'cgroup.controllers'))
   return offered?.split(/\s+/).includes(controller) === true
 }
 
-/** The limit on the processes and threads of one user, and the parent of the cgroups that enforce it. */
-export interface PidsLimit {
-  readonly folder: string
-  readonly max: number
+/** The parents of the cgroups for further purposes. With version 1 each may lie in a hierarchy of its own. */
+export interface FurtherFolders {
+  /** These cgroups limit the processes and threads of one user to `max`. */
+  readonly pids?: { readonly folder: string; readonly max: number } | undefined
+  /** These cgroups count CPU time. */
+  readonly usage?: string | undefined
 }
 
 /** A service or a task that needs a cgroup. */
@@ -62,15 +70,18 @@ export interface Sharer {
  */
 export class ServiceCgroups {
   readonly #version: CgroupPlace['version']
-  readonly #pidsMax: number | undefined
-  /** The cgroups for all, the first for the CPU and the last for processes. With version 2 they are the same. */
-  readonly #roots: readonly string[]
+  /** The cgroup for all in each hierarchy, beginning with that of the CPU. */
+  readonly #roots: readonly [string, ...string[]]
+  readonly #pids: { readonly root: string; readonly max: number } | undefined
+  readonly #usageRoot: string | undefined
 
   /** @param name must not begin like the names of instances' cgroups, or an earlier release would kill what is in it */
-  constructor(place: CgroupPlace, name: string, pids?: PidsLimit) {
+  constructor(place: CgroupPlace, name: string, { pids, usage }: FurtherFolders = {}) {
     this.#version = place.version
-    this.#pidsMax = pids?.max
-    this.#roots = Array.from(new Set([place.folder, pids?.folder ?? place.folder]), parent => join(parent, name))
+    this.#pids = pids && { root: join(pids.folder, name), max: pids.max }
+    this.#usageRoot = usage && join(usage, name)
+    const cpu = join(place.folder, name)
+    this.#roots = [cpu, ...new Set([this.#pids?.root ?? cpu, this.#usageRoot ?? cpu].filter(root => root !== cpu))]
   }
 
   /** Creates a cgroup unless it exists. Returns its path in each hierarchy, beginning with that of the CPU. */
@@ -85,7 +96,32 @@ export class ServiceCgroups {
   }
 
   get limitsProcesses(): boolean {
-    return this.#pidsMax !== undefined
+    return this.#pids !== undefined
+  }
+
+  /** Returns the CPU time of each user so far, by the name of their cgroup. */
+  readUsedMs(): ReadonlyMap<string, number> {
+    const [file, pattern, unitsPerMs] = USAGE[this.#version]
+    const users = this.#usageRoot === undefined ? [] : listFolders(this.#usageRoot)
+    return new Map(
+      users.map(user => [basename(user), Number(pattern.exec(read(join(user, file)))?.[1] ?? 0) / unitsPerMs]),
+    )
+  }
+
+  /** Makes these users give way to the others, and no further ones. The names are those of `readUsedMs`. */
+  putLast(heavy: ReadonlySet<string>): void {
+    const [weightFile, standard] = WEIGHTS[this.#version]
+    for (const user of listFolders(this.#roots[0])) {
+      const isHeavy = heavy.has(basename(user))
+      const [file, value] = existsSync(join(user, 'cpu.idle'))
+        ? ['cpu.idle', Number(isHeavy)]
+        : [weightFile, Math.round(standard * (isHeavy ? HEAVY_WEIGHT : 1))]
+      try {
+        if (Number(read(join(user, file))) !== value) writeFileSync(join(user, file), String(value))
+      } catch {
+        // The cgroup is gone.
+      }
+    }
   }
 
   /** Lists the cgroups of all services and tasks, including those left by an earlier Waiter. */
@@ -106,7 +142,7 @@ export class ServiceCgroups {
   #provideIn(root: string, { name, user, identity, weight = 1 }: Sharer): string {
     const ofUser = join(root, `user-${hash('sha256', user).slice(0, 12)}`)
     const folder = join(ofUser, name)
-    const pidsMax = root === this.#roots.at(-1) ? this.#pidsMax : undefined
+    const pidsMax = root === this.#pids?.root ? this.#pids.max : undefined
     mkdirSync(folder, { recursive: true })
     if (this.#version === 2) {
       const pids = pidsMax === undefined ? '' : ' +pids'
@@ -145,6 +181,14 @@ export function listFolders(parent: string): readonly string[] {
     return entries.filter(entry => entry.isDirectory()).map(({ name }) => join(parent, name))
   } catch {
     return [] // The cgroup is gone.
+  }
+}
+
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'latin1')
+  } catch {
+    return '' // The cgroup is gone.
   }
 }
 
