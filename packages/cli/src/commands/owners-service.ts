@@ -1,9 +1,10 @@
 /** An administrator's commands start the owner's service of a token that would run as whoever calls it. */
 import { quoteWord } from '@waiter/base'
 import { FEATURES_SINCE, lacks } from '@waiter/services'
-import { cliError } from '../errors.ts'
 import { labelOf } from '../http/problems.ts'
 import { type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
+import type { Io } from '../io.ts'
+import { printable } from '../output/printable.ts'
 
 export interface AsMeOptions {
   /** True if a token without `run-as-user` may run under an administrator's own account. */
@@ -21,17 +22,15 @@ export function describeOwnersService(token: string, user: string): string {
   return `${token} names no run-as-user, so this is the service of ${user}. --as-me runs it under your own account.`
 }
 
-/** @throws WaiterError if the router is of an earlier release, and would run the token under an administrator's account */
-export async function refuseToLend(api: WaiterApi, token: string, { asMe }: AsMeOptions): Promise<void> {
+/** A router of an earlier release runs the token under an administrator's account. A refusal would break their scripts. */
+export async function warnOfLending(io: Io, api: WaiterApi, token: string, { asMe }: AsMeOptions): Promise<void> {
   if (asMe === true || !(await ignoresForOwner(api))) return
   const body = (await api.readToken(token))?.body
   if (body === undefined || !runsAsCaller(body)) return
   const [user, owner] = [await api.whoAmI(), textOf(body, 'owner')]
   if (user === owner || (await api.listTokens({ owner, 'can-manage-as-user': user })).length === 0) return
-  throw cliError(
-    'refused',
-    `${quoteWord(token)} names no run-as-user, and ${labelOf(api.cluster)} runs an earlier release, which would run the command of ${owner} under your account. Upgrade it, or add --as-me.`,
-  )
+  const warning = `${quoteWord(token)} names no run-as-user, and ${labelOf(api.cluster)} runs an earlier release, which runs the command of ${owner} under your account. Upgrade it.`
+  io.err(printable(`waiter: ${warning}`))
 }
 
 async function ignoresForOwner(api: WaiterApi): Promise<boolean> {

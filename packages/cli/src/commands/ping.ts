@@ -8,7 +8,7 @@ import type { Io } from '../io.ts'
 import { printable } from '../output/printable.ts'
 import { type AllClustersOptions, hasMissedCluster, tryEach } from './all-clusters.ts'
 import { belongsTo, type Destination, findDestinations } from './find.ts'
-import { type AsMeOptions, describeOwnersService, refuseToLend, runsAsCaller } from './owners-service.ts'
+import { type AsMeOptions, describeOwnersService, runsAsCaller, warnOfLending } from './owners-service.ts'
 import { tellProgress } from './tell-progress.ts'
 
 export interface PingOptions extends FormatOptions, AllClustersOptions, AsMeOptions {
@@ -79,7 +79,7 @@ async function pingOne(
 ): Promise<Json> {
   const { api } = found
   const what = `${found.kind} ${found.kind === 'token' ? found.token : found.serviceId} in ${labelOf(api.cluster)}`
-  if (found.kind === 'token' && runsAsCaller(found.stored.body)) await refuseToLend(api, found.token, options)
+  if (found.kind === 'token' && runsAsCaller(found.stored.body)) await warnOfLending(io, api, found.token, options)
   io.out(`Pinging ${what} …`)
   const deadlineMs =
     performance.now() + (options.wait ? options.timeout : Math.min(options.timeout, NO_WAIT_S)) * MS_PER_S

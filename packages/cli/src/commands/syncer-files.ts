@@ -8,7 +8,7 @@ import { cliError, EXIT } from '../errors.ts'
 import { isJson, type Json, objectOf, textOf, type WaiterApi } from '../http/waiter-api.ts'
 import { renderData } from '../output/format.ts'
 import { printable } from '../output/printable.ts'
-import { type AsMeOptions, describeOwnersService, refuseToLend } from './owners-service.ts'
+import { type AsMeOptions, describeOwnersService, warnOfLending } from './owners-service.ts'
 import { saveFile } from '../output/save-file.ts'
 
 export interface BackupOptions {
@@ -119,7 +119,7 @@ export interface PingTokenOptions extends AsMeOptions {
 export async function pingToken(context: CommandContext, token: string, options: PingTokenOptions): Promise<number> {
   const outcomes = await Promise.allSettled(
     context.apis.map(async api => {
-      await refuseToLend(api, token, options)
+      await warnOfLending(context.io, api, token, options)
       const answer = await api.ping(token, options.queueTimeout, options)
       const owner = textOf(answer, 'started-for')
       if (owner !== '') context.io.err(`waiter: ${describeOwnersService(token, owner)}`)

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { Backoff, type BackoffLimits, WaiterError, withoutTerminalCodes } from '@waiter/base'
 import type { Deployment, DeploymentReport } from '@waiter/services/status'
-import { type AsMeOptions, describeOwnersService, refuseToLend } from '../commands/owners-service.ts'
+import { type AsMeOptions, describeOwnersService, warnOfLending } from '../commands/owners-service.ts'
 import { EXIT } from '../errors.ts'
 import type { WaiterApi } from '../http/waiter-api.ts'
 import type { Io } from '../io.ts'
@@ -138,7 +138,6 @@ export async function startVersion(
   options: AsMeOptions = {},
   query: Readonly<Record<string, string>> = {},
 ): Promise<DeploymentReport> {
-  await refuseToLend(api, token, options)
   return await ask(api, 'POST /token-deploy', { token, ...query, 'for-owner': options.asMe ? undefined : 'true' })
 }
 
@@ -153,6 +152,8 @@ async function* pollDeployment(
   let hasSeenRunning = false
   let shown: string | undefined
   let owner: string | undefined
+  // The polls report a router that does not answer, and try again.
+  await warnOfLending(io, api, token, options).catch(() => undefined)
   const read = () => startVersion(api, token, options, { 'knows-doubt': 'true' })
   const hasOwnLimit = (report: DeploymentReport): boolean =>
     report['is-step-running'] === true || isJobAwaited(report, options)
