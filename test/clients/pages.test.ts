@@ -37,10 +37,16 @@ t.test('pages in Chromium', { skip: missing('chromium') }, async t => {
   t.teardown(() => browser.close())
   const keys = [{ user: 'alice', sha256: createHash('sha256').update('key-of-alice').digest('hex') }]
 
-  for (const hasKeys of [false, true])
-    await t.test(hasKeys ? 'with API keys' : 'with one user', async t => {
+  // A browser is asked for a key over HTTP only if the name has no certificate.
+  for (const [title, hasKeys, schemes] of [
+    ['with one user', false, ['http', 'https']],
+    ['with API keys over HTTP', true, ['http']],
+    ['with API keys over HTTPS', true, ['https']],
+  ])
+    await t.test(title, async t => {
       const logins = hasKeys ? { 'authenticator-config': { kind: 'api-keys', 'api-keys': { keys } } } : {}
-      const waiter = await startWaiter({ config: { 'server-options': { 'ssl-port': 0, certificates }, ...logins } })
+      const tls = schemes.includes('https') ? { 'server-options': { 'ssl-port': 0, certificates } } : {}
+      const waiter = await startWaiter({ config: { ...tls, ...logins } })
       t.teardown(() => waiter.stop())
       const headers = hasKeys ? { authorization: 'Bearer key-of-alice' } : {}
       const user = (await waiter.request({ path: '/waiter-auth', headers })).text
@@ -49,10 +55,8 @@ t.test('pages in Chromium', { skip: missing('chromium') }, async t => {
         t.equal((await waiter.request({ method: 'POST', path: `/token?token=${token}`, headers, body })).status, 200)
       }
       const login = hasKeys ? 'alice:key-of-alice@' : ''
-      for (const [scheme, port] of [
-        ['http', waiter.port],
-        ['https', new URL(waiter.nodes[0]?.https ?? '').port],
-      ]) {
+      for (const scheme of schemes) {
+        const port = scheme === 'http' ? waiter.port : new URL(waiter.nodes[0]?.https ?? '').port
         const page = await browser.open(`${scheme}://${login}${SITE}:${port}/page`)
         t.strictSame(await page.evaluate(USE_OWN), [200, 200, 'hello'], `${scheme}: the page uses its own service`)
         t.strictSame(await page.evaluate(TRY_ALL), REFUSED, `${scheme}: it uses nothing else`)
