@@ -10,7 +10,7 @@ const SMALL = { cpus: 0.1, mem: 256, version: '1' }
 /** Returns a command that runs a script with Node. The script has no single quotes. */
 export const withNode = (script: string): string => `exec ${process.execPath} -e '${script}'`
 
-/** What both users do through the API, each with their own key. */
+/** Both users make these API calls, each with their own key. */
 export class User {
   readonly waiter: StartedWaiter
   readonly #name: string

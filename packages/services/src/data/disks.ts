@@ -32,7 +32,7 @@ export interface DiskReport {
   readonly path: string
   readonly 'size-bytes': number
   readonly 'free-bytes': number
-  /** What the disk is short of, if anything. */
+  /** The resource that the disk is short of, if any. */
   readonly lacks: 'space' | 'inodes' | null
   /** The largest first. */
   readonly users: readonly DiskUser[]

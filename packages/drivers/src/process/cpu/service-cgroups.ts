@@ -59,7 +59,7 @@ export interface Sharer {
   readonly user: string
   /** The account whose processes may enter the cgroup, if that is not Waiter's own. */
   readonly identity: UserIdentity | null
-  /** Its weight among the services and tasks of its user. Default: 1. */
+  /** The weight of the group among the services and tasks of its user. Default: 1. */
   readonly weight?: number
 }
 

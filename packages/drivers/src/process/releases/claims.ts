@@ -71,7 +71,7 @@ export class Claims {
   /**
    * Returns undefined without running `work` if somebody else has a claim on the name.
    *
-   * @param reserve a claim takes a block of the disk, and one that frees space must get it when starts no longer do
+   * @param reserve provides the disk block for a claim that frees space, even if starts are refused
    */
   async holdIfFree<T>(
     name: string,
