@@ -55,12 +55,14 @@ t.test('the memory and CPU time of a container are reported after its stop', asy
   const { scheduler, close } = await open(Id)
   t.teardown(close)
   await using view = new SchedulerView(scheduler)
-  const definition = createExampleDefinition('s', '', { image: IMAGES.web, cpus: 0.5, mem: 128, env: { EAT_MB: '20' } })
+  // The kernel counts CPU time in ticks of 10 ms, and a plain start of this server may take less.
+  const env = { EAT_MB: '20', CPU_MS: '50' }
+  const definition = createExampleDefinition('s', '', { image: IMAGES.web, cpus: 0.5, mem: 128, env })
   await scheduler.create(definition, 1, { term: 1 })
   await view.untilHealthy('s', 1)
   // The first reading finds the container's cgroup, for which a stop waits only briefly.
   const first = await eventually(async () => (await scheduler.takeUsage())[0], 'a reading')
-  t.ok(first.peakMemMb >= 20 && first.peakMemMb < 128 && first.cpuMs > 0, JSON.stringify(first))
+  t.ok(first.peakMemMb >= 20 && first.peakMemMb < 128 && first.cpuMs >= 50, JSON.stringify(first))
   await scheduler.delete('s', { term: 1 })
   t.ok(((await scheduler.takeUsage())[0]?.peakMemMb ?? 0) >= first.peakMemMb)
 })

@@ -6,6 +6,7 @@ sub eat { $ballast .= 'x' x 1048576 for 1 .. shift }
 sub pause { select undef, undef, undef, shift() / 1000 }
 sub slurp { open my $file, '<', shift or return "cannot read: $!"; local $/; scalar <$file> }
 eat $ENV{EAT_MB} // 0;
+1 while (times)[0] * 1000 < ($ENV{CPU_MS} // 0);
 pause $ENV{START_MS} // 0;
 
 my $port = $ENV{FIXED_PORT} // $ENV{PORT} // 8080;
