@@ -21,6 +21,8 @@ const VALUES = {
   image: { repository: IMAGE, tag: '' },
   createNamespace: true,
   objectNamespaces: [EXAMPLE],
+  // The same files serve for a namespace that an access rule names.
+  access: [{ users: ['*'], namespaces: [EXAMPLE] }],
   serviceMonitor: { enabled: true },
   prometheusRule: { enabled: true },
 }

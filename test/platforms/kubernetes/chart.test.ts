@@ -66,7 +66,10 @@ t.test(
   'users, grants and namespaces change no pod, and each namespace gets only the rights it needs',
   { skip },
   async t => {
-    const access = [{ users: ['alice'], namespaces: ['ml'], secrets: ['db'] }]
+    const access = [
+      { users: ['alice'], namespaces: ['ml'], secrets: ['db'] },
+      { users: ['namespace team'], namespaces: ['team'], tolerations: ['gpu'] },
+    ]
     const users = [{ name: 'alice', sha256: DIGEST }]
     const [plain, objects] = await Promise.all([render({}), render({ users, access, objectNamespaces: ['team'] })])
     t.strictSame(podsOf(objects), podsOf(plain))
@@ -75,16 +78,16 @@ t.test(
     const lists = parse(find(objects, 'ConfigMap', 'waiter-access').data['access.yaml'])
     t.strictSame(accessFileContent.parse(lists), { access, objectNamespaces: ['team'] })
 
-    const common = ['replicasets', 'secrets', 'pods', 'pods/log', 'events', 'pods/resize', 'limitranges', 'pods']
+    const common = ['replicasets', 'pods', 'pods/log', 'events', 'pods/resize', 'limitranges', 'pods']
     for (const [namespace, more] of Object.entries({
-      'edge-services': ['leases'],
+      'edge-services': ['secrets', 'leases'],
       team: ['services', 'waitertokens', 'waitertokens/status'],
-      ml: [],
+      ml: ['secrets'],
     })) {
       const there = objects.filter(({ metadata }) => metadata.namespace === namespace)
       t.strictSame(there.map(({ kind }) => kind).sort(), ['NetworkPolicy', 'Role', 'RoleBinding'], namespace)
       const resources = find(there, 'Role', 'waiter-control').rules.flatMap((rule: Manifest) => rule.resources)
-      t.strictSame(resources, [...common, ...more])
+      t.strictSame(resources.sort(), [...common, ...more].sort())
       t.equal(find(there, 'RoleBinding', 'waiter-control').subjects[0].namespace, 'edge')
     }
     t.has(find(objects, 'Role', 'waiter-dns-names').metadata, { namespace: 'edge-tokens' })
@@ -103,7 +106,7 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
   const [plain, objects] = await Promise.all([
     render({}),
     render({
-      image: { repository: 'registry.example.com/waiter', tag: 1, digest: `sha256:${DIGEST}` },
+      image: { repository: 'registry.example.com/waiter', tag: 20261226, digest: `sha256:${DIGEST}` },
       imagePullSecrets: [{ name: 'registry' }],
       access: [{ users: ['*'], namespaces: ['team-*'] }],
       config: { 'shutdown-grace-ms': 3_600_000, 'authenticator-config': { 'public-metrics': false } },
@@ -113,13 +116,13 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
       router: { ...placement, volume: { ephemeral: { volumeClaimTemplate: {} } } },
       hosts: { api: ['waiter.example.com'], services: ['*.apps.example.com'] },
       ingress: { enabled: true },
-      httpRoute: { enabled: true, parentRefs: [{ name: 'public' }] },
+      httpRoute: { enabled: true, parentRefs: [{ name: 'public' }, { group: '', kind: 'Service', name: 'mesh' }] },
     }),
   ])
   t.equal(podsOf(objects).length, 3)
   for (const { spec } of podsOf(objects)) {
     t.has(spec, { ...placement, imagePullSecrets: [{ name: 'registry' }] })
-    t.equal(spec.containers[0].image, `registry.example.com/waiter:1@sha256:${DIGEST}`)
+    t.equal(spec.containers[0].image, `registry.example.com/waiter:20261226@sha256:${DIGEST}`)
   }
   const control = find(objects, 'StatefulSet', 'waiter-control').spec
   t.strictNotSame(control.template.metadata, find(plain, 'StatefulSet', 'waiter-control').spec.template.metadata)
@@ -135,6 +138,10 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
     hosts,
   )
   t.strictSame(find(objects, 'HTTPRoute', '').spec.hostnames, hosts)
+  t.strictSame(find(objects, 'HTTPRoute', '').spec.parentRefs, [
+    { group: 'gateway.networking.k8s.io', kind: 'Gateway', name: 'public' },
+    { group: '', kind: 'Service', name: 'mesh' },
+  ])
 
   const file = join(t.testdir(), 'waiter.yaml')
   writeFileSync(file, find(objects, 'ConfigMap', 'waiter-config').data['waiter.yaml'])

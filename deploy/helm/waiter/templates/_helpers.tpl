@@ -10,8 +10,11 @@ metadata:
   {{ include "waiter.labels" . }}
 {{- end }}
 
+{{/* Helm reads a number in a values file as a float, which it would print with an exponent. */}}
 {{- define "waiter.image" -}}
-{{ .Values.image.repository }}{{ with .Values.image.tag | toString }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{- $tag := .Values.image.tag }}
+{{- if kindIs "float64" $tag }}{{ $tag = printf "%.0f" $tag }}{{ end }}
+{{- .Values.image.repository }}{{ with $tag | toString }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- define "waiter.servicesNamespace" -}}
@@ -33,11 +36,18 @@ metadata:
 {{- if .Values.config }}{{ mergeOverwrite (fromYaml $text) .Values.config | toYaml }}{{ else }}{{ trim $text }}{{ end }}
 {{- end }}
 
-{{/* A JSON object with all namespaces in which services run (`names`), and with the patterns of access rules (`patterns`). */}}
+{{/*
+A JSON object with all namespaces in which services run (`names`), those that access rules open to tokens from the API (`ofUsers`),
+and the patterns of access rules (`patterns`).
+*/}}
 {{- define "waiter.namespaces" -}}
 {{- $names := prepend .Values.objectNamespaces (include "waiter.servicesNamespace" .) }}
 {{- $patterns := list }}
-{{- range .Values.access }}
+{{- $ofUsers := list }}
+{{- range $rule := .Values.access }}
+{{- range .users }}
+{{- if not (hasPrefix "namespace " .) }}{{ $ofUsers = concat $ofUsers ($rule.namespaces | default list) | uniq }}{{ end }}
+{{- end }}
 {{- range .namespaces }}
 {{- if regexMatch "[*{]" . }}{{ $patterns = append $patterns . }}{{ else }}{{ $names = append $names . }}{{ end }}
 {{- end }}
@@ -51,7 +61,7 @@ metadata:
 {{- if and .Values.dnsNames (has (include "waiter.dnsNamespace" .) (append $names .Release.Namespace)) }}
 {{- fail (printf "No pods may run in the namespace %s, because every user can create DNS names there. Choose another services.dnsNamespace." (include "waiter.dnsNamespace" .)) }}
 {{- end }}
-{{- dict "names" (uniq $names) "patterns" $patterns | toJson }}
+{{- dict "names" (uniq $names) "ofUsers" $ofUsers "patterns" $patterns | toJson }}
 {{- end }}
 
 {{/* The host names of the Ingress and the HTTPRoute, as a YAML list. */}}

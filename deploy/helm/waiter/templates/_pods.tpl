@@ -57,6 +57,10 @@ spec:
       whenUnsatisfiable: ScheduleAnyway
       labelSelector:
         matchLabels: { app.kubernetes.io/component: {{ $component }} }
+      {{- if not $isControl }}
+      # A rollout must not count the routers that it replaces.
+      matchLabelKeys: [pod-template-hash]
+      {{- end }}
     {{- end }}
   containers:
     - {{ include "waiter.container" $root | indent 6 | trim }}

@@ -6,11 +6,16 @@ kind: HTTPRoute
   annotations: {{ toJson . }}
   {{- end }}
 spec:
-  parentRefs: {{ .Values.httpRoute.parentRefs | default nil | required "An HTTPRoute needs a Gateway. Set httpRoute.parentRefs." | toJson }}
+  # The defaults are written out, because Argo CD would otherwise report them as a difference.
+  parentRefs:
+    {{- range .Values.httpRoute.parentRefs | default nil | required "An HTTPRoute needs a Gateway. Set httpRoute.parentRefs." }}
+    {{- $parent := dict "group" "gateway.networking.k8s.io" "kind" "Gateway" }}
+    {{- range $key, $value := . }}{{ $_ := set $parent $key $value }}{{ end }}
+    - {{ toJson $parent }}
+    {{- end }}
   hostnames:
     {{- include "waiter.hosts" . | nindent 4 }}
   rules:
-    # The defaults are written out, because Argo CD would otherwise report them as a difference.
     - matches:
         - path: { type: PathPrefix, value: / }
       backendRefs:

@@ -6,6 +6,7 @@ kind: ServiceAccount
 {{- range $namespace := $namespaces.names }}
 {{- $isDefault := eq $namespace (first $namespaces.names) }}
 {{- $hasObjects := has $namespace $.Values.objectNamespaces }}
+{{- $hasApiTokens := or $isDefault $namespaces.patterns (has $namespace $namespaces.ofUsers) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -17,9 +18,11 @@ rules:
   - apiGroups: [apps]
     resources: [replicasets]
     verbs: [get, list, watch, create, patch, delete]
+  {{- if $hasApiTokens }}
   - apiGroups: [""]
     resources: [secrets] # for `waiter secrets`; Waiter never reads a Secret
     verbs: [create, update, delete]
+  {{- end }}
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, patch, delete]
