@@ -78,3 +78,21 @@ t.test('the status has the symptom of a start until an instance is healthy', asy
   w.scheduler.setState(`${APP.id}.1`, 'healthy')
   t.equal((await status()).symptom, null)
 })
+
+t.test('an outage is named for a service at zero, also while its order to start hangs', async t => {
+  const { w, status } = await world(t)
+  const router = w.router('a')
+  router.request(APP)
+  await w.quiesce()
+  router.finish(APP.id, `${APP.id}.1`)
+  for (let round = 0; round < 100 && (await status()).state !== 'idle'; round++) await w.pass(10_000)
+  const startTrouble = { cause: 'platform-unreachable', message: 'Platform east is unreachable: no answer' }
+  w.scheduler.isHolding = true
+  w.scheduler.machine.publish({ kind: 'service', definition: APP, requested: 0, startTrouble, lostPlatform: 'east' })
+  t.match(await status(), { reason: /^Platform east is unreachable/, needsAttention: false })
+
+  router.request(APP)
+  await w.pass(2_000)
+  t.match(await status(), { reason: /^Platform east is unreachable: no answer/, needsAttention: true })
+  t.equal(router.startTroubles.get(APP.id), startTrouble.message)
+})

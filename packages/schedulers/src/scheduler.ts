@@ -269,6 +269,8 @@ export interface ServiceRecord {
   readonly noRoom?: NoRoom | undefined
   /** Set if missing instances have been waiting for a free core for a while. That passes by itself. */
   readonly waitsForCpu?: true
+  /** The name of the service's platform, while its API is unreachable. */
+  readonly lostPlatform?: string
   /**
    * How many of the requested instances have been assigned to a machine, even if they are not running yet. Defaults to
    * the number of running instances.

@@ -219,6 +219,11 @@ export class ManagedService {
     this.#changeFigures()
   }
 
+  /** True if fewer instances run than are wanted, also if the scheduler has not taken the order yet. */
+  get lacksInstances(): boolean {
+    return this.staying().length < Math.max(this.#requested, this.lastDecision?.to ?? 0)
+  }
+
   get lastDecision(): LoggedDecision | undefined {
     return this.decisions.last
   }

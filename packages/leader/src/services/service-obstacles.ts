@@ -57,6 +57,7 @@ export class ServiceObstacles {
   #startError: StartError | null = null
   #noRoom: NoRoom | undefined
   #waitsForCpu = false
+  #lostPlatform: string | undefined
 
   /** A number that rises with every change. */
   get revision(): number {
@@ -159,11 +160,13 @@ export class ServiceObstacles {
     startError,
     noRoom,
     waitsForCpu,
+    lostPlatform,
   }: Omit<ServiceRecord, 'definition' | 'instances'>): void {
     this.#startTrouble = startTrouble ?? null
     this.#startError = startError ?? null
     this.#noRoom = noRoom
     this.#waitsForCpu = waitsForCpu === true
+    this.#lostPlatform = lostPlatform
     this.#revision += 1
   }
 
@@ -180,6 +183,11 @@ export class ServiceObstacles {
   /** True if a host holds instances back until it has a core for their start. This wait is no trouble. */
   get waitsForCpu(): boolean {
     return this.#waitsForCpu
+  }
+
+  /** The name of the service's platform, while it is unreachable. */
+  get lostPlatform(): string | undefined {
+    return this.#lostPlatform
   }
 
   get isDataUnavailable(): boolean {
@@ -201,7 +209,7 @@ export class ServiceObstacles {
   /**
    * Chooses the reason why further instances do not start.
    *
-   * @param lacksInstances true if fewer instances run than the scheduler was asked for
+   * @param lacksInstances true if fewer instances run than are wanted
    */
   findTrouble(lacksInstances: boolean, { failing, cause }: StartReview): StartTrouble | undefined {
     if (this.#lockWait?.cause === 'single-instance-lock') return this.#troubleOf(this.#lockWait)

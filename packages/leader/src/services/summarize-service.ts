@@ -26,7 +26,7 @@ export function summarizeService(service: ManagedService): ServiceSummary {
     requested,
     scalingState: service.lastDecision?.label ?? 'stable',
     problem: starts.problem,
-    startTrouble: obstacles.findTrouble(staying < service.requested, starts)?.text ?? null,
+    startTrouble: obstacles.findTrouble(service.lacksInstances, starts)?.text ?? null,
     startProgress: wait === null ? progress : describeObstacle(wait),
     awaitsJob: obstacles.lockWait?.awaitsJob === true,
     startOutput: starts.output,

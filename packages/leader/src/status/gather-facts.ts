@@ -46,7 +46,7 @@ export function gatherFacts(service: ManagedService, sinceMs: Millis, clocks: Cl
     unhealthy: describeUnhealthy(service),
     sick: describeSick(service, clocks.nowMs()),
     lostHosts: [...new Set(lost.map(({ host }) => host))].slice(0, LOST_HOSTS_MAX),
-    lostPlatform: platform ? String(platform) : undefined,
+    lostPlatform: platform ? String(platform) : service.obstacles.lostPlatform,
   }
 }
 
@@ -55,7 +55,7 @@ export function supplyOf(service: ManagedService): Supply {
   const { starts, obstacles, healthyCount: healthy } = service
   const obstacle =
     starts.problem === null
-      ? obstacles.findTrouble(service.staying().length < service.requested, starts)?.fault
+      ? obstacles.findTrouble(service.lacksInstances, starts)?.fault
       : obstacles.explainProblem(starts.problem, starts.problemKind)
   return obstacle === undefined ? { healthy } : { healthy, obstacle }
 }

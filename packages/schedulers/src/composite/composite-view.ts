@@ -148,7 +148,7 @@ export class CompositeView {
  * free capacity.
  */
 function showService({ platform, trouble }: PlatformLink, { noRoom, ...state }: ServiceState): ServiceState {
-  if (trouble !== null) return { ...state, startTrouble: trouble }
+  if (trouble !== null) return { ...state, startTrouble: trouble, lostPlatform: platform.name }
   return noRoom === undefined ? state : { ...state, noRoom: { ...noRoom, place: `${platform.name}: ${noRoom.place}` } }
 }
 

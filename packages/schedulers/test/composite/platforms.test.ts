@@ -100,6 +100,7 @@ t.test('an outage holds back the services of one platform, and says why', async 
     ['w', 'new', 'e'].map(id => view.services.get(id)?.startTrouble ?? null),
     [{ cause: 'platform-unreachable', message: TROUBLE }, { cause: 'platform-unreachable', message: TROUBLE }, null],
   )
+  t.equal(view.services.get('w')?.lostPlatform, 'west')
   await scheduler.delete('new', FENCE)
   await scheduler.update({ ...define('w', 'west'), statusPage: 'missing' }, FENCE)
 

@@ -131,10 +131,14 @@ function explainLostHosts({ facts: { lostHosts = [] } }: Patient): Trouble | und
 function explainLostPlatform(patient: Patient): Trouble | undefined {
   const { lostPlatform, obstacle } = patient.facts
   if (lostPlatform === undefined || obstacle !== undefined) return undefined
-  const text = `Platform ${lostPlatform} is unreachable. Running instances serve, but none can start or stop.`
+  const isAsleep = patient.healthy === 0 && patient.waiting === 0
+  const effect = isAsleep
+    ? 'A request would have to wait until it is back.'
+    : 'Running instances serve, but none can start or stop.'
+  const text = `Platform ${lostPlatform} is unreachable. ${effect}`
   return {
     ...explainFault({ kind: 'platform-unreachable', text }, patient),
-    isUrgent: true,
+    isUrgent: !isAsleep,
     weight: patient.waiting + 1,
   }
 }
