@@ -110,7 +110,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     hooks: { onHealthy: wakeUpkeep, onGivenUp },
     onPod: pod => lastOutput.notePod(pod),
     onReport: service => {
-      if (service.onStandby?.hasEnded) wakeUpkeep()
+      if (service.onStandby?.hasEnded || service.set?.restriction === 'needed') wakeUpkeep()
       limit.review(service)
     },
   })

@@ -33,6 +33,8 @@ export const ANNOTATIONS = {
    * resource quota had rejected.
    */
   retried: 'waiter/retried-at',
+  /** `true` if the ReplicaSet's pods are made to meet the Pod Security Standard `restricted` of their namespace. */
+  restricted: 'waiter/restricted',
   /** Records when the pod's current instance first passed a health check. */
   healthy: 'waiter/healthy',
   /** Why a pod was chosen for removal. It is set and cleared together with the deletion cost. */

@@ -48,6 +48,8 @@ export interface SetFacts {
   readonly leader: LeaderMark
   /** Why the ReplicaSet cannot create pods, such as an exceeded quota or a missing service account. */
   readonly trouble: Trouble | null
+  /** `needed` if the namespace has refused pods that do not meet `restricted`, and `applied` once the template does. */
+  readonly restriction: 'none' | 'needed' | 'applied'
   readonly images: readonly TemplateImage[]
   /** True if new pods get the scheduling gate of a scale-down. */
   readonly isHeld: boolean
@@ -72,6 +74,8 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
   const gates = spec?.template?.spec?.schedulingGates?.map(({ name }) => name) ?? []
   const isHeld = gates.includes(HOLD_GATE)
   const isObserved = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0)
+  const isRefused = failure?.message?.includes('violates PodSecurity "restricted') === true
+  const restriction = annotations[ANNOTATIONS.restricted] === 'true' ? 'applied' : isRefused ? 'needed' : 'none'
   return {
     name: metadata.name,
     namespace: metadata.namespace ?? '',
@@ -84,9 +88,10 @@ export function readReplicaSet({ metadata, spec, status }: ReplicaSet, known?: S
     leader: readLeader(annotations[ANNOTATIONS.leader]),
     // A full quota refuses the replacements in a scale-down, but nobody needs those.
     trouble:
-      failure === undefined || isHeld || (known?.trouble === null && !isObserved)
+      failure === undefined || isHeld || restriction === 'needed' || (known?.trouble === null && !isObserved)
         ? null
         : describeFailedCreate(failure.message),
+    restriction,
     images: listImages(spec?.template?.spec),
     isHeld,
     otherGates: gates.filter(name => name !== HOLD_GATE),

@@ -103,7 +103,7 @@ export function isLackOfRoom(trouble: Trouble | null): boolean {
 export function toStartError({ code, message }: Trouble): StartError | null {
   if (code === null) return null
   const advise = code === 'image-pull-failed' ? adviseOnPull : code === 'unschedulable' ? adviseOnNodes : adviseOnLimits
-  const advice = advise(message)
+  const advice = advise(message) ?? adviseOnSecurity(message)
   return { code, message, advice: advice ?? ADVICE[code] }
 }
 
@@ -135,6 +135,19 @@ function adviseOnPull(message: string): string | undefined {
   const advice = adviseOnRegistry(message, 'node')
   if (advice !== undefined || !message.includes('@sha256:')) return advice
   return 'A version keeps the digest that it first ran. If the registry no longer has it, change version to run what the tag names now. A private registry needs imagePullSecrets in pod-template.'
+}
+
+/** Whether the kubelet has refused a container because its user is root, or is given by a name. */
+export function mayRunAsRoot(message = ''): boolean {
+  return message.includes('container has runAsNonRoot and image')
+}
+
+function adviseOnSecurity(message: string): string | undefined {
+  if (mayRunAsRoot(message))
+    return 'Pods must not run as root here. Give the image a numeric USER, or set spec.securityContext.runAsUser in pod-template.'
+  return message.includes('violates PodSecurity')
+    ? "Change these fields in pod-template, or ask for another Pod Security Standard in the namespace's labels."
+    : undefined
 }
 
 /** Names the parameters that the kube-scheduler's message points to. Returns undefined if it points to none. */

@@ -64,7 +64,7 @@ export class ReplicaSets {
   async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
     const { cache, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
-    const wanted = await this.#render(definition, secrets)
+    const wanted = await this.#render(definition, secrets, false)
     if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)
@@ -129,16 +129,27 @@ export class ReplicaSets {
 
   /** Updates the service definition, the Secret and the pod template. Existing pods keep the old template. */
   redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
-    return this.#withKnownHooks(() => this.#redefine(service, definition, fence))
+    const isRestricted = service.set !== undefined && service.set.restriction !== 'none'
+    return this.#withKnownHooks(() => this.#redefine(service, definition, isRestricted, fence))
   }
 
-  async #redefine(service: KubeService, definition: ServiceDefinition, fence: Fence): Promise<void> {
+  /** Makes new pods meet the Pod Security Standard `restricted`, or ends that. */
+  async restrict(service: KubeService, isRestricted: boolean, fence: Fence): Promise<void> {
+    const { definition } = service
+    if (definition !== undefined)
+      await this.#withKnownHooks(() => this.#redefine(service, definition, isRestricted, fence))
+  }
+
+  async #redefine(service: KubeService, definition: ServiceDefinition, isRestricted: boolean, fence: Fence): Promise<void> {
     const secrets = await this.#options.readSecrets?.(definition)
-    const { metadata, spec } = await this.#render(definition, secrets)
+    const { metadata, spec } = await this.#render(definition, secrets, isRestricted)
+    const wasRestricted = service.set?.restriction === 'applied'
+    const mark = isRestricted === wasRestricted ? {} : { [ANNOTATIONS.restricted]: String(isRestricted) }
+    const annotations = { ...metadata.annotations, ...mark }
     // The template names the revision of the secrets, so it must not be ahead of the Secret.
     if (secrets !== undefined && service.set !== undefined)
       await this.#secrets.write(metadata, secrets, service.set.uid)
-    await this.change(service, fence, () => ({ annotations: metadata.annotations, spec: { template: spec.template } }))
+    await this.change(service, fence, () => ({ annotations, spec: { template: spec.template } }))
   }
 
   /**
@@ -203,10 +214,10 @@ export class ReplicaSets {
     )
   }
 
-  async #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined): Promise<ReplicaSetSpec> {
+  async #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined, isRestricted: boolean): Promise<ReplicaSetSpec> {
     const pins = this.#options.pins?.get(definition.id) ?? {}
     const options = { ...this.#options.specOptions(), pins, lacksSleepHooks: this.#lacksSleepHooks }
-    const set = createReplicaSetSpec(definition, options, secrets)
+    const set = createReplicaSetSpec(definition, isRestricted ? { ...options, requiresNonRoot: true } : options, secrets)
     const mayStandBy = this.#options.hasStandby && definition.effective.standby !== false
     return mayStandBy ? await prepareForStandby(this.#options.api, set) : set
   }

@@ -2,6 +2,7 @@ import type { Clock } from '@waiter/base'
 import { computeBackoffMs, type Inventory, SUCCESS_HEALTHY_MS } from '@waiter/schedulers/driver'
 import type { ClusterCache } from '../state/cluster-cache.ts'
 import { findStuckTrouble, isRunning, isStuck, type KubeService, stayingPods } from '../state/kube-service.ts'
+import { mayRunAsRoot } from '../state/trouble.ts'
 import type { Times } from '../times.ts'
 import type { Pods } from './pods.ts'
 import type { ReplicaSets } from './replica-sets.ts'
@@ -26,6 +27,8 @@ export interface RetriesOptions {
   readonly clock: Clock
   /** Throws if this leader is deposed. */
   confirmTerm(): Promise<void>
+  /** Lets the service's next pods run as root, if their namespace admits them. */
+  unrestrict(service: KubeService): Promise<void>
 }
 
 /**
@@ -81,8 +84,10 @@ function hasQuotaAgain({ set, retriedAtMs }: KubeService, { cache, clock, times 
 }
 
 /** The kubelet keeps its back-off for each pod, so only a new pod starts at once. */
-async function retry(service: KubeService, { sets, pods, confirmTerm }: RetriesOptions): Promise<void> {
+async function retry(service: KubeService, { sets, pods, confirmTerm, unrestrict }: RetriesOptions): Promise<void> {
   await confirmTerm()
+  // The namespace may no longer enforce `restricted`, and only an attempt shows that.
+  if (service.set?.restriction === 'applied' && mayRunAsRoot(findStuckTrouble(service)?.message)) await unrestrict(service)
   if (service.set?.trouble) await sets.retry(service)
   for (const { facts } of stayingPods(service).filter(isStuck)) await pods.stop(service, facts, 0)
 }

@@ -32,7 +32,7 @@ const EVENTS_MAX = 100
 /** The limit on records of digests that are deleted per round. */
 const PIN_DELETIONS_MAX = 20
 
-export interface UpkeepOptions extends RetriesOptions {
+export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'> {
   readonly api: ApiClient
   readonly watch: ClusterWatch
   /** Undefined if images are not pinned. */
@@ -89,6 +89,7 @@ export class Upkeep {
       // A scale-down has the lock until it has removed its gate. So a gate that is still there then was left by a failure.
       if (service.set?.isHeld)
         tasks.push(() => this.#order(service, fence => sets.change(service, fence, () => undefined)))
+      if (service.set?.restriction === 'needed') tasks.push(() => this.#restrict(service, true))
       if (standby.isUnfinished(service)) tasks.push(() => this.#order(service, fence => standby.finish(service, fence)))
       // Deleting a pod that has failed on standby would start a replacement.
       if (hasLostStandby(service)) continue
@@ -103,7 +104,8 @@ export class Upkeep {
     slow.sort((a, b) => a.entry.eventsReadAtMs - b.entry.eventsReadAtMs)
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
-    return [...tasks, ...listRetries(this.#options), ...this.#listPinDeletions()]
+    const unrestrict = (service: KubeService): Promise<void> => this.#restrict(service, false)
+    return [...tasks, ...listRetries({ ...this.#options, unrestrict }), ...this.#listPinDeletions()]
   }
 
   /** Stores the digests of a service's images first, and then writes them into its template. */
@@ -145,6 +147,10 @@ export class Upkeep {
     const { instanceId, healthyAtMs } = instance.record
     if (healthyAtMs === null || facts.healthy?.instanceId === instanceId) return undefined
     return () => pods.annotate(facts, { [ANNOTATIONS.healthy]: renderHealthy(instanceId, healthyAtMs) })
+  }
+
+  #restrict(service: KubeService, isRestricted: boolean): Promise<void> {
+    return this.#order(service, fence => this.#options.sets.restrict(service, isRestricted, fence))
   }
 
   /** Runs a write of the ReplicaSet in turn with the leader's operations on the service. */

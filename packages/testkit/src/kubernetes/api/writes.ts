@@ -3,6 +3,7 @@ import { type DeleteOptions, deleteObject } from '../deletion.ts'
 import type { NewObject, ObjectStore } from '../object-store.ts'
 import type { Container, KubeObject, Pod, ReplicaSet } from '../objects.ts'
 import { applyJsonPatch, applyMergePatch } from '../patches.ts'
+import { checkPodSecurity } from '../pod-security.ts'
 import { checkQuota } from '../quota.ts'
 import { NAMESPACES, PODS, REPLICA_SETS, type Resource, SERVICE_ACCOUNTS } from '../resources.ts'
 import { badRequest, conflict, forbidden, invalid, notFound, StatusError } from '../status-error.ts'
@@ -36,6 +37,7 @@ export class Writes {
     const wanted = { ...object, metadata } as NewObject
     if (resource === PODS) {
       this.#checkServiceAccount(namespace, wanted as Pod)
+      checkPodSecurity(this.#store, namespace, wanted)
       checkQuota(this.#store, namespace, wanted)
     }
     return this.#store.create(resource, wanted)
