@@ -45,7 +45,7 @@ export async function untilSettled(): Promise<Members> {
     const response = await fetch(`${url}/cluster/members`, { headers: { authorization: `Bearer ${key}` } })
     const view = (await response.json()) as Members
     const voters = view.members?.filter(member => member.role === 'voter' && member['active?'])
-    if (view.leader === null || voters?.length !== CONTROL_PODS || view.routers.length !== CONTROL_PODS + ROUTER_PODS)
+    if (view.leader === null || voters?.length !== CONTROL_PODS || view.routers.length !== ROUTER_PODS)
       throw new Error(`The members are ${JSON.stringify(view)}`)
     const pods = await listWaiterPods()
     if (pods.length !== CONTROL_PODS + ROUTER_PODS || !pods.every(pod => pod.isReady))

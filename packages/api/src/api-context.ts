@@ -69,6 +69,7 @@ type ApiOptions = Pick<
   | 'listCertificateFiles'
   | 'findClockProblem'
   | 'findContactProblem'
+  | 'isAnotherReady'
   | 'tlsState'
   | 'acme'
   | 'warnings'

@@ -30,3 +30,18 @@ t.test('Waiter serves /ready on its own names and on IP addresses, and forwards 
   t.not((await call({ path: '/ready', headers: { host: 'unknown.example' } })).status, 200)
   t.not((await call({ path: '/tokens', headers: { host: '10.0.0.7' } })).status, 200, 'an address opens nothing else')
 })
+
+t.test('with unless-all, a router that is cut off fails /ready only if another one passes', async t => {
+  let isAnotherReady = false
+  const { call, router } = await startTestRouter(t, {
+    findContactProblem: () => 'Router is cut off.',
+    isAnotherReady: async () => isAnotherReady,
+  })
+  const check = async () => (await call({ path: '/ready?unless-all=true', headers: { host: '10.0.0.7:9091' } })).status
+  t.equal(await check(), 200)
+  isAnotherReady = true
+  t.equal(await check(), 503)
+  isAnotherReady = false
+  router.setDraining(true)
+  t.equal(await check(), 503, 'a draining router fails in any case')
+})

@@ -108,6 +108,8 @@ export interface RouterOptions {
   readonly findClockProblem?: () => string | undefined
   /** Returns why the router is cut off from its cluster, for `/ready`. `advice` replaces that to check the network. */
   readonly findContactProblem?: (advice?: string) => string | undefined
+  /** Whether a router behind `router-service` passes `/ready`. */
+  readonly isAnotherReady?: (() => Promise<boolean>) | undefined
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>
   readonly version: string

@@ -5,6 +5,7 @@ import { isStartedByNohup, requireMachine } from '@waiter/drivers/machine'
 import { findSocketWarnings } from './config/engine-socket.ts'
 import { listPlatforms } from './config/platforms.ts'
 import { announceReady, warnOfOpenAccess } from './launcher/announce.ts'
+import { takeChildFlags } from './launcher/become-child.ts'
 import { type RunningCluster, startCluster } from './launcher/cluster.ts'
 import { isNewDataDirectory, openDataDirectory } from './launcher/data-directory.ts'
 import { finishStart } from './launcher/finish-start.ts'
@@ -54,6 +55,10 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     process.stdout.write(renderUsage(command))
     return
   }
+  if (!options.hasLauncher) {
+    if (supervisor !== undefined) throw new WaiterError('--no-launcher needs waiter up', { code: 'WTR_USAGE' })
+    takeChildFlags(options.roles)
+  }
   const { settings, shownSettings, warnings } = await readConfiguration(options)
   if (isNewDataDirectory(options.dataDirectory)) refuseOpenAccess(settings)
   const hasSecret = settings['password-store-config'].configured.passwords.length > 0
@@ -94,7 +99,7 @@ async function run(args: readonly string[], command: string, supervisor: Supervi
     await cluster.stop(settings['shutdown-grace-ms'])
   })
   cluster = await starting
-  releaseMemoryWhenIdle()
+  if (!cluster.isOneProcess) releaseMemoryWhenIdle()
   supervisor?.serve(cluster.handover, data.paths.path)
   announceReady(cluster, { isJson: options.isJson, data: data.paths, platforms: listPlatforms(settings) })
   const socket = options.roles === 'router' ? undefined : settings['scheduler-config'].containers?.socket

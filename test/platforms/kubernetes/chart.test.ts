@@ -153,6 +153,14 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
   t.ok(settings.hostname.includes('waiter.edge.svc.example.internal'))
 })
 
+t.test('pods join as many control nodes as there are, and three if the value is missing', { skip }, async t => {
+  for (const [replicas, expected] of [[1, 1], [null, 3]] as const) {
+    const objects = await render({ control: { replicas } })
+    t.equal(find(objects, 'StatefulSet', 'waiter-control').spec.replicas, expected)
+    t.equal(JSON.stringify(find(objects, 'Deployment', 'waiter-router')).match(/--join=/g)?.length, expected)
+  }
+})
+
 t.test('an existing Secret replaces the Job and its rights', { skip }, async t => {
   const objects = await render({ existingSecret: 'mine' })
   t.strictSame(

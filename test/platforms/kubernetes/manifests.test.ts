@@ -62,7 +62,9 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
     t.match(settings['authenticator-config'], { kind: 'api-keys', 'api-keys': { keys } }, 'the admin key is needed')
     t.equal(settings['password-store-config'].configured.passwords.length, 1, 'the nodes share a secret')
     t.equal(pod.containers[0].ports[0].containerPort, settings.port)
-    t.ok(toServicesConfig(settings).waiterHostnames.includes(POD_IP), 'probes reach the API at the pod IP')
+    if (options.roles === 'router')
+      t.ok(toServicesConfig(settings).waiterHostnames.includes(POD_IP), 'scrapes reach the API at the pod IP')
+    t.strictSame([options.hasLauncher, settings.workers], [false, 1], 'the pod has one process')
     for (const seed of options.join)
       t.ok(seed.endsWith(`:${planNodePorts(settings).grpc(0)}`), `${seed} is a gRPC port`)
     t.equal(settings['scheduler-config'].kubernetes.namespace, readManifest('rbac.yaml', 'Role').metadata.namespace)
@@ -70,37 +72,10 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
     t.ok(pod.terminationGracePeriodSeconds * 1000 > noticeMs + settings['shutdown-grace-ms'], 'a pod has time to stop')
   })
 
-t.test('the readiness probe removes a pod that fails /ready only if another router passes it', async t => {
-  let statuses: Readonly<Record<string, number>> = {}
-  const listen = async (prefix: string): Promise<number> => {
-    const server = createServer(({ url = '' }, response) => {
-      const status = statuses[prefix + url] ?? 0
-      if (status === 0) response.destroy()
-      else response.writeHead(status).end()
-    })
-    await once(server.listen(0, '127.0.0.1'), 'listening')
-    t.teardown(() => void server.close())
-    return (server.address() as AddressInfo).port
-  }
-  const [podPort, servicePort] = [await listen(''), await listen('/service')]
-  const [container] = readManifest('router.yaml', 'Deployment').spec.template.spec.containers
-  const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'scripts')
-  const [shell, flag, line] = container.readinessProbe.exec.command
-  const local = line
-    .replace(mountPath, `'${directory}'`)
-    .replace(/ 9091 "waiter[^"]+" 80$/, ` ${podPort} 127.0.0.1 ${servicePort}`)
-  if (!local.endsWith(` ${servicePort}`)) throw new Error(`cannot point this probe at the test's server: ${line}`)
-  for (const [story, status, ready, others, isReady] of [
-    ['a ready pod', 200, 200, 200, true],
-    ['a pod of release 0.2.0', 200, 401, 200, true],
-    ['a pod that does not answer', 0, 0, 200, false],
-    ['a draining pod', 503, 503, 503, false],
-    ['the only pod that fails /ready', 200, 503, 200, false],
-    ['all pods fail /ready', 200, 503, 503, true],
-    ['the Service does not answer', 200, 503, 0, true],
-  ] as const) {
-    statuses = { '/status': status, '/ready': ready, '/service/ready': others }
-    const probe = promisify(execFile)(shell, [flag, local], { env: { POD_IP: '127.0.0.1', PATH: process.env.PATH } })
-    t.equal(await probe.then(Boolean, () => false), isReady, story)
-  }
+t.test('the pods of 0.3.0 keep the script of their readiness probe during an upgrade', async t => {
+  const server = createServer((_, response) => response.end())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void server.close())
+  const place = ['127.0.0.1', String((server.address() as AddressInfo).port)]
+  await t.resolves(promisify(execFile)('bash', [join(directory, 'check-ready.sh'), ...place, ...place]))
 })

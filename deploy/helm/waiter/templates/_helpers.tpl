@@ -17,6 +17,11 @@ metadata:
 {{- .Values.image.repository }}{{ with $tag | toString }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
+{{/* `helm upgrade --reuse-values` gives no default to a value that the earlier chart lacked. */}}
+{{- define "waiter.controlReplicas" -}}
+{{ .Values.control.replicas | default 3 }}
+{{- end }}
+
 {{- define "waiter.servicesNamespace" -}}
 {{ .Values.services.namespace | default (printf "%s-services" .Release.Namespace) }}
 {{- end }}

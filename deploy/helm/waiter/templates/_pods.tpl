@@ -70,15 +70,16 @@ spec:
         {{- if $own.bootstrap }}
         - --bootstrap=waiter-control-0
         {{- end }}
-        # This also makes the pod IP a name of the API. The kubelet and Prometheus use it.
-        - --host=$(POD_IP)
+        - --roles=control
         - --advertise=$(POD_NAME).$(CONTROL_DOMAIN)
         {{- else }}
         - --roles=router
         - --advertise=$(POD_IP)
         {{- end }}
+        # The kubelet restarts the container.
+        - --no-launcher
         - --name=$(POD_NAME)
-        {{- range until 3 }}
+        {{- range until (int (include "waiter.controlReplicas" $root)) }}
         - --join=waiter-control-{{ . }}.$(CONTROL_DOMAIN):9190
         {{- end }}
         - --config=/etc/waiter/config/waiter.yaml
@@ -109,14 +110,9 @@ spec:
         - { name: http, containerPort: 9091 }
       resources:
         {{- toYaml $own.resources | nindent 8 }}
-      # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+      # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
       readinessProbe:
-        # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
-        exec:
-          command:
-            - sh
-            - -c
-            - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+        httpGet: { port: http, path: {{ ternary "/status" "/ready?unless-all=true" $isControl | quote }} }
         periodSeconds: 5
         # Removing a slow router would overload the others. A terminating pod is removed without this probe.
         timeoutSeconds: 17
@@ -128,7 +124,6 @@ spec:
         {{- if $isControl }}
         - { name: access, mountPath: /etc/waiter/access, readOnly: true }
         {{- end }}
-        - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
         {{- with $root.Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -153,8 +148,6 @@ spec:
     - name: access
       configMap: { name: waiter-access, optional: true }
     {{- end }}
-    - name: scripts
-      configMap: { name: waiter-scripts }
     {{- with $root.Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

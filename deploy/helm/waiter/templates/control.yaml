@@ -1,9 +1,16 @@
+{{- $replicas := int (include "waiter.controlReplicas" .) }}
+{{- if .Release.IsUpgrade }}
+{{- $present := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace "waiter-control") | int }}
+{{- if and (eq $replicas 1) (gt $present 1) }}
+{{- fail (printf "One of %d control nodes has no quorum. To shrink the installation, take a backup, delete the control pods and their volumes, and restore it (docs/operations/kubernetes-install.md)." $present) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "waiter.metadata" (list . "waiter-control") }}
 spec:
   serviceName: waiter-control
-  replicas: 3
+  replicas: {{ $replicas }}
   # After an outage no pod gets ready without a quorum, so they must start together.
   podManagementPolicy: Parallel
   # Cluster DNS may return the old address of a restarted pod for 30 s. The next pod must not stop before then.

@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import { type ApiParts, answer } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
+import { flag } from '../contract/query.ts'
 
 const NO_STORE = { 'cache-control': 'no-store' }
 /** `waiter disk` needs a leader, so this names the files that an operator can safely delete without one. */
@@ -20,6 +21,7 @@ export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts
       description: 'A router that fails this check still serves what it can. If all routers fail it, use them all.',
       tag: 'operations',
       access: 'public',
+      query: { 'unless-all': flag('A router that is cut off fails only if one behind `router-service` passes.') },
       answers: {
         200: { description: 'The router is ready.', json: z.strictObject({ status: z.literal('ok') }) },
         503: {
@@ -28,9 +30,11 @@ export function addReadyRoute(endpoints: Endpoints, { options, drain }: ApiParts
         },
       },
     },
-    async ({ call }) => {
-      const message = drain.since === undefined ? await findProblem(options) : 'Router is in drain mode.'
-      return message === undefined
+    async ({ call, query }) => {
+      if (drain.since !== undefined) return answer(call, 503, { message: 'Router is in drain mode.' }, NO_STORE)
+      const message = await findProblem(options)
+      // A Kubernetes Service without ready pods refuses all connections.
+      return message === undefined || (query['unless-all'] && !(await options.isAnotherReady?.()))
         ? answer(call, 200, { status: 'ok' }, NO_STORE)
         : answer(call, 503, { message }, NO_STORE)
     },

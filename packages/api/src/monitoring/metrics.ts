@@ -1,4 +1,3 @@
-import { headOf, type Measures } from '@waiter/router'
 import { z } from 'zod'
 import { isLoggedIn, type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
@@ -7,13 +6,11 @@ import { keepMatching } from '../reports/keep-matching.ts'
 import { measureCertificateFiles, measureCertificates } from '../reports/render-certificates.ts'
 import { measureDisks, measureDiskUsers } from '../reports/render-disks.ts'
 import { renderJvm } from '../reports/render-process.ts'
-import { measureForPrometheus, measureSilence, renderPrometheus } from '../reports/render-prometheus.ts'
+import { measureForPrometheus, measureSilence } from '../reports/render-prometheus.ts'
 import { renderServiceMetrics } from '../reports/render-service.ts'
 import { renderWaiterMetrics } from '../reports/render-waiter.ts'
 import { serviceMetricsSchema } from '../schemas/service.ts'
-import { sendPieces } from '../send-pieces.ts'
-
-const PROMETHEUS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+import { sendMetricsPage } from './send-metrics-page.ts'
 
 /** Registers `/metrics`, which returns this router's metrics as JSON or in Prometheus format. */
 export function addMetricsRoutes(endpoints: Endpoints, parts: ApiParts): void {
@@ -86,18 +83,9 @@ async function answerPage(call: ApiCall, parts: ApiParts): Promise<Response> {
     ...certificates,
   ]
   const { exchange, context } = call.env
-  const headers = [['content-type', PROMETHEUS_TYPE] as const, ...parts.ownAnswers.headersOf(context)]
-  const writer = exchange.respondStream({ status: 200, headers })
-  void sendPieces(writer, renderPrometheus(showsNames ? pieces : pieces.map(withoutNames)))
-    .catch(error => parts.options.log.warn({ err: error, cid: context.cid }, 'a metrics response was interrupted'))
-    .then(isSent => isSent === true || exchange.abort())
+  const headers = parts.ownAnswers.headersOf(context)
+  sendMetricsPage(exchange, pieces, { showsNames, headers, cid: context.cid, log: parts.options.log })
   return takenOver()
-}
-
-function withoutNames(families: Measures): Measures {
-  return families.filter(
-    ({ head }) => head !== headOf('waiter_service_info') && head !== headOf('waiter_service_tokens'),
-  )
 }
 
 /** Detects Prometheus by its `accept` header. Browsers and curl do not ask for these formats. */

@@ -203,20 +203,13 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   })
   const countInstances = () => leadership.current?.leader.countInstances() ?? []
   const describeRedis = () => tokenStore?.health
+  const node = asClusterNode(message, member, { calls, view, countInstances, describeRedis, log })
   const server = await serve(
     { ...message.bind, advertise },
     [
       { definition: CoordinatorServiceService, handlers: { ...createCoordinatorHandlers(currentLeader, log) } },
       { definition: KeyValueServiceService, handlers: { ...createKeyValueHandlers(store, log) } },
-      {
-        definition: ClusterServiceService,
-        handlers: {
-          ...createClusterHandlers(
-            asClusterNode(message, member, { calls, view, countInstances, describeRedis, log }),
-            log,
-          ),
-        },
-      },
+      { definition: ClusterServiceService, handlers: { ...createClusterHandlers(node, log) } },
       { definition: ReleaseServiceService, handlers: { ...createReleaseHandlers(releases.store, releases.held, log) } },
       serveHistory(history.local),
       serveDisk(hostId, disk.find),
@@ -232,6 +225,9 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
     auth,
     log,
   )
+  const { httpBind } = message
+  const measure = async () => ({ ...(await node.members()), ...node.measure() })
+  const http = httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, measure, peek, log }))
   const self = selfOf(message, { grpc: server.address, raft: member.address })
   followRaft(member, leadership, log)
   const stopFormatWatch = watchRecordFormat(member.store, why => parent.tell({ kind: 'outdated', why }), log)
@@ -278,6 +274,7 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
       calls.close()
       hostTasks.close()
       await forwarder?.close()
+      await http?.close()
     },
   }
 })

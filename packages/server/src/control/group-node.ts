@@ -26,7 +26,7 @@ export function asClusterNode(
     readonly describeRedis: () => ControlReport['redis']
     readonly log: Logger
   },
-): ClusterNode {
+): Required<ClusterNode> {
   const { calls, view, log } = parts
   const requests = new MembershipRequests({ member, group: message.raft.group, self: callerOf(message), calls, log })
   const readEventLoopDelay = createEventLoopProbe()

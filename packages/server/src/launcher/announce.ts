@@ -13,7 +13,7 @@ export function announceReady(
   cluster: RunningCluster,
   options: { readonly isJson: boolean; readonly data: DataPaths; readonly platforms: Platforms },
 ): void {
-  const routers = cluster.nodes.map(node => node.http)
+  const routers = cluster.nodes.flatMap(node => node.http || [])
   if (options.isJson) {
     const nodes = cluster.nodes.map(({ id, pid, roles, http, https, workers, grpc }) => ({
       id,
@@ -27,7 +27,11 @@ export function announceReady(
     process.stdout.write(`${JSON.stringify({ ready: true, routers, pid: process.pid, nodes })}\n`)
     return
   }
-  const url = routers[0] ?? ''
+  const [url] = routers
+  if (url === undefined) {
+    process.stdout.write('\nWaiter is ready. This host has no routers, so send requests to another one.\n')
+    return
+  }
   const firstStep = suggestFirstStep(url, {
     isTerminal: process.stdout.isTTY === true,
     isCheckout: process.env['npm_lifecycle_event'] === 'start' && existsSync(EXAMPLE),

@@ -7,7 +7,7 @@ import type { Settings } from '../config/schema.ts'
 import { countWorkers } from '../count-workers.ts'
 import { planNodePorts } from '../host.ts'
 import type { LogTarget } from '../logging.ts'
-import type { ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
+import type { Bind, ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
 import type { Predecessor } from '../reload/protocol.ts'
 import type { Handover } from '../reload/supervisor-link.ts'
 import { accessOf } from './access-cluster.ts'
@@ -31,7 +31,7 @@ export interface RunningNode {
    */
   readonly pid: number
   readonly roles: readonly ('control' | 'router')[]
-  /** The HTTP URL to which clients send requests. */
+  /** The HTTP URL to which clients send requests. It is empty on a node without routers. */
   readonly http: string
   /** The HTTPS URL, or undefined without TLS. */
   readonly https: string | undefined
@@ -48,6 +48,8 @@ export interface RunningCluster {
   /** How long a stop may wait for instances to move to other hosts. 0 if there are no other hosts. */
   readonly moveMs: number
   readonly handover: Handover
+  /** True if the only router or control process runs in this process. */
+  readonly isOneProcess: boolean
   stop(graceMs: number): Promise<void>
 }
 
@@ -67,6 +69,9 @@ export interface ClusterSpec {
 
 interface HostSpec extends ClusterSpec {
   readonly host: HostContext
+  /** The number of router processes of each node. */
+  readonly workers: number
+  readonly isOneProcess: boolean
 }
 
 /** The routers of one node. */
@@ -77,15 +82,15 @@ interface NodeRouters {
 }
 
 /**
- * Starts the nodes of this host. Each gets routers, and the first one, three or five also get a control process. They
- * are separate processes, so that a burst of proxy work cannot starve the control plane. This process only supervises
- * them.
+ * Starts the nodes of this host. Unless `--roles` says otherwise, each gets routers, and the first one, three or five
+ * also get a control process. They are separate processes, so that a burst of proxy work cannot starve the control
+ * plane. This process only supervises them.
  */
 export async function startCluster(given: ClusterSpec): Promise<RunningCluster> {
   const opened = await openHostOf(given, (host, nodeId) => contextOf({ ...given, host }, nodeId, 'launcher'))
   const { host, nodeIds, members, known } = opened
-  const spec: HostSpec = { ...given, host }
-  const { data, log } = spec
+  const spec: HostSpec = { ...given, host, ...planProcesses(given, opened) }
+  const { data, log, isOneProcess } = spec
   const left = Promise.withResolvers<void>()
   // Tell the control processes to drain this host only while the routers of all its nodes are draining.
   const onDrain = (): void => controls.drain(routers.length > 0 && routers.every(({ workers }) => workers.isDraining))
@@ -95,7 +100,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     for (const { workers } of routers) workers.send({ kind: 'router-ended', routerId })
   }
   const routers: NodeRouters[] = nodeIds.map((nodeId, index) =>
-    createRouters(spec, { nodeId, index, nodes: nodeIds.length, onDrain, onEnd }, () => controls),
+    createRouters(spec, { nodeId, index, onDrain, onEnd }, () => controls),
   )
   const controls: ControlGroup = new ControlGroup({
     members,
@@ -104,6 +109,9 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     ports: planNodePorts(spec.settings),
     schedulerDirectory: data.paths.scheduler,
     archiveDirectory: data.paths.archives,
+    isInner: isOneProcess,
+    httpBindOf: nodeId =>
+      spec.workers === 0 && nodeIds.includes(nodeId) ? httpBindOf(spec, nodeIds.indexOf(nodeId)) : undefined,
     context: nodeId => contextOf(spec, nodeId, 'control'),
     onChange: members => {
       for (const { workers } of routers) workers.send({ kind: 'members', members })
@@ -137,6 +145,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     return {
       nodes,
       left: left.promise,
+      isOneProcess,
       handover: createHandover({ ...spec, routers, controls, addresses, noteRouterEnded: onEnd }),
       get moveMs() {
         return moveMsOf(departure)
@@ -153,6 +162,16 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     await stop(0)
     throw error
   }
+}
+
+function planProcesses(
+  { options, settings }: ClusterSpec,
+  { nodeIds, members }: OpenedHost,
+): Pick<HostSpec, 'workers' | 'isOneProcess'> {
+  const wanted = options.workers ?? settings.workers
+  const workers = options.roles === 'control' ? 0 : countWorkers(wanted, nodeIds.length, readMachineSize().cpus)
+  const children = workers * nodeIds.length + members.file.members.length + members.newcomers.length
+  return { workers, isOneProcess: !options.hasLauncher && children === 1 }
 }
 
 /** Adds this host's new control nodes to the Raft group, removes its surplus ones, and waits for a leader. */
@@ -185,7 +204,7 @@ function describeNode(
   return {
     id: nodeId,
     pid: isAlone ? process.pid : (controls.pidOf(nodeId) ?? workers.pid ?? 0),
-    roles: controlIds.includes(nodeId) ? ['control', 'router'] : ['router'],
+    roles: [...(controlIds.includes(nodeId) ? ['control' as const] : []), ...(count > 0 ? ['router' as const] : [])],
     http,
     https,
     workers: count,
@@ -196,8 +215,6 @@ function describeNode(
 interface NodeRoutersSpec {
   readonly nodeId: string
   readonly index: number
-  /** The number of nodes on this host. */
-  readonly nodes: number
   /** Called when the node's workers start or stop draining. */
   readonly onDrain: () => void
   /** Called when one of the node's workers has exited. */
@@ -206,18 +223,17 @@ interface NodeRoutersSpec {
 
 function createRouters(
   spec: HostSpec,
-  { nodeId, index, nodes, onDrain, onEnd }: NodeRoutersSpec,
+  { nodeId, index, onDrain, onEnd }: NodeRoutersSpec,
   controls: () => ControlGroup,
 ): NodeRouters {
-  const { options, settings } = spec
-  const port = options.port ?? settings.port
+  const { settings, workers: count } = spec
   const securePort = settings['server-options']['ssl-port']
-  const count = countWorkers(options.workers ?? settings.workers, nodes, readMachineSize().cpus)
   const ports = planNodePorts(settings)
   const workers = new RouterWorkers({
     entry: fileURLToPath(new URL('../router/router-main.ts', import.meta.url)),
     count,
-    bind: { host: settings.host, port: portOfNode(port, index) },
+    isInner: spec.isOneProcess,
+    bind: httpBindOf(spec, index),
     securePort: securePort === undefined ? undefined : portOfNode(securePort, index),
     startMessage: worker => {
       const role = worker === 1 ? 'router' : `router-${worker}`
@@ -243,7 +259,7 @@ function createRouters(
   return { nodeId, workers, count }
 }
 
-function contextOf(spec: HostSpec, nodeId: string, role: string): ChildContext {
+function contextOf(spec: ClusterSpec & Pick<HostSpec, 'host'>, nodeId: string, role: string): ChildContext {
   const { settings, logTarget, data, host } = spec
   const log =
     logTarget.kind === 'stderr' ? logTarget : { ...logTarget, path: join(data.paths.logs, `${nodeId}-${role}.log`) }
@@ -259,6 +275,10 @@ function requestLogFileOf({ settings, data }: ClusterSpec, nodeId: string, role:
 function clusterSecretsOf({ settings, data }: ClusterSpec): ClusterSecrets {
   const [newest, ...older] = settings['password-store-config'].configured.passwords
   return newest === undefined ? [data.clusterSecret] : [newest, ...older]
+}
+
+function httpBindOf({ options, settings }: ClusterSpec, index: number): Bind {
+  return { host: settings.host, port: portOfNode(options.port ?? settings.port, index) }
 }
 
 /** Assigns consecutive ports to the nodes of this machine. */

@@ -6,7 +6,7 @@ import { findOpenFilesLimit } from '@waiter/drivers/machine'
 import type { MemberAddress } from '@waiter/protocol'
 import type { NodePorts } from '../host.ts'
 import { controlEngineFlags } from '../process/control-engine-flags.ts'
-import type { ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
+import type { Bind, ChildContext, ChildNews, ControlStart, HostContext } from '../process/messages.ts'
 import { SupervisedChild } from '../process/supervised-child.ts'
 import { portOf } from './router-workers.ts'
 
@@ -22,6 +22,10 @@ export interface ControlGroupOptions {
   readonly ports: NodePorts
   readonly schedulerDirectory: string
   readonly archiveDirectory: string
+  /** If true, the only control process runs in this process. */
+  readonly isInner?: boolean
+  /** Returns where a node without routers answers probes and scrapes. */
+  readonly httpBindOf?: (nodeId: string) => Bind | undefined
   /** Returns the startup context for a node's control process. */
   readonly context: (nodeId: string) => ChildContext
   /** Called when control processes are added or removed, or change their addresses. */
@@ -213,6 +217,7 @@ export class ControlGroup {
     const given = [...process.execArgv, process.env['NODE_OPTIONS'] ?? '']
     const child: SupervisedChild = new SupervisedChild(entry(), () => this.#startOf(identity, child), log, {
       engineFlags: controlEngineFlags(given),
+      isInner: this.#options.isInner,
       onReady: () => {
         if (this.#isStarted) this.#announce()
         if (this.#drains) child.send({ kind: 'drain', drains: true })
@@ -250,6 +255,7 @@ export class ControlGroup {
       // address.
       bind: { host: host.listen, port: ports.grpc(index) || portOf(address), isFixed: ports.isFixed },
       raftBind: { host: host.listen, port: ports.raft(index) || portOf(raftAddress), isFixed: ports.isFixed },
+      httpBind: this.#options.httpBindOf?.(nodeId),
     }
   }
 

@@ -27,7 +27,9 @@ export interface StartOptions {
   /** The path of a file with the cluster's secret. */
   readonly secretFile: string | undefined
   /** The roles of this host's nodes. */
-  readonly roles: 'both' | 'router'
+  readonly roles: 'both' | 'router' | 'control'
+  /** If false, a host with only one router or control process runs it in the launcher's process. */
+  readonly hasLauncher: boolean
   /** The first port for traffic between nodes. Default: from the configuration. */
   readonly clusterPort: number | undefined
   /** The socket of Docker or Podman. An empty string asks for the usual one. Default: from the configuration. */
@@ -55,7 +57,8 @@ export function renderUsage(command: string = DEFAULT_COMMAND): string {
                    address answers
   --secret-file F  copy of the file cluster-secret of a host of that cluster
   --name NAME      prefix of this host's node names (default node, or node- and its id with --join)
-  --roles ROLES    control,router (default), or router: without a vote
+  --roles ROLES    control,router (default); router: without a vote; control: without routers
+  --no-launcher    with one role, run a lone process without a launcher to restart it
   --containers [SOCKET]
                    run services with an image on Docker or Podman (default: the usual socket)
   --data-dir DIR   tokens, instances and logs live here (default .waiter)
@@ -91,6 +94,8 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
   if (values.help) return 'help'
   if (values.bootstrap !== undefined && (values.name === undefined || values.join === undefined))
     throw usage('--bootstrap needs --name and --join')
+  const roles = parseRoles(values.roles)
+  if (values['no-launcher'] && roles === 'both') throw usage('--no-launcher needs --roles router or --roles control')
   const port = values.port === undefined ? undefined : wholeNumber('--port', values.port, 0, PORT_MAX)
   return {
     nodes: values.nodes === undefined ? undefined : wholeNumber('--nodes', values.nodes, 1, NODES_MAX),
@@ -102,7 +107,8 @@ export function parseOptions(args: readonly string[], command = DEFAULT_COMMAND)
     join: parseSeeds(values.join ?? []),
     bootstrap: parseName('--bootstrap', values.bootstrap),
     secretFile: values['secret-file'] === undefined ? undefined : resolve(values['secret-file']),
-    roles: parseRoles(values.roles),
+    roles,
+    hasLauncher: !values['no-launcher'],
     clusterPort:
       values['cluster-port'] === undefined
         ? undefined
@@ -142,6 +148,7 @@ function parseOrExplain(args: readonly string[], command: string) {
         bootstrap: { type: 'string' },
         'secret-file': { type: 'string' },
         roles: { type: 'string' },
+        'no-launcher': { type: 'boolean' },
         'cluster-port': { type: 'string' },
         containers: { type: 'string' },
         'data-dir': { type: 'string' },
@@ -169,9 +176,9 @@ function parseSeeds(seeds: readonly string[]): readonly string[] {
 }
 
 function parseRoles(text = 'control,router'): StartOptions['roles'] {
-  if (text === 'router') return 'router'
+  if (text === 'router' || text === 'control') return text
   if (text === 'control,router' || text === 'router,control') return 'both'
-  throw usage(`--roles takes control,router or router, not ${JSON.stringify(text)}`)
+  throw usage(`--roles takes control,router or one of the two, not ${JSON.stringify(text)}`)
 }
 
 function usage(message: string): WaiterError {

@@ -55,7 +55,10 @@ export const ENGINE_FLAGS: readonly string[] = [
 export interface RouterWorkersOptions {
   /** The path of the worker's entry module. */
   readonly entry: string
+  /** It is 0 on a node that has only a control process. */
   readonly count: number
+  /** If true, the only worker runs in this process. */
+  readonly isInner?: boolean
   readonly bind: Bind
   /** The HTTPS port, or undefined without TLS. */
   readonly securePort: number | undefined
@@ -193,6 +196,7 @@ export class RouterWorkers {
       log,
       {
         engineFlags: ENGINE_FLAGS,
+        isInner: this.#options.isInner,
         onReady: () => this.#introduce(),
         onNews: news => {
           if (news.kind === 'drains') this.#noteDrain(worker, news.drains)

@@ -54,6 +54,8 @@ export interface ControlStart extends ChildContext {
   readonly bind: Bind
   /** The Raft listen address, for other members. */
   readonly raftBind: Bind
+  /** Where the process answers probes and scrapes. It is set only if the node has no router to do so. */
+  readonly httpBind?: Bind | undefined
 }
 
 export interface RouterStart extends ChildContext {

@@ -1,15 +1,14 @@
 import { flushCompileCache } from 'node:module'
 import { type Logger, WaiterError } from '@waiter/base'
 import { createLogger } from '../logging.ts'
+import { openChannel } from './channel.ts'
 import type {
   ChildAddresses,
   ChildNews,
-  FromChild,
   MembersMessage,
   SiblingsMessage,
   StartMessage,
   StopMessage,
-  ToChild,
 } from './messages.ts'
 import { releaseMemoryWhenIdle } from './release-memory.ts'
 
@@ -59,6 +58,7 @@ export function runChild<Start extends StartMessage>(
   process.on('uncaughtException', crash)
   process.on('unhandledRejection', crash)
 
+  const { onMessage, send, end } = openChannel()
   let role: ChildRole | undefined
   const members = new Latest<MembersMessage['members']>()
   const siblings = new Latest<SiblingsMessage['addresses']>()
@@ -73,9 +73,9 @@ export function runChild<Start extends StartMessage>(
     },
     tell: send,
   }
-  process.on('message', (message: ToChild) => {
+  onMessage(message => {
     if (message.kind === 'stop') {
-      void stopAndExit(role, message, log)
+      void stop(role, message, log).then(end)
       return
     }
     if (message.kind === 'members') {
@@ -134,15 +134,10 @@ class Latest<Value> {
   }
 }
 
-async function stopAndExit(role: ChildRole | undefined, message: StopMessage, log: Logger | undefined): Promise<void> {
+async function stop(role: ChildRole | undefined, message: StopMessage, log: Logger | undefined): Promise<void> {
   try {
     await role?.stop(message.graceMs, message)
   } catch (error) {
     log?.error({ err: error }, 'could not shut down gracefully; exiting anyway')
   }
-  process.exit(0)
-}
-
-function send(message: FromChild): void {
-  process.send?.(message, () => undefined) // a failed send is followed by 'disconnect'
 }

@@ -1,5 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process'
+import { fork } from 'node:child_process'
 import { type BackoffLimits, computeRetryMs, type Logger, WaiterError } from '@waiter/base'
+import { type ChildHandle, InnerChild } from './channel.ts'
 import type { ChildAddresses, ChildNews, FromChild, NewsForChild, StartMessage, ToChild } from './messages.ts'
 
 /** The longest restart delay of a crash-looping child. The first restart is immediate, and then the delay doubles. */
@@ -17,6 +18,8 @@ export const MALLOC_SETTINGS = { MALLOC_ARENA_MAX: '1' }
 export interface SupervisedChildOptions {
   /** Flags for Node and V8, in addition to those of this process. */
   readonly engineFlags?: readonly string[]
+  /** If true, the child runs in this process, which must have been started with its flags. */
+  readonly isInner?: boolean | undefined
   /** Called when the child is ready, also after a restart, when its addresses may differ. */
   readonly onReady?: (addresses: ChildAddresses) => void
   readonly onNews?: (news: ChildNews) => void
@@ -30,7 +33,7 @@ export class SupervisedChild {
   readonly #log: Logger
   readonly #options: SupervisedChildOptions
   readonly #startMessage: (address: string | undefined) => StartMessage
-  #process: ChildProcess | undefined
+  #process: ChildHandle | undefined
   #address: string | undefined
   #addresses: ChildAddresses | undefined
   #isStopping = false
@@ -119,7 +122,7 @@ export class SupervisedChild {
     this.#attempt = undefined
   }
 
-  #setDeadline(child: ChildProcess, graceMs: number): void {
+  #setDeadline(child: ChildHandle, graceMs: number): void {
     clearTimeout(this.#deadline)
     this.#deadline = setTimeout(() => child.kill('SIGKILL'), graceMs + STOP_SLACK_MS)
   }
@@ -128,7 +131,9 @@ export class SupervisedChild {
     this.#startedAtMs = performance.now()
     const execArgv = [...process.execArgv, ...(this.#options.engineFlags ?? [])]
     const env = { ...MALLOC_SETTINGS, ...process.env }
-    const child = fork(this.#entry, [], { execArgv, env, stdio: ['ignore', 2, 2, 'ipc'] })
+    const child: ChildHandle = this.#options.isInner
+      ? new InnerChild(this.#entry)
+      : fork(this.#entry, [], { execArgv, env, stdio: ['ignore', 2, 2, 'ipc'] })
     this.#process = child
     child.send(this.#startMessage(this.#address) satisfies ToChild)
     return new Promise((resolve, reject) => {

@@ -50,6 +50,7 @@ import { withAcmeChallenges } from '../tls/acme-challenges.ts'
 import { loadBackendTls } from '../tls/backend-tls.ts'
 import { CertificateFiles, namesOf } from '../tls/certificate-files.ts'
 import { VERSION } from '../version.ts'
+import { createOthersTest } from './ask-other-routers.ts'
 import { watchFullDisks } from './full-disks.ts'
 import { keepGossip } from './keep-gossip.ts'
 import { type Router, startRouter } from './start-router.ts'
@@ -70,6 +71,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     log,
   )
   const services = toServicesConfig(settings)
+  const { routerService: front } = services
   const routerId = createRouterId(message)
   let securePort: number | undefined
   const httpsPort = () => securePort
@@ -126,6 +128,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
       const problem = contact?.findProblem(advice)
       return problem && (clocks.findProblem() ?? problem)
     },
+    isAnotherReady: front && createOthersTest(`${front.name}.${front.namespace}.svc.${front.domain}`, front.port),
     settings: message.shownSettings,
     version: VERSION,
     onDrain: drains => parent.tell({ kind: 'drains', drains }),
