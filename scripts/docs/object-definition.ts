@@ -50,6 +50,7 @@ const STATUS = {
     url: { ...text, description: 'The address of the service.' },
     servingVersion: { ...text, description: 'The version that gets the requests.' },
     instances: { type: 'integer', description: 'The healthy instances of the serving version.' },
+    output: { ...text, description: 'The last output of ended pods, while the annotation waiter/show-output is true.' },
     conditions: {
       description: 'Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.',
       ...listOf(CONDITION),

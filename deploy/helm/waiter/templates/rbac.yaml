@@ -31,7 +31,7 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [events]
-    verbs: [list]
+    verbs: [list{{ if $hasObjects }}, create{{ end }}]
   - apiGroups: [""]
     resources: [pods/resize] # for standby
     verbs: [patch]

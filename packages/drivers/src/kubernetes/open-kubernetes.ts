@@ -11,6 +11,7 @@ import { keepObjects, readOwnNamespace } from './objects/keep-objects.ts'
 import type { ObjectTokens } from './objects/object-tokens.ts'
 import { LastOutput } from './output/last-output.ts'
 import { PodLogs } from './output/pod-logs.ts'
+import { renderOutput } from './output/render-output.ts'
 import type { AccessPolicy, AccessRule } from './spec/access.ts'
 import { type AccessSource, CurrentPolicy } from './spec/current-policy.ts'
 import type { ReplicaSetSpecOptions } from './spec/replica-set-spec.ts'
@@ -137,7 +138,8 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const limit = new PodLimit({ ...parts, term: options.term })
   watch.start()
   void upkeep.run()
-  if (options.openObjectTokens) keepObjects({ ...options, ...common, platform }, options.openObjectTokens)
+  const readOutput = (ids: readonly ServiceId[]): string => renderOutput(lastOutput, ids)
+  if (options.openObjectTokens) keepObjects({ ...options, ...common, platform, readOutput }, options.openObjectTokens)
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
   const logs = new PodLogs({ api, cache, lastOutput })

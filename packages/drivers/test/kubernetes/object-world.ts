@@ -35,6 +35,11 @@ export class ObjectWorld implements Disposable {
   /** True while the latest version of every token is withdrawn because it did not start. */
   isWithdrawnAtStart = false
   retries = 0
+  readonly events: string[] = []
+  /** What the leader has kept of ended pods. */
+  output = ''
+  /** True if the definition is that of an earlier release, which has no field `output`. */
+  dropsOutput = false
   #version = 0
   #namespaces = ['team']
   #onPolicy = (): void => undefined
@@ -59,7 +64,7 @@ export class ObjectWorld implements Disposable {
     const policy = new CurrentPolicy(configured, source, signal)
     const { clock, log } = this
     const parts = { api: this.#createApi(), tokens: this.#createTokens(), policy, clock, log, signal }
-    void new ObjectReconciler({ ...parts, platform: 'pods', times: TIMES }).run()
+    void new ObjectReconciler({ ...parts, platform: 'pods', readOutput: () => this.output, times: TIMES }).run()
   }
 
   [Symbol.dispose](): void {
@@ -75,6 +80,11 @@ export class ObjectWorld implements Disposable {
     const known = this.objects.get(name)
     const { uid = `uid-${this.#version}`, generation = 0 } = known?.metadata ?? {}
     this.#tell('MODIFIED', { ...known, spec, metadata: { name, uid, generation: generation + 1, resourceVersion: '' } })
+  }
+
+  annotate(name: string, annotations: Record<string, string>): void {
+    const known = this.objects.get(name)!
+    this.#tell('MODIFIED', { ...known, metadata: { ...known.metadata, annotations } })
   }
 
   remove(name: string): void {
@@ -118,10 +128,11 @@ export class ObjectWorld implements Disposable {
       const known = this.objects.get(path.split('/').at(-2)!)
       failWith(known?.metadata.resourceVersion === metadata.resourceVersion ? undefined : 409)
       this.statusWrites += 1
-      const kept = Object.entries(status).filter(([, value]) => value !== null)
+      const kept = Object.entries(status).filter(([key, value]) => value !== null && !(this.dropsOutput && key === 'output'))
       return this.#tell('MODIFIED', { ...known!, status: Object.fromEntries(kept) })
     }
-    return { get, open, patch } as unknown as ApiClient
+    const create = async (_path: string, { type, reason }: Record<string, string>) => this.events.push(`${type} ${reason}`)
+    return { get, open, patch, create } as unknown as ApiClient
   }
 
   #createTokens(): ObjectTokens {

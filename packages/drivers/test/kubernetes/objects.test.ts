@@ -1,6 +1,7 @@
 import { computeEffectiveDescription, createServicesConfig, type ServiceDescription } from '@waiter/services'
 import t from 'tap'
 import { OBJECTS_PER_NAMESPACE_MAX } from '../../src/kubernetes/objects/object-cache.ts'
+import { renderOutput, STATUS_OUTPUT_BYTES_MAX } from '../../src/kubernetes/output/render-output.ts'
 import { type AccessPolicy, findDenial } from '../../src/kubernetes/spec/access.ts'
 import { CurrentPolicy } from '../../src/kubernetes/spec/current-policy.ts'
 import { config, ObjectWorld } from './object-world.ts'
@@ -166,4 +167,55 @@ t.test('a version that did not start is retried once its kept pod is healthy', a
   world.instances = 1
   await world.clock.advance(LONG_MS)
   t.strictSame([world.retries, world.reasonOf('shop')], [1, 'Serving'])
+})
+
+t.test('a new generation and a failure leave an Event, but scaling and a new leader do not', async t => {
+  using world = await openWorld()
+  const steps = [
+    () => Object.assign(world, { instances: 2 }),
+    () => world.lead(),
+    () => world.put('shop', { ...SPEC, cpus: -1 }),
+    () => world.put('shop', SPEC),
+  ]
+  for (const step of steps) {
+    step()
+    await world.clock.advance(LONG_MS)
+  }
+  t.strictSame(world.events, ['Normal Idle', 'Warning InvalidSpec', 'Normal Serving'])
+})
+
+t.test('the status has the output of ended pods only while an annotation asks for it', async t => {
+  using world = await openWorld()
+  const after = async (act: () => unknown): Promise<string | undefined> => {
+    act()
+    await world.clock.advance(LONG_MS)
+    return world.objects.get('shop')?.status?.output
+  }
+  const show = (value: string) => () => world.annotate('shop', { 'waiter/show-output': value })
+  t.equal(await after(() => Object.assign(world, { output: 'first' })), undefined)
+  t.equal(await after(show('true')), 'first')
+  t.equal(await after(show('false')), undefined)
+  t.equal(await after(show('true')), 'first')
+  t.equal(await after(() => Object.assign(world, { output: 'second' })), 'second')
+  t.equal(await after(() => Object.assign(world, { output: '' }).lead()), 'second', 'a new leader keeps it')
+  const { statusWrites } = world
+  await after(() => Object.assign(world, { output: 'third', dropsOutput: true }))
+  await after(() => undefined)
+  t.equal(world.statusWrites, statusWrites + 1, 'an outdated definition causes no further writes')
+})
+
+t.test('the output in a status has the last lines of the newest pods, within its limit', async t => {
+  const render = (...logs: Buffer[]): string => {
+    const sources = logs.map((_, at) => ({ serviceId: 's', instanceId: `s.pod-${at}`, startedAtMs: 0, endedAtMs: at }))
+    const find = ({ instanceId }: { instanceId: string }) => ({ bytes: logs[Number(instanceId.at(-1))]!, dropped: 0 })
+    return renderOutput({ list: () => sources, find }, ['s'])
+  }
+  t.equal(render(), '')
+  t.equal(
+    render(Buffer.from('one\n'), Buffer.from('two')),
+    '==> pod-0, ended 1970-01-01T00:00:00.000Z <==\none\n==> pod-1, ended 1970-01-01T00:00:00.001Z <==\ntwo\n',
+  )
+  const text = render(Buffer.alloc(60_000, 0xff), Buffer.from('short\n'), Buffer.from('a whole line\n'.repeat(5_000)))
+  t.match(text, /^==> pod-1.*\nshort\n==> pod-2.*\n(a whole line\n)+$/)
+  t.ok(Buffer.byteLength(render(Buffer.alloc(60_000, 0xff))) <= STATUS_OUTPUT_BYTES_MAX)
 })

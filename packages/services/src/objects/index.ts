@@ -1,4 +1,5 @@
 /** The decisions about tokens that Kubernetes objects manage. */
+export { findObjectEvent, type ObjectEvent } from './object-event.ts'
 export {
   awaitsStart,
   computeObjectStatus,

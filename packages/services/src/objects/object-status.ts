@@ -29,6 +29,8 @@ export interface ObjectStatus {
   readonly servingVersion?: string
   readonly instances?: number
   readonly conditions?: readonly ObjectCondition[]
+  /** The last output of ended pods, if the object asks for it. */
+  readonly output?: string
 }
 
 export interface ObjectStatusInput {

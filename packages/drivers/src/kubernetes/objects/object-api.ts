@@ -1,14 +1,18 @@
+import type { Millis } from '@waiter/base'
 import {
   OBJECT_API_VERSION,
+  OBJECT_KIND,
   OBJECT_PLURAL,
   type ObjectName,
   objectTokenName,
   TOKEN_BODY_LIMITS,
 } from '@waiter/services'
-import type { ObjectStatus, TokenObject } from '@waiter/services/objects'
+import type { ObjectEvent, ObjectStatus, TokenObject } from '@waiter/services/objects'
 import type { ApiClient } from '../api/api-client.ts'
 import { hasStatus } from '../api/api-error.ts'
 import type { KubeObject, ObjectList } from '../api/objects.ts'
+import { collectionPath } from '../api/paths.ts'
+import { ANNOTATIONS } from '../spec/names.ts'
 
 const GROUP_PATH = `/apis/${OBJECT_API_VERSION}`
 
@@ -23,6 +27,7 @@ export interface KnownObject extends TokenObject {
   readonly generation: number
   readonly resourceVersion: string
   readonly status: ObjectStatus
+  readonly showsOutput: boolean
 }
 
 export function objectsPath(namespace: string): string {
@@ -35,7 +40,8 @@ export function readObject(namespace: string, { metadata, spec = {}, status = {}
   // An oversized spec is refused for its length alone, so its content need not be kept.
   const specJson = json.length > TOKEN_BODY_LIMITS.charsMax ? ' '.repeat(TOKEN_BODY_LIMITS.charsMax + 1) : json
   const token = objectTokenName({ namespace, name })
-  return { namespace, name, token, uid, generation, resourceVersion, specJson, status }
+  const showsOutput = metadata.annotations?.[ANNOTATIONS.showOutput] === 'true'
+  return { namespace, name, token, uid, generation, resourceVersion, specJson, status, showsOutput }
 }
 
 /**
@@ -70,4 +76,21 @@ export async function writeStatus(api: ApiClient, object: KnownObject, status: O
   const path = `${objectsPath(namespace)}/${encodeURIComponent(name)}/status`
   const patch = { metadata: { resourceVersion }, status: { ...removed, ...status } }
   return readObject(namespace, await api.patch<WaiterToken>(path, patch))
+}
+
+/** Records an Event of an object. Its name comes from the object's version, so a repeated call adds no second one. */
+export async function writeEvent(api: ApiClient, object: KnownObject, event: ObjectEvent, atMs: Millis): Promise<void> {
+  const { namespace, name, uid, resourceVersion } = object
+  const time = new Date(atMs).toISOString()
+  await api.create(collectionPath('events', namespace), {
+    apiVersion: 'v1',
+    kind: 'Event',
+    metadata: { name: `${name}.${resourceVersion}` },
+    involvedObject: { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, namespace, name, uid },
+    ...event,
+    source: { component: 'waiter' },
+    firstTimestamp: time,
+    lastTimestamp: time,
+    count: 1,
+  })
 }

@@ -1,14 +1,17 @@
-import { alignPause, type Clock, type Logger, type Millis, sleep, WaiterError, WorkQueue } from '@waiter/base'
+import { alignPause, type Clock, type Logger, type Millis, type ServiceId, sleep, WaiterError, WorkQueue } from '@waiter/base'
 import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
 import {
   awaitsStart,
   computeObjectStatus,
+  findObjectEvent,
   findOwnUid,
   findStatusGapMs,
   hasRecovered,
   type ObjectRefusal,
+  type ObjectStatus,
   planObject,
+  STATUS_GAP_MS,
 } from '@waiter/services/objects'
 import type { TokenStanding } from '@waiter/services/status'
 import type { ApiClient } from '../api/api-client.ts'
@@ -16,7 +19,7 @@ import { ApiError, hasStatus } from '../api/api-error.ts'
 import { findDenial } from '../spec/access.ts'
 import type { CurrentPolicy } from '../spec/current-policy.ts'
 import type { Times } from '../times.ts'
-import { fetchObject, isDefinitionIntact, type KnownObject, writeStatus } from './object-api.ts'
+import { fetchObject, isDefinitionIntact, type KnownObject, writeEvent, writeStatus } from './object-api.ts'
 import { ObjectCache } from './object-cache.ts'
 import type { ObjectTokens } from './object-tokens.ts'
 
@@ -30,6 +33,8 @@ export interface ObjectReconcilerOptions {
   readonly policy: CurrentPolicy
   readonly platform: string
   readonly extraPodFields?: readonly string[] | undefined
+  /** Returns the last output of these services' ended pods. */
+  readOutput(serviceIds: readonly ServiceId[]): string
   readonly times: Times
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -42,6 +47,8 @@ interface Memo {
   statusAtMs?: Millis
   /** The write of the token whose version this leader has started. */
   startedEtag?: string
+  /** The output that was last written. An outdated definition drops that field, which must not cause further writes. */
+  output?: string | undefined
 }
 
 /** Cancels a write of a token, because Kubernetes does not confirm the facts on which it was decided. */
@@ -183,7 +190,7 @@ export class ObjectReconciler {
 
   /** Writes the status if it has changed, and its last write is long enough ago. */
   async #report(object: KnownObject, refusal: ObjectRefusal | undefined): Promise<number> {
-    const { api, tokens, clock, times, log } = this.#options
+    const { tokens, clock, times, log } = this.#options
     const { token, generation, status: present } = object
     const hasToken = findOwnUid(token, tokens.find(token), this.#context()) === object.uid
     const standing = hasToken ? tokens.standingOf(token) : undefined
@@ -199,17 +206,38 @@ export class ObjectReconciler {
       tokens.start(standing)
     }
     const served = standing && { standing, url: this.#urlOf(standing) }
-    const wanted = computeObjectStatus({ generation, present, refusal, served, nowMs: clock.wallMs() })
+    const output = object.showsOutput ? this.#readOutput(standing) : undefined
+    const shown = object.showsOutput ? (output !== memo.output && output) || present.output : undefined
+    const status = computeObjectStatus({ generation, present, refusal, served, nowMs: clock.wallMs() })
+    const wanted = shown === undefined ? status : { ...status, output: shown }
     const gapMs = findStatusGapMs(present, wanted)
     if (gapMs !== undefined) {
       const waitMs = (memo.statusAtMs ?? Number.NEGATIVE_INFINITY) + gapMs - clock.nowMs()
       if (waitMs > 0) return waitMs
       memo.statusAtMs = clock.nowMs()
-      this.#cache.learn(await writeStatus(api, object, wanted))
+      await this.#writeStatus(object, wanted)
+      memo.output = output
     }
     // No event tells that a host name or a quota has become free, or that the last member has been upgraded.
     const isReady = wanted.conditions?.length === 1
-    return Math.min(isReady ? NEVER : times.objectRetryMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
+    const outputMs = object.showsOutput ? STATUS_GAP_MS : NEVER
+    return Math.min(isReady ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
+  }
+
+  #readOutput(standing: TokenStanding | undefined): string {
+    return this.#options.readOutput(standing?.versions.flatMap(({ serviceId }) => serviceId ?? []) ?? [])
+  }
+
+  async #writeStatus(object: KnownObject, status: ObjectStatus): Promise<void> {
+    const { api, clock, log } = this.#options
+    const written = await writeStatus(api, object, status)
+    this.#cache.learn(written)
+    const event = findObjectEvent(object.status, status)
+    if (event === undefined) return
+    // The status has the same words, so a lost Event is not worth a retry.
+    await writeEvent(api, written, event, clock.wallMs()).catch(error =>
+      log.debug({ err: error, token: object.token }, 'cannot record an Event'),
+    )
   }
 
   #urlOf({ token, record }: TokenStanding): string {

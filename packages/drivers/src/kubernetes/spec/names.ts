@@ -45,6 +45,8 @@ export const ANNOTATIONS = {
   standby: 'waiter/standby',
   /** The requests of the pod's containers before they shrank for standby, as JSON. */
   fullRequests: 'waiter/full-requests',
+  /** `true` on a WaiterToken object puts the last output of its ended pods into its status. */
+  showOutput: 'waiter/show-output',
   /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const
