@@ -216,3 +216,44 @@ t.test('the fields that Kubernetes does not let change are those of 0.2.0', asyn
   ])
   t.strictSame(readManifest('router.yaml', 'Deployment').spec.selector, selectorOf('router'))
 })
+
+t.test('kustomize changes the image of an object, and the names that it refers to', { skip }, async t => {
+  const specOf = (tag: string, secret: string, map: string, prefix: string) => {
+    const container = {
+      name: 'side',
+      image: `shop:${tag}`,
+      env: [{ valueFrom: { secretKeyRef: { name: secret } } }, { valueFrom: { configMapKeyRef: { name: map } } }],
+      envFrom: [{ secretRef: { name: secret } }, { configMapRef: { name: map } }],
+    }
+    const volumes = [
+      { secret: { secretName: secret } },
+      { configMap: { name: map } },
+      { projected: { sources: [{ secret: { name: secret } }, { configMap: { name: map } }] } },
+      { csi: { nodePublishSecretRef: { name: secret } } },
+      { persistentVolumeClaim: { claimName: `${prefix}data` } },
+    ]
+    const pod = { containers: [container], initContainers: [container], imagePullSecrets: [{ name: secret }], volumes }
+    const names = { secrets: [{ name: secret }], 'config-maps': [{ name: map }], 'service-account': `${prefix}reader` }
+    return { image: `shop:${tag}`, ...names, 'pod-template': { spec: pod } }
+  }
+  const items = [
+    { apiVersion: 'waiter.internal/v1alpha1', kind: 'WaiterToken', metadata: { name: 'shop' }, spec: specOf('1', 'db', 'site', '') },
+    { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data' } },
+    { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'reader' } },
+  ]
+  const directory = t.testdir({
+    'kustomizeconfig.yaml': readFileSync('deploy/kubernetes/kustomizeconfig.yaml'),
+    'objects.yaml': items.map(item => JSON.stringify(item)).join('\n---\n'),
+    'kustomization.yaml': JSON.stringify({
+      configurations: ['kustomizeconfig.yaml'],
+      resources: ['objects.yaml'],
+      namePrefix: 'test-',
+      images: [{ name: 'shop', newTag: '2' }],
+      secretGenerator: [{ name: 'db', literals: ['a=b'] }],
+      configMapGenerator: [{ name: 'site', literals: ['a=b'] }],
+    }),
+  })
+  const objects = parseManifests((await runProgram('kubectl', ['kustomize', directory])).stdout)
+  const [secret, map] = [find(objects, 'Secret', 'test-db-'), find(objects, 'ConfigMap', 'test-site-')]
+  t.strictSame(find(objects, 'WaiterToken', '').spec, specOf('2', secret.metadata.name, map.metadata.name, 'test-'))
+})
