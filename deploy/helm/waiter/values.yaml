@@ -37,6 +37,7 @@ clusterDomain: cluster.local
 dnsNames: true
 networkPolicies: true
 # Whether the ClusterRoles `admin` and `edit` may write WaiterToken objects, and `view` may read them.
+# If false, `helm uninstall` also leaves the status of objects as it is, because changing it needs a ClusterRole.
 aggregateRoles: true
 
 # Where the pods of tokens from the API run.

@@ -14,7 +14,7 @@ const DIGEST = 'a'.repeat(64)
 const skip = missing('helm', 'kubectl')
 
 function template(values: object) {
-  return runProgram('helm', ['template', 'any', CHART, '--namespace=edge', '--values=-'], JSON.stringify(values))
+  return runProgram('helm', ['template', 'any', CHART, '--no-hooks', '--namespace=edge', '--values=-'], JSON.stringify(values))
 }
 
 async function render(values: object): Promise<Manifest[]> {
