@@ -7,7 +7,7 @@ import { eventually } from '@waiter/testkit'
 import t from 'tap'
 import { ROOT } from '../../scripts/lib/install.mjs'
 import { run } from '../support/namespaces/commands.ts'
-import { apply, findWaiter, get, IMAGES, kubectl, pushImage } from './fixture.ts'
+import { apply, findWaiter, get, helm, IMAGES, kubectl, pushImage } from './fixture.ts'
 import {
   listPods,
   listWaiterPods,
@@ -112,6 +112,12 @@ t.test('after the restore of docs/operations/kubernetes-install.md, a cold start
   t.match(await ask('kept.team'), /^200 kept/)
   t.match(await ask('later'), /^4\d\d /, 'a token that the backup lacks is gone')
   t.strictSame(await listWaiterPods('router'), routers, 'the routers were not replaced')
+})
+
+t.test('after helm uninstall, an object is not ready', async t => {
+  await helm(['uninstall', 'waiter', '--namespace=waiter'])
+  const { status } = await get('--namespace=team', 'waitertoken/kept')
+  t.match(status.conditions, [{ type: 'Ready', status: 'Unknown', reason: 'Uninstalled' }])
 })
 
 /** Nobody would release the pods of a Waiter that has ended, so a drain would wait for their whole grace period. */

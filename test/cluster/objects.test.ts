@@ -80,12 +80,17 @@ await t.test('Ready follows an update without a request, and a bad version names
   await apply(objectOf('shop', { ...SPEC, version: 'two', env: { SAID: 'two' } }))
   await waitFor('shop', 'condition=Ready')
   t.equal((await call('alice', 'GET', '/', { 'x-waiter-token': shop })).text, 'secret two')
-  await apply(objectOf('shop', { ...SPEC, version: 'bad', cmd: 'exit 3' }))
+  await apply(objectOf('shop', { ...SPEC, version: 'bad', cmd: 'echo no database; exit 3' }))
   await waitFor('shop', 'jsonpath={.status.conditions[0].reason}=Withdrawn')
   const { status } = await get(`--namespace=${team}`, 'wt', 'shop')
   t.strictSame([status.observedGeneration, status.servingVersion, status.conditions[0].status], [3, 'two', 'False'])
   t.match(status.conditions[0].message, /^Version bad was withdrawn\. .*3.* Version two still serves\.$/)
   t.equal((await call('alice', 'GET', '/', { 'x-waiter-token': shop })).text, 'secret two')
+  await inTeam('annotate', 'wt/shop', 'waiter/show-output=true')
+  const shows = (text: RegExp, ...args: string[]) =>
+    eventually(async () => text.test(await inTeam(...args)) || undefined, `kubectl to show ${text}`, WAIT)
+  await shows(/<==\nno database$/m, 'get', 'wt/shop', '--output=jsonpath={.status.output}')
+  await shows(/Warning +Withdrawn .* waiter +Version bad was withdrawn/, 'describe', 'wt/shop')
 })
 
 await t.test('an object that is created again starts afresh', async t => {
