@@ -6,8 +6,8 @@ import {
   LAST_OUTPUT_BYTES_MAX,
   LAST_OUTPUT_TOTAL_MAX,
 } from '../../packages/drivers/src/kubernetes/output/last-output.ts'
-import { STATUS_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/render-output.ts'
 import { LOG_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/read-container-log.ts'
+import { STATUS_OUTPUT_BYTES_MAX } from '../../packages/drivers/src/kubernetes/output/render-output.ts'
 import { DEFINITION_BYTES_MAX as REPLICA_SET_BYTES_MAX } from '../../packages/drivers/src/kubernetes/spec/replica-set-spec.ts'
 import { UNREACHABLE_SECS } from '../../packages/drivers/src/marathon/app-spec.ts'
 import { ANSWER_BYTES_MAX as MARATHON_BYTES_MAX } from '../../packages/drivers/src/marathon/marathon-api.ts'
@@ -95,7 +95,12 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ],
       ['Kubernetes: one call to the API', duration(CALL_MS_MAX), 'the call fails', FIXED],
       ['Kubernetes: log file of a container', bytes(LOG_BYTES_MAX), 'only the first part is read', FIXED],
-      ['Kubernetes: output in the status of an object', bytes(STATUS_OUTPUT_BYTES_MAX), 'older lines are dropped', FIXED],
+      [
+        'Kubernetes: output in the status of an object',
+        bytes(STATUS_OUTPUT_BYTES_MAX),
+        'older lines are dropped',
+        FIXED,
+      ],
       ['Kubernetes: last output of an ended pod', bytes(LAST_OUTPUT_BYTES_MAX), 'older lines are dropped', FIXED],
       [
         'Kubernetes: ended instances whose output is kept',

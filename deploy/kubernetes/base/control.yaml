@@ -71,9 +71,10 @@ spec:
           args:
             - up
             - --bootstrap=waiter-control-0
-            # This also makes the pod IP a name of the API. The kubelet and Prometheus use it.
-            - --host=$(POD_IP)
+            - --roles=control
             - --advertise=$(POD_NAME).$(CONTROL_DOMAIN)
+            # The kubelet restarts the container.
+            - --no-launcher
             - --name=$(POD_NAME)
             - --join=waiter-control-0.$(CONTROL_DOMAIN):9190
             - --join=waiter-control-1.$(CONTROL_DOMAIN):9190
@@ -105,14 +106,9 @@ spec:
             requests:
               cpu: 250m
               memory: 512Mi
-          # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+          # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
           readinessProbe:
-            # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
-            exec:
-              command:
-                - sh
-                - -c
-                - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+            httpGet: { port: http, path: "/status" }
             periodSeconds: 5
             # Removing a slow router would overload the others. A terminating pod is removed without this probe.
             timeoutSeconds: 17
@@ -122,7 +118,6 @@ spec:
             - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
             - { name: users, mountPath: /etc/waiter/users, readOnly: true }
             - { name: access, mountPath: /etc/waiter/access, readOnly: true }
-            - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
       volumes:
         - name: config
           configMap: { name: waiter-config }
@@ -137,8 +132,6 @@ spec:
           secret: { secretName: waiter-users, optional: true }
         - name: access
           configMap: { name: waiter-access, optional: true }
-        - name: scripts
-          configMap: { name: waiter-scripts }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -55,6 +55,8 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app.kubernetes.io/component: router }
+          # A rollout must not count the routers that it replaces.
+          matchLabelKeys: [ pod-template-hash ]
       containers:
         - name: waiter
           image: "waiter"
@@ -67,6 +69,8 @@ spec:
             - up
             - --roles=router
             - --advertise=$(POD_IP)
+            # The kubelet restarts the container.
+            - --no-launcher
             - --name=$(POD_NAME)
             - --join=waiter-control-0.$(CONTROL_DOMAIN):9190
             - --join=waiter-control-1.$(CONTROL_DOMAIN):9190
@@ -95,14 +99,9 @@ spec:
             requests:
               cpu: 250m
               memory: 256Mi
-          # There is no liveness probe: Waiter restarts its own processes, and a restart cannot restore a lost quorum.
+          # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.
           readinessProbe:
-            # It checks /status and /ready, but keeps the pods in the Service if all of them fail /ready.
-            exec:
-              command:
-                - sh
-                - -c
-                - exec bash /etc/waiter/scripts/check-ready.sh "$POD_IP" 9091 "waiter.$POD_NAMESPACE.svc" 80
+            httpGet: { port: http, path: "/ready?unless-all=true" }
             periodSeconds: 5
             # Removing a slow router would overload the others. A terminating pod is removed without this probe.
             timeoutSeconds: 17
@@ -111,7 +110,6 @@ spec:
             - { name: config, mountPath: /etc/waiter/config, readOnly: true }
             - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
             - { name: users, mountPath: /etc/waiter/users, readOnly: true }
-            - { name: scripts, mountPath: /etc/waiter/scripts, readOnly: true }
       volumes:
         # Room for the request log, and for a backup that is being restored.
         - name: data
@@ -128,8 +126,6 @@ spec:
         # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
         - name: users
           secret: { secretName: waiter-users, optional: true }
-        - name: scripts
-          configMap: { name: waiter-scripts }
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

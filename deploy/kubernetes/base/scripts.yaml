@@ -7,10 +7,10 @@ metadata:
   labels: { app.kubernetes.io/name: waiter }
 data:
   check-ready.sh: |
-    # The readiness probe: bash check-ready.sh POD_IP PORT SERVICE_HOST SERVICE_PORT
+    # The readiness probe of releases up to 0.3.0. Their pods still run it during an upgrade, and read it from this ConfigMap.
+    # Usage: bash check-ready.sh POD_IP PORT SERVICE_HOST SERVICE_PORT
     # A Service without ready pods refuses all connections. So a pod that fails /ready leaves the Service only if another
     # router there passes it. Release 0.2.0 has no /ready, and is judged by /status alone.
-    # The probe is a shell script because it runs all the time, and a start of Node costs much more.
 
     # ask HOST PORT PATH SECONDS prints the status of the response, or nothing if there is none in time.
     ask() {

@@ -544,6 +544,9 @@ spec:
                 instances:
                   type: integer
                   description: The healthy instances of the serving version.
+                output:
+                  type: string
+                  description: The last output of ended pods, while the annotation waiter/show-output is true.
                 conditions:
                   description: Ready is true if the spec serves, or would at the next request. Else Reconciling or Stalled is.
                   type: array

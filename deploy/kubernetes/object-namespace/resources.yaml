@@ -36,7 +36,7 @@ rules:
     verbs: [ get ]
   - apiGroups: [ "" ]
     resources: [ events ]
-    verbs: [ list ]
+    verbs: [ list, create ]
   - apiGroups: [ "" ]
     resources: [ pods/resize ] # for standby
     verbs: [ patch ]

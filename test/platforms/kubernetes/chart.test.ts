@@ -14,7 +14,11 @@ const DIGEST = 'a'.repeat(64)
 const skip = missing('helm', 'kubectl')
 
 function template(values: object) {
-  return runProgram('helm', ['template', 'any', CHART, '--no-hooks', '--namespace=edge', '--values=-'], JSON.stringify(values))
+  return runProgram(
+    'helm',
+    ['template', 'any', CHART, '--no-hooks', '--namespace=edge', '--values=-'],
+    JSON.stringify(values),
+  )
 }
 
 async function render(values: object): Promise<Manifest[]> {
@@ -154,7 +158,10 @@ t.test('the other values reach the pods and the configuration', { skip }, async 
 })
 
 t.test('pods join as many control nodes as there are, and three if the value is missing', { skip }, async t => {
-  for (const [replicas, expected] of [[1, 1], [null, 3]] as const) {
+  for (const [replicas, expected] of [
+    [1, 1],
+    [null, 3],
+  ] as const) {
     const objects = await render({ control: { replicas } })
     t.equal(find(objects, 'StatefulSet', 'waiter-control').spec.replicas, expected)
     t.equal(JSON.stringify(find(objects, 'Deployment', 'waiter-router')).match(/--join=/g)?.length, expected)
@@ -237,7 +244,12 @@ t.test('kustomize changes the image of an object, and the names that it refers t
     return { image: `shop:${tag}`, ...names, 'pod-template': { spec: pod } }
   }
   const items = [
-    { apiVersion: 'waiter.internal/v1alpha1', kind: 'WaiterToken', metadata: { name: 'shop' }, spec: specOf('1', 'db', 'site', '') },
+    {
+      apiVersion: 'waiter.internal/v1alpha1',
+      kind: 'WaiterToken',
+      metadata: { name: 'shop' },
+      spec: specOf('1', 'db', 'site', ''),
+    },
     { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data' } },
     { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'reader' } },
   ]

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { isLoggedIn, type ApiCall, type ApiParts, takenOver } from '../api-context.ts'
+import { type ApiCall, type ApiParts, isLoggedIn, takenOver } from '../api-context.ts'
 import type { Endpoints } from '../contract/endpoint.ts'
 import { badRequest, flag, text } from '../contract/query.ts'
 import { keepMatching } from '../reports/keep-matching.ts'

@@ -128,10 +128,13 @@ export class ObjectWorld implements Disposable {
       const known = this.objects.get(path.split('/').at(-2)!)
       failWith(known?.metadata.resourceVersion === metadata.resourceVersion ? undefined : 409)
       this.statusWrites += 1
-      const kept = Object.entries(status).filter(([key, value]) => value !== null && !(this.dropsOutput && key === 'output'))
+      const kept = Object.entries(status).filter(
+        ([key, value]) => value !== null && !(this.dropsOutput && key === 'output'),
+      )
       return this.#tell('MODIFIED', { ...known!, status: Object.fromEntries(kept) })
     }
-    const create = async (_path: string, { type, reason }: Record<string, string>) => this.events.push(`${type} ${reason}`)
+    const create = async (_path: string, { type, reason }: Record<string, string>) =>
+      this.events.push(`${type} ${reason}`)
     return { get, open, patch, create } as unknown as ApiClient
   }
 

@@ -33,25 +33,28 @@ t.test('a service runs in a restricted namespace without an error, and stays res
   )
 })
 
-t.test('an image that runs as root gets advice, and a retry finds out whether its namespace still refuses it', async t => {
-  const trouble = { code: 'pod-misconfigured', message: AS_ROOT } as const
-  t.match(toStartError(trouble)?.advice, /numeric USER.*runAsUser in pod-template/)
-  t.match(toStartError({ ...trouble, message: 'violates PodSecurity "restricted:latest"' })?.advice, /pod-template/)
+t.test(
+  'an image that runs as root gets advice, and a retry finds out whether its namespace still refuses it',
+  async t => {
+    const trouble = { code: 'pod-misconfigured', message: AS_ROOT } as const
+    t.match(toStartError(trouble)?.advice, /numeric USER.*runAsUser in pod-template/)
+    t.match(toStartError({ ...trouble, message: 'violates PodSecurity "restricted:latest"' })?.advice, /pod-template/)
 
-  const set = { uid: 'set', replicas: 1, restriction: 'applied', removed: new Set() }
-  const pods = new Map([['pod', { facts: { ownerUid: 'set', runs: [], trouble } }]])
-  const retries = { count: 0, sinceMs: 0, trouble: null }
-  const service = Object.assign(createService('s'), { set, pods, retries, definition: web('s') })
-  const calls: string[] = []
-  const options = {
-    cache: { services: new Map([['s', service]]) },
-    inventory: { services: new Map([['s', { usedAtMs: 1 }]]) },
-    clock: { nowMs: () => 60_000 },
-    times: TIMES,
-    confirmTerm: async () => undefined,
-    unrestrict: async () => calls.push('unrestrict'),
-    pods: { stop: async () => calls.push('replace the pod') },
-  } as unknown as RetriesOptions
-  for (const retry of listRetries(options)) await retry()
-  t.strictSame(calls, ['unrestrict', 'replace the pod'])
-})
+    const set = { uid: 'set', replicas: 1, restriction: 'applied', removed: new Set() }
+    const pods = new Map([['pod', { facts: { ownerUid: 'set', runs: [], trouble } }]])
+    const retries = { count: 0, sinceMs: 0, trouble: null }
+    const service = Object.assign(createService('s'), { set, pods, retries, definition: web('s') })
+    const calls: string[] = []
+    const options = {
+      cache: { services: new Map([['s', service]]) },
+      inventory: { services: new Map([['s', { usedAtMs: 1 }]]) },
+      clock: { nowMs: () => 60_000 },
+      times: TIMES,
+      confirmTerm: async () => undefined,
+      unrestrict: async () => calls.push('unrestrict'),
+      pods: { stop: async () => calls.push('replace the pod') },
+    } as unknown as RetriesOptions
+    for (const retry of listRetries(options)) await retry()
+    t.strictSame(calls, ['unrestrict', 'replace the pod'])
+  },
+)

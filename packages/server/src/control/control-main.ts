@@ -7,7 +7,6 @@ import {
   createHostSchedulerHandlers,
   DataRecords,
   HostData,
-  TemporaryFileRecords,
   HostDeparture,
   HostKeeper,
   keepMembers,
@@ -16,6 +15,7 @@ import {
   RaftMember,
   type Releases,
   stepAsideIfRefused,
+  TemporaryFileRecords,
   watchRecordFormat,
 } from '@waiter/cluster'
 import { FileWatch, KeepStep, readMachineSize } from '@waiter/drivers/process'
@@ -227,7 +227,8 @@ runChild<ControlStart>('start-control', async (message, log, parent) => {
   )
   const { httpBind } = message
   const measure = async () => ({ ...(await node.members()), ...node.measure() })
-  const http = httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, measure, peek, log }))
+  const http =
+    httpBind && (await (await import('./serve-http.ts')).serveHttp(httpBind, { message, measure, peek, log }))
   const self = selfOf(message, { grpc: server.address, raft: member.address })
   followRaft(member, leadership, log)
   const stopFormatWatch = watchRecordFormat(member.store, why => parent.tell({ kind: 'outdated', why }), log)

@@ -9,7 +9,15 @@ export function createOthersTest(hostname: string, port: number): () => Promise<
   const ask = async (): Promise<boolean> => {
     const signal = AbortSignal.timeout(TIMEOUT_MS)
     const headers = { host: 'localhost' }
-    const response = await sendRequest({ isSecure: false, hostname, port, path: '/ready', headers, agent: false, signal })
+    const response = await sendRequest({
+      isSecure: false,
+      hostname,
+      port,
+      path: '/ready',
+      headers,
+      agent: false,
+      signal,
+    })
     response.destroy()
     return response.statusCode === 200
   }

@@ -4,7 +4,9 @@ import { forbidden } from './status-error.ts'
 
 interface SecuredSpec {
   readonly securityContext?: { readonly runAsNonRoot?: boolean }
-  readonly containers: readonly { readonly securityContext?: { readonly capabilities?: { readonly drop?: string[] } } }[]
+  readonly containers: readonly {
+    readonly securityContext?: { readonly capabilities?: { readonly drop?: string[] } }
+  }[]
 }
 
 /** Enforces the two rules by which `restricted` differs from what Waiter's pods always meet. */

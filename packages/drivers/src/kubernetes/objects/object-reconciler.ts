@@ -1,4 +1,13 @@
-import { alignPause, type Clock, type Logger, type Millis, type ServiceId, sleep, WaiterError, WorkQueue } from '@waiter/base'
+import {
+  alignPause,
+  type Clock,
+  type Logger,
+  type Millis,
+  type ServiceId,
+  sleep,
+  WaiterError,
+  WorkQueue,
+} from '@waiter/base'
 import { type JsonObject, type ObjectName, objectOfToken, tokenUrls } from '@waiter/services'
 import { clusterUrlOf } from '@waiter/services/cluster-names'
 import {

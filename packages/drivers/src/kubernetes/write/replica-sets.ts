@@ -140,7 +140,12 @@ export class ReplicaSets {
       await this.#withKnownHooks(() => this.#redefine(service, definition, isRestricted, fence))
   }
 
-  async #redefine(service: KubeService, definition: ServiceDefinition, isRestricted: boolean, fence: Fence): Promise<void> {
+  async #redefine(
+    service: KubeService,
+    definition: ServiceDefinition,
+    isRestricted: boolean,
+    fence: Fence,
+  ): Promise<void> {
     const secrets = await this.#options.readSecrets?.(definition)
     const { metadata, spec } = await this.#render(definition, secrets, isRestricted)
     const wasRestricted = service.set?.restriction === 'applied'
@@ -214,10 +219,18 @@ export class ReplicaSets {
     )
   }
 
-  async #render(definition: ServiceDefinition, secrets: OpenSecrets | undefined, isRestricted: boolean): Promise<ReplicaSetSpec> {
+  async #render(
+    definition: ServiceDefinition,
+    secrets: OpenSecrets | undefined,
+    isRestricted: boolean,
+  ): Promise<ReplicaSetSpec> {
     const pins = this.#options.pins?.get(definition.id) ?? {}
     const options = { ...this.#options.specOptions(), pins, lacksSleepHooks: this.#lacksSleepHooks }
-    const set = createReplicaSetSpec(definition, isRestricted ? { ...options, requiresNonRoot: true } : options, secrets)
+    const set = createReplicaSetSpec(
+      definition,
+      isRestricted ? { ...options, requiresNonRoot: true } : options,
+      secrets,
+    )
     const mayStandBy = this.#options.hasStandby && definition.effective.standby !== false
     return mayStandBy ? await prepareForStandby(this.#options.api, set) : set
   }

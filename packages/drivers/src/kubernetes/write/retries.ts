@@ -87,7 +87,8 @@ function hasQuotaAgain({ set, retriedAtMs }: KubeService, { cache, clock, times 
 async function retry(service: KubeService, { sets, pods, confirmTerm, unrestrict }: RetriesOptions): Promise<void> {
   await confirmTerm()
   // The namespace may no longer enforce `restricted`, and only an attempt shows that.
-  if (service.set?.restriction === 'applied' && mayRunAsRoot(findStuckTrouble(service)?.message)) await unrestrict(service)
+  if (service.set?.restriction === 'applied' && mayRunAsRoot(findStuckTrouble(service)?.message))
+    await unrestrict(service)
   if (service.set?.trouble) await sets.retry(service)
   for (const { facts } of stayingPods(service).filter(isStuck)) await pods.stop(service, facts, 0)
 }
