@@ -2,6 +2,7 @@ import type { ServiceStatus } from '@waiter/services/status'
 import t, { type Test } from 'tap'
 import { troublesOf } from '../../services/src/status/version-troubles.ts'
 import { LeaderWorld, service } from './support/leader-world.ts'
+import { app, begin } from './support/scaling-world.ts'
 
 const APP = service('app')
 /** All but the first are sentences that stand for another cause if a released node sends them. */
@@ -80,19 +81,19 @@ t.test('the status has the symptom of a start until an instance is healthy', asy
 })
 
 t.test('an outage is named for a service at zero, also while its order to start hangs', async t => {
-  const { w, status } = await world(t)
-  const router = w.router('a')
-  router.request(APP)
-  await w.quiesce()
-  router.finish(APP.id, `${APP.id}.1`)
-  for (let round = 0; round < 100 && (await status()).state !== 'idle'; round++) await w.pass(10_000)
+  const w = await begin(t)
+  const status = () => w.leader.status.explain([app.id])[0]?.status
+  await w.serve()
+  await w.pass(60_000)
   const startTrouble = { cause: 'platform-unreachable', message: 'Platform east is unreachable: no answer' }
   w.scheduler.isHolding = true
-  w.scheduler.machine.publish({ kind: 'service', definition: APP, requested: 0, startTrouble, lostPlatform: 'east' })
-  t.match(await status(), { reason: /^Platform east is unreachable/, needsAttention: false })
+  w.scheduler.machine.publish({ kind: 'service', definition: app, requested: 0, startTrouble, lostPlatform: 'east' })
+  await w.quiesce()
+  t.match(status(), { state: 'idle', reason: /^Platform east is unreachable/, needsAttention: false })
 
-  router.request(APP)
+  const router = w.router('b')
+  router.request(app)
   await w.pass(2_000)
-  t.match(await status(), { reason: /^Platform east is unreachable: no answer/, needsAttention: true })
-  t.equal(router.startTroubles.get(APP.id), startTrouble.message)
+  t.match(status(), { reason: /^Platform east is unreachable: no answer/, needsAttention: true })
+  t.equal(router.startTroubles.get(app.id), startTrouble.message)
 })

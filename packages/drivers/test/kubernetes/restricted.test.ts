@@ -12,7 +12,12 @@ t.test('a service runs in a restricted namespace without an error, and stays res
   const first = await lead()
   await first.start(web('before'), 1)
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
-  await admin.call('PATCH', '/api/v1/namespaces/default', { metadata: { labels } })
+  await admin.call(
+    'PATCH',
+    '/api/v1/namespaces/default',
+    { metadata: { labels } },
+    { contentType: 'application/merge-patch+json' },
+  )
   const errors: unknown[] = []
   const watching = new AbortController()
   t.teardown(() => watching.abort())

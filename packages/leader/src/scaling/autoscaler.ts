@@ -140,6 +140,7 @@ export class Autoscaler {
     if (standby !== undefined) bounds.push(standby)
 
     const { decision, hold, nextMs } = resolveBounds(draft)
+    if (decision.scaleTo !== service.lastDecision?.to) service.obstacles.noteWantedChange()
     service.decisions.add(new LoggedDecision(decision, scaler.policyName, nowMs, hold))
     // A lock leaves no room for a replacement either.
     const limit = expired.size > 0 && this.#locks.allowsOne(service) ? 1 : scaler.instanceLimit

@@ -170,6 +170,11 @@ export class ServiceObstacles {
     this.#revision += 1
   }
 
+  /** Call this when the wanted number of instances changes, because that decides whether a reported trouble matters. */
+  noteWantedChange(): void {
+    if (this.#startTrouble !== null) this.#revision += 1
+  }
+
   /** The scheduler's error, unless others are making room for the service. */
   get hopelessError(): StartError | null {
     return this.#roomGiver === null ? this.#startError : null
