@@ -11,6 +11,7 @@ import {
   contentTypeOf,
   type Drain,
   type ForeignPages,
+  type InternalGate,
   type Interstitials,
   type KnownDescriptions,
   type OwnAnswers,
@@ -95,6 +96,7 @@ export interface ApiParts {
   readonly withdrawals: StoreMirror<WithdrawalRecord>
   /** Undefined until the router is connected. */
   readonly leader: () => LeaderLink | undefined
+  readonly internalGate: InternalGate
   readonly finder: Pick<ServiceFinder, 'discover' | 'resolve' | 'select'>
   readonly admission: Pick<AdmissionGates, 'refuseEarly' | 'refuseLogin'>
   readonly authentication: RequestAuthentication

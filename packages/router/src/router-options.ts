@@ -51,6 +51,8 @@ export interface RouterOptions {
   readonly trustedProxies: readonly string[]
   /** True if `/metrics` requires authentication. */
   readonly hasPrivateMetrics?: boolean
+  /** Returns this router's first port if it has a public port too. Internal services answer only there. */
+  readonly insidePort?: () => number | undefined
   /** Returns this router's HTTPS port, if it has one. */
   readonly httpsPort?: () => number | undefined
   /** Returns true if browsers can reach this host name by HTTPS. Absent without TLS. */

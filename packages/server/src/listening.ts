@@ -9,6 +9,31 @@ const NO_IPV6: ReadonlySet<string> = new Set(['EAFNOSUPPORT', 'EPROTONOSUPPORT',
 
 /** The setting that chooses the port for HTTPS. */
 export const SECURE_PORT_OPTION = 'server-options.ssl-port'
+export const PUBLIC_PORT_OPTION = 'public-port'
+
+/** The ports on which a router serves clients. */
+export interface RouterPorts {
+  readonly port: number
+  readonly securePort: number | undefined
+  readonly publicPort: number | undefined
+}
+
+/**
+ * Checks that no public port of this machine's nodes is another port of theirs. Routers open their ports in shared mode,
+ * so the kernel would accept that, and hand some requests from outside to a router's first port.
+ *
+ * @param ports those of the first node
+ * @throws WaiterError WTR_CONFIG
+ */
+export function requireDistinctPorts({ port, securePort, publicPort }: RouterPorts, nodes: number): void {
+  if (!publicPort) return
+  const other = [port, securePort].find(first => first && Math.abs(first - publicPort) < nodes)
+  if (other === undefined) return
+  throw new WaiterError(
+    `${PUBLIC_PORT_OPTION} ${publicPort} is too close to port ${other}: each node takes the next port, so keep them at least ${nodes} apart`,
+    { code: 'WTR_CONFIG' },
+  )
+}
 
 /**
  * Listens, or explains why that fails and how to fix it.

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { withUsableAddresses } from '../src/listening.ts'
+import { withUsableAddresses, requireDistinctPorts } from '../src/listening.ts'
 
 async function resolve(host: string, code?: string): Promise<readonly (string | undefined)[]> {
   const variables = {
@@ -19,4 +19,12 @@ t.test(':: becomes 0.0.0.0 only if the kernel has no IPv6, and brackets are remo
   t.strictSame(await resolve('[::]', 'EMFILE'), ['::', '::'])
   t.strictSame(await resolve('[::]', 'EAFNOSUPPORT'), ['0.0.0.0', '0.0.0.0'])
   t.strictSame(await resolve('[::1]', 'EAFNOSUPPORT'), ['::1', '::1'])
+})
+
+t.test("a public port is no node's other port", async t => {
+  const ports = { port: 9091, securePort: 9443, publicPort: 9093 }
+  t.throws(() => requireDistinctPorts(ports, 3), /public-port 9093 is too close to port 9091/)
+  t.throws(() => requireDistinctPorts({ ...ports, publicPort: 9443 }, 1), /too close to port 9443/)
+  t.doesNotThrow(() => requireDistinctPorts(ports, 2))
+  t.doesNotThrow(() => requireDistinctPorts({ port: 0, securePort: undefined, publicPort: 0 }, 3))
 })

@@ -70,6 +70,8 @@ export interface RouterService {
   readonly port: number
   /** The namespace of the DNS names of tokens that are not Kubernetes objects. Undefined if DNS names are off. */
   readonly tokenNamespace?: string | undefined
+  /** The Service beside this one to which the DNS names lead, if this one leads to the public port. */
+  readonly insideName?: string
 }
 
 export interface Profile {

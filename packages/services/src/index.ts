@@ -73,6 +73,7 @@ export {
   roleTowards,
   roleTowardsToken,
 } from './access/permissions.ts'
+export { isInternalName, mayPingInternal, namesInternalService, wouldPublish } from './access/internal-service.ts'
 export { isOfFormerOwner, mayReadVersion, mayServeInPlaceOf, type TokenViewer } from './access/version-access.ts'
 export { HIDDEN, hideEnv } from './access/visible-env.ts'
 export type {

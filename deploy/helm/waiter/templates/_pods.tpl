@@ -102,12 +102,24 @@ spec:
         # A control pod is not behind the Service `waiter`, so it need not wait until it is removed from it.
         - name: WAITER_SHUTDOWN_NOTICE_MS
           value: "0"
+        {{- else }}
+        # This key and the next are not in the ConfigMap, which pods of the previous release still read during an upgrade.
+        - name: WAITER_PUBLIC_PORT
+          value: "9080"
         {{- end }}
+        - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE
+          value: waiter-internal
         {{- with $root.Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       ports:
+        {{- if $isControl }}
         - { name: http, containerPort: 9091 }
+        {{- else }}
+        # Pods of 0.3.0 have only 9091, and call it `http`. So they stay behind the Service `waiter` during an upgrade.
+        - { name: http, containerPort: 9080 }
+        - { name: internal, containerPort: 9091 }
+        {{- end }}
       resources:
         {{- toYaml $own.resources | nindent 8 }}
       # There is no liveness probe: a failed process ends its container, and a restart cannot restore a lost quorum.

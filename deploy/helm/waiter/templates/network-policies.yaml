@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicies }}
-# Anyone may reach the HTTP port. Only Waiter's own pods reach the ports between nodes.
+# Anyone may reach the HTTP ports. Only Waiter's own pods reach the ports between nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "waiter.metadata" (list . "waiter") }}
@@ -9,6 +9,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports:
+        - port: 9080
         - port: 9091
     - from:
         - podSelector:

@@ -27,6 +27,16 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
+# The DNS names of tokens lead here, and internal services answer only here. Send no Ingress to this Service.
+apiVersion: v1
+kind: Service
+{{ include "waiter.metadata" (list . "waiter-internal") }}
+spec:
+  ipFamilyPolicy: PreferDualStack
+  selector: { app.kubernetes.io/component: router }
+  ports:
+    - { name: internal, port: 80, targetPort: 9091 }
+---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 {{ include "waiter.metadata" (list . "waiter-router") }}

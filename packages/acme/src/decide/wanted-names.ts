@@ -27,9 +27,9 @@ export type Source =
   | { readonly kind: 'file' }
   | { readonly kind: 'skipped'; readonly reason: string }
 
-/** Returns the host names of a token. A name without a dot, or below `localhost`, is not public and is left out. */
+/** Returns the public host names of a token: none without a dot, none below `localhost`, and none of an internal token. */
 export function readTokenNames(token: string, record: TokenRecord | undefined): TokenNames | undefined {
-  if (record === undefined || record.deleted === true) return undefined
+  if (record === undefined || record.deleted === true || record.internal === true) return undefined
   const names = new Map<string, string>()
   for (const { name, prefix } of [...hostEntriesOf(record), { name: foldHost(token), prefix: '' }])
     if (name.includes('.') && !name.endsWith('.localhost') && !names.has(name)) names.set(name, prefix)

@@ -158,6 +158,10 @@ function isWorking({ status }: CallAnswer): boolean {
 /** Authorizes the call in the same way as any request to the service. */
 function authorize(parts: ApiParts, call: ApiCall, ticket: AsyncTicket, { definition }: InstancePlace): void {
   const { isOpen: isAuthenticationDisabled, isPreauthorized, token } = ticket
+  const record = token ? parts.tokens.find(token)?.record : undefined
+  const isInternal = definition.core.internal === true || record?.internal === true
+  if (isInternal && !parts.internalGate.admitsTo(call.env.exchange, { token: token ?? '', owner: record?.owner ?? '' }))
+    throw unknownRequest()
   const needsLogin = !isAuthenticationDisabled && token !== undefined
   const refusal = needsLogin ? parts.foreignPages.refuseTicket(call.env.exchange, token) : undefined
   if (refusal !== undefined) throw new WaiterError(refusal.message, { code: 'WTR_FORBIDDEN', status: refusal.status })

@@ -70,7 +70,7 @@ interface PingQuery {
 async function ping(parts: ApiParts, call: ApiCall, { isLatest, hasState, isForOwner }: PingQuery): Promise<Response> {
   const { exchange, context, identity, waiterHeaders } = call.env
   // Both the user and the service come from this one reading, because the token may be written at any moment.
-  const selection = await parts.finder.select(exchange, waiterHeaders)
+  const selection = await parts.finder.select(exchange, waiterHeaders, identity?.principal)
   const discovery = selection.discovery.ok ? selection.discovery.value : undefined
   const token = waiterHeaders.get('token') ?? discovery?.records[0]?.token
   const refuse = (result: PingResult): Response =>

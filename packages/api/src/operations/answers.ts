@@ -76,6 +76,7 @@ export function createAnswers({
     description: async ({ serviceId }) => findDescription(serviceId) ?? null,
     references: async ({ serviceId }) => findReferences(serviceId),
     'quiet-senders': async ({ serviceId }) => table.quietSenders.list(serviceId),
+    'guards-internal': async () => true,
     usage: async () => usageOf(table),
     'async-held': async ({ requestId }) => asyncRequests.isHeld(requestId),
     'async-complete': async ({ requestId }) => asyncRequests.complete(requestId),

@@ -8,12 +8,14 @@ import {
   listNovelties,
   type Novelty,
 } from '@waiter/services'
-import type { ApiParts } from '../api-context.ts'
+import { type ApiParts, leaderOf } from '../api-context.ts'
+import { requireGuards } from '../writers/require-guards.ts'
 
 /** @throws WaiterError 409 if the body brings a key or a part of a value that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {
-  const stored = parts.tokens.find(token)?.record as JsonObject | undefined
-  await requireKnown(parts, token, listNovelties(body, stored))
+  const stored = parts.tokens.find(token)?.record
+  await requireKnown(parts, token, listNovelties(body, stored as JsonObject | undefined))
+  await requireGuards(body, stored, () => leaderOf(parts))
 }
 
 /** @throws WaiterError 409 if a member of the cluster runs a release that lacks the feature */

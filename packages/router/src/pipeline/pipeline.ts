@@ -35,7 +35,7 @@ import type { Tracer } from '../request/tracer.ts'
 import { suspendedError } from '../services/request-errors.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
 import type { ServiceTable } from '../services/service-table.ts'
-import type { DescriptorCache, Selection } from '../versions/descriptor-cache.ts'
+import type { Selection } from '../versions/descriptor-cache.ts'
 import type { VersionChooser } from '../versions/version-chooser.ts'
 import { classifyRequest } from './classify.ts'
 import { NoWakeRequests } from './no-wake-requests.ts'
@@ -64,10 +64,9 @@ export interface ApiServer {
 export interface PipelineOptions {
   readonly api: ApiServer
   readonly table: ServiceTable
-  readonly descriptors: Pick<DescriptorCache, 'select'>
   readonly versions: Pick<VersionChooser, 'findReplacement' | 'findSessionVersions' | 'isOutdated'>
   readonly sessionCookies: SessionCookies
-  readonly finder: Pick<ServiceFinder, 'select' | 'refresh'>
+  readonly finder: Pick<ServiceFinder, 'select' | 'selectKnown' | 'refresh'>
   readonly admission: Pick<AdmissionGates, 'admit'>
   readonly authentication: Pick<RequestAuthentication, 'identityProvider' | 'onlyPrincipal'>
   readonly entitlements: Entitlements
@@ -157,7 +156,7 @@ export class Pipeline {
     const isShared =
       isApi && isSharedPath(head.path) && !this.#options.isWaiterHost(head.host) && !waiterHeaders?.has('token')
     if (head.method === 'OPTIONS' && this.#options.cors.isPreflight(exchange)) {
-      const { discovery } = this.#options.descriptors.select(head, undefined)
+      const { discovery } = this.#options.finder.selectKnown(exchange, undefined)
       const isApplications = isShared && this.#ownerOf(readSharedPreflight(head), discovery) !== 'waiter'
       this.#answerPreflight(exchange, context, isApi && !isApplications)
       return
@@ -207,7 +206,7 @@ export class Pipeline {
 
   #serveByService(exchange: Exchange, context: RequestContext, given: WaiterHeaders | undefined): void {
     const waiterHeaders = given && this.#options.foreignPages.withoutOwnToken(exchange, given)
-    const selection = this.#options.descriptors.select(exchange.head, waiterHeaders)
+    const selection = this.#options.finder.selectKnown(exchange, waiterHeaders)
     if (namesUnknownToken(selection)) void this.#admitUnknown(exchange, context, waiterHeaders)
     else this.#admit({ exchange, context, headers: waiterHeaders, selection })
   }
@@ -290,7 +289,7 @@ export class Pipeline {
     const meant = isToken ? { token: head.host } : undefined
     const exchange = this.#logged(original, context, isApi ? 'waiter-api' : 'waiter-proxy', meant)
     const origin = head.get('origin') ?? ''
-    const { discovery } = this.#options.descriptors.select(head, undefined)
+    const { discovery } = this.#options.finder.selectKnown(exchange, undefined)
     const rules = discovery.ok ? discovery.value.metadata['cors-rules'] : undefined
     const verdict =
       isApi && !isCorsByToken(head.path)

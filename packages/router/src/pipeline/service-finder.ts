@@ -10,16 +10,26 @@ import {
   withoutPort,
 } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
+import type { InternalGate } from '../gates/internal-gate.ts'
 import type { KnownDescriptions } from '../services/known-descriptions.ts'
 import { maintenanceError } from '../services/request-errors.ts'
 import type { TokenReplica } from '../tokens/token-replica.ts'
-import type { DescriptorCache, Requester, Resolution, Selection } from '../versions/descriptor-cache.ts'
+import { type DescriptorCache, type Requester, type Resolution, Selection } from '../versions/descriptor-cache.ts'
 
 /** The limit on token names that are looked up in the store for one request. */
 const TOKENS_MAX = 16
+const NOT_ADMITTED = Selection.refusing({
+  kind: 'forbidden',
+  status: 404,
+  message:
+    'This service is internal. Only callers inside reach it, under its internal names, and not by x-waiter-token (docs/reference/internal-services.md)',
+  errorClass: 'waiter.ServiceUnknown',
+  details: {},
+})
 
 export interface ServiceFinderOptions {
   readonly descriptors: Pick<DescriptorCache, 'select'>
+  readonly internalGate: Pick<InternalGate, 'admits'>
   readonly tokens: Pick<TokenReplica, 'completeVersion' | 'find' | 'learn'>
   readonly descriptions: Pick<KnownDescriptions, 'find' | 'learn'>
   readonly store: Pick<KeyValueStore, 'get'>
@@ -37,17 +47,28 @@ export class ServiceFinder {
     this.#options = options
   }
 
+  /**
+   * Resolves a request's tokens among those that this router knows.
+   *
+   * @param pinger see `InternalGate.admits`
+   */
+  selectKnown(exchange: Exchange, headers: WaiterHeaders | undefined, pinger?: string): Selection {
+    const selection = this.#options.descriptors.select(exchange.head, headers)
+    if (!selection.isInternal || !selection.discovery.ok) return selection
+    return this.#options.internalGate.admits(exchange, selection.discovery.value, pinger) ? selection : NOT_ADMITTED
+  }
+
   /** Resolves a request's tokens. Falls back to this router's cached tokens if the store cannot be read. */
-  async select(exchange: Exchange, headers: WaiterHeaders | undefined): Promise<Selection> {
-    const { descriptors, log } = this.#options
+  async select(exchange: Exchange, headers: WaiterHeaders | undefined, pinger?: string): Promise<Selection> {
+    const { log } = this.#options
     const { head } = exchange
-    const selection = descriptors.select(head, headers)
+    const selection = this.selectKnown(exchange, headers, pinger)
     if (!namesUnknownToken(selection)) return selection
     const names = headers?.get('token') ?? namesOf(head).join(',')
     try {
       const isByHost = selection.discovery.ok
       const learned = await Promise.all([this.#learnTokens(names), isByHost && this.#learnListing(head.host)])
-      return learned.includes(true) ? descriptors.select(head, headers) : selection
+      return learned.includes(true) ? this.selectKnown(exchange, headers, pinger) : selection
     } catch (cause) {
       log.warn({ err: cause, token: names }, 'could not look up a token in the store; using the cached tokens')
       return selection
@@ -71,7 +92,7 @@ export class ServiceFinder {
   }
 
   /**
-   * Returns the service that would serve this requester.
+   * Returns the service that would serve this requester. It is for API calls that send nothing to that service.
    *
    * @param options `isLatest` selects the tokens' current version, even while an older version serves their requests
    */
@@ -81,7 +102,7 @@ export class ServiceFinder {
     requester: Requester,
     { isLatest = false }: { readonly isLatest?: boolean } = {},
   ): Promise<Resolution> {
-    const selection = await this.select(exchange, headers)
+    const selection = await this.select(exchange, headers, requester.principal)
     const maintenance = selection.discovery.ok ? selection.discovery.value.maintenance : undefined
     if (maintenance !== undefined) return maintenanceError(maintenance)
     return isLatest ? selection.resolveLatestFor(requester) : selection.resolveFor(requester, exchange.head)

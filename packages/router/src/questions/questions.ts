@@ -18,6 +18,8 @@ export interface Questions extends LeaderQuestions {
   references: { readonly argument: { readonly serviceId: string }; readonly answer: TokenSets | null }
   /** Returns the senders whose requests have found a service quiet. Routers of earlier releases return null. */
   'quiet-senders': { readonly argument: { readonly serviceId: string }; readonly answer: readonly QuietSender[] | null }
+  /** Routers of releases without internal services return null. */
+  'guards-internal': { readonly argument: null; readonly answer: true | null }
   /** Returns this router's counters, one row per service. */
   usage: { readonly argument: null; readonly answer: Readonly<Record<string, UsageRow>> }
   /** Returns true if this router holds the slot of the asynchronous request. */

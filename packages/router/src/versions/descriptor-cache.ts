@@ -12,6 +12,7 @@ import {
   isOwnHostName,
   matchRoute,
   type NoWakeMatcher,
+  namesInternalService,
   type ResolveInput,
   resolveDiscovery,
   type ServiceDescription,
@@ -93,7 +94,10 @@ export class DescriptorCache {
     this.#options = options
   }
 
-  /** Looks up the tokens and headers by which a request names its service. It runs before authentication. */
+  /**
+   * Looks up the tokens and headers by which a request names its service. It runs before authentication. Clients'
+   * requests go through `ServiceFinder`, which guards internal services.
+   */
   select(head: RequestHead, headers: WaiterHeaders | undefined): Selection {
     const isCacheable =
       headers === undefined ||
@@ -177,10 +181,13 @@ export class DescriptorCache {
     const resolve: Resolve = (discovery, { principal, hasConsent = false, isIdOnly = false }, wanted) =>
       this.#resolve(discovery, { ...input, requester: principal, hasConsent, isIdOnly }, { isRemembered, wanted })
     // Failures are not cached, so that a client that tries random names cannot evict useful entries.
-    const selection = new Selection(discoverService(input), resolve, () => {
+    const onSuccess = (): void => {
       this.#entryCount += 1
       place?.selections.set(place.name, selection)
-    })
+    }
+    const discovery = discoverService(input)
+    const isInternal = discovery.ok && namesInternalService(discovery.value, input.findToken)
+    const selection = new Selection(discovery, resolve, onSuccess, isInternal)
     return selection
   }
 
@@ -202,6 +209,8 @@ export class Selection {
   readonly discovery: Result<Discovery, DescriptorError>
   /** True if the result depends only on the requester: no maintenance, redirect or disabled authentication applies. */
   readonly isPlain: boolean
+  /** True if only the requests that `InternalGate` admits may use this selection. */
+  readonly isInternal: boolean
   /** Undefined unless the tokens have `no-wake` rules. */
   readonly matchNoWake: NoWakeMatcher | undefined
   readonly #resolve: Resolve
@@ -212,8 +221,9 @@ export class Selection {
   #last: Choice | undefined
   #observing: Selection | undefined
 
-  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, onSuccess: () => void) {
+  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, onSuccess: () => void, isInternal: boolean) {
     this.discovery = discovery
+    this.isInternal = isInternal
     this.#resolve = resolve
     this.#onSuccess = onSuccess
     this.matchNoWake = discovery.ok ? compileNoWake(discovery.value.metadata['no-wake']) : undefined
@@ -224,6 +234,12 @@ export class Selection {
       !discovery.value.isAuthenticationDisabled
   }
 
+  /** Creates a selection that refuses every requester. */
+  static refusing(error: DescriptorError): Selection {
+    const resolution = { ok: false, error } as const
+    return new Selection(resolution, () => ({ resolution, splitter: undefined }), () => undefined, false)
+  }
+
   /** The same selection for `no-wake` requests. Resolving it starts no version. */
   get observing(): Selection {
     const resolve = this.#resolve
@@ -231,6 +247,7 @@ export class Selection {
       this.discovery,
       (found, user) => resolve(found, user, 'observed'),
       this.#onSuccess,
+      this.isInternal,
     )
     return this.#observing
   }

@@ -9,6 +9,7 @@ import {
   latestUpdateMs,
   mayGoBack,
   mayServeInPlaceOf,
+  wouldPublish,
   mayStandIn,
   type ResolveInput,
   resolveDescriptor,
@@ -163,7 +164,7 @@ function roleOf({ discovery }: Descriptor, latest: Descriptor, findRollout: Find
 function recordedFallbacks(latest: Descriptor, input: ResolveInput, findRollout: FindRollout) {
   return latest.tokens.flatMap(source => {
     const write = findRollout(source.token)?.fallback?.token
-    if (write === undefined) return []
+    if (write === undefined || wouldPublish(write, latest.core)) return []
     const findToken = (name: string) => (name === source.token ? (write as TokenRecord) : input.findToken(name))
     const resolved = resolveDescriptor({ ...input, findToken })
     return resolved.ok ? [{ descriptor: resolved.value, source }] : []

@@ -12,6 +12,7 @@ import {
   type ResolveInput,
   resolveDescriptor,
   stopsBeforeStart,
+  wouldPublish,
 } from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -203,7 +204,7 @@ export class VersionChooser implements VersionFacts {
     // A user may have consented to one service only.
     const needsConsent = input.hasConsent === true && serviceId !== latest.serviceId
     const isCovered = ownersOf(discovery) === ownersOf(latest.discovery) && discovery.maintenance === undefined
-    return isCovered && !needsConsent ? resolved.value : undefined
+    return isCovered && !needsConsent && !wouldPublish(resolved.value.core, latest.core) ? resolved.value : undefined
   }
 
   /** Handles a new leader. The next request for a new version is reported to it; nothing is replayed. */

@@ -23,7 +23,9 @@ export function listPlatforms({ 'scheduler-config': config }: Settings): readonl
 export function routerServiceOf(settings: Settings): ServicesConfig['routerService'] {
   const [, { kubernetes } = {}] = listPlatforms(settings).find(([, one]) => hasRouterService(one)) ?? []
   const service = parseRouterService(kubernetes?.['router-service'] ?? '')
-  return service && { ...service, tokenNamespace: kubernetes?.['dns-names'] ? kubernetes['dns-namespace'] : undefined }
+  const tokenNamespace = kubernetes?.['dns-names'] ? kubernetes['dns-namespace'] : undefined
+  const insideName = kubernetes?.['dns-service']
+  return service && { ...service, tokenNamespace, ...(insideName !== undefined && { insideName }) }
 }
 
 function hasRouterService({ kind, kubernetes }: PlatformSettings): boolean {

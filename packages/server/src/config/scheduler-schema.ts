@@ -60,6 +60,11 @@ const kubernetes = section('Instances as pods.', {
   'dns-namespace': kubernetesName
     .optional()
     .describe('The namespace of the DNS names of tokens that are not objects. No pods may run in it.'),
+  'dns-service': kubernetesName
+    .optional()
+    .describe(
+      'The Service to which DNS names lead, in the namespace and with the port of `router-service`. Default: that Service.',
+    ),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'access-file': z

@@ -313,6 +313,14 @@ export const settingsSchema = z.strictObject({
     .max(65_535)
     .default(9091)
     .describe('Port of the first router; other nodes on this machine use the next ports. 0: any free port.'),
+  'public-port': z
+    .int()
+    .min(0)
+    .max(65_535)
+    .optional()
+    .describe(
+      'A second port, for clients from outside. It serves all but [internal services](internal-services.md), which then answer everybody who reaches `port`.',
+    ),
   workers: z
     .union([z.int().min(1).max(WORKERS_MAX), z.literal('auto')])
     .default('auto')

@@ -1,7 +1,9 @@
+import { requireGuards } from '@waiter/api/require-guards'
 import { TokenService } from '@waiter/api/token-service'
 import type { Logger } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { Leader } from '@waiter/leader'
+import type { LeaderApi } from '@waiter/protocol'
 import { TokenReplica } from '@waiter/router/tokens'
 import {
   objectOfToken,
@@ -86,6 +88,7 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       return computeStanding({ token, record, versions, services, rollout, findSuspension, config, nowMs })
     },
     write: async ({ token, uid, body }, confirm) => {
+      await requireGuards(body, replica.find(token)?.record, () => routersOf(leader))
       await writer.post({ token, body, objectUid: uid, requester: String(body['owner']), nowMs: Date.now() }, confirm)
     },
     retry: async ({ token, record, latest }, confirm) => {
@@ -102,6 +105,17 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
       const succession = planSuccession(standing, resolved.value)
       if (succession === undefined) leader.need(resolved.value.definition, resolved.value.reference)
       else leader.succeed(succession)
+    },
+  }
+}
+
+/** Lets the leader's own process ask the routers as a router does. */
+function routersOf(leader: Leader): Pick<LeaderApi, 'askRouters'> {
+  return {
+    askRouters: async (topic, argument, timeoutMs) => {
+      const asked = await leader.askRouters({ topic, argumentJson: JSON.stringify(argument) }, timeoutMs)
+      const answers = asked.answers.map(({ routerId, answerJson }) => ({ routerId, answer: JSON.parse(answerJson) }))
+      return { answers, silentRouterIds: asked.silentRouterIds }
     },
   }
 }

@@ -15,12 +15,13 @@ export function announceReady(
 ): void {
   const routers = cluster.nodes.flatMap(node => node.http || [])
   if (options.isJson) {
-    const nodes = cluster.nodes.map(({ id, pid, roles, http, https, workers, grpc }) => ({
+    const nodes = cluster.nodes.map(({ id, pid, roles, http, https, public: publicUrl, workers, grpc }) => ({
       id,
       pid,
       roles,
       http,
       https,
+      public: publicUrl,
       workers,
       grpc,
     }))
@@ -36,12 +37,12 @@ export function announceReady(
     isTerminal: process.stdout.isTTY === true,
     isCheckout: process.env['npm_lifecycle_event'] === 'start' && existsSync(EXAMPLE),
   })
-  const secure = cluster.nodes.flatMap(node => node.https ?? [])
+  const others = cluster.nodes.flatMap(node => [node.public ?? [], node.https ?? []].flat())
   const { output, stop } = describeInstances(options.platforms, options.data)
   process.stdout.write(`
 Waiter is ready.
 
-  routers    ${[...routers, ...secure].join('  ')}
+  routers    ${[...routers, ...others].join('  ')}
   dashboard  ${url}/
   services   ${url}/apps
   data       ${options.data.path}

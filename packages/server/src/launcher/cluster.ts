@@ -6,6 +6,7 @@ import { readMachineSize } from '@waiter/drivers/machine'
 import type { Settings } from '../config/schema.ts'
 import { countWorkers } from '../count-workers.ts'
 import { planNodePorts } from '../host.ts'
+import { requireDistinctPorts } from '../listening.ts'
 import type { LogTarget } from '../logging.ts'
 import type { Bind, ChildContext, ClusterSecrets, HostContext } from '../process/messages.ts'
 import type { Predecessor } from '../reload/protocol.ts'
@@ -35,6 +36,8 @@ export interface RunningNode {
   readonly http: string
   /** The HTTPS URL, or undefined without TLS. */
   readonly https: string | undefined
+  /** The URL of the public port, if there is one. */
+  readonly public: string | undefined
   /** The number of router processes that share the node's port. */
   readonly workers: number
   /** The gRPC address of the node's control process, or of one that its routers use. */
@@ -100,7 +103,7 @@ export async function startCluster(given: ClusterSpec): Promise<RunningCluster> 
     for (const { workers } of routers) workers.send({ kind: 'router-ended', routerId })
   }
   const routers: NodeRouters[] = nodeIds.map((nodeId, index) =>
-    createRouters(spec, { nodeId, index, onDrain, onEnd }, () => controls),
+    createRouters(spec, { nodeId, index, nodes: nodeIds.length, onDrain, onEnd }, () => controls),
   )
   const controls: ControlGroup = new ControlGroup({
     members,
@@ -196,7 +199,7 @@ async function settleAll<T>(promises: readonly Promise<T>[]): Promise<T[]> {
 
 function describeNode(
   { nodeId, workers, count }: NodeRouters,
-  { http, https }: RouterAddresses,
+  addresses: RouterAddresses,
   cluster: { readonly controls: ControlGroup; readonly controlIds: readonly string[]; readonly isAlone: boolean },
 ): RunningNode {
   const { controls, controlIds, isAlone } = cluster
@@ -205,8 +208,7 @@ function describeNode(
     id: nodeId,
     pid: isAlone ? process.pid : (controls.pidOf(nodeId) ?? workers.pid ?? 0),
     roles: [...(controlIds.includes(nodeId) ? ['control' as const] : []), ...(count > 0 ? ['router' as const] : [])],
-    http,
-    https,
+    ...addresses,
     workers: count,
     grpc: (own ?? controls.members[0])?.grpc ?? '',
   }
@@ -215,6 +217,8 @@ function describeNode(
 interface NodeRoutersSpec {
   readonly nodeId: string
   readonly index: number
+  /** The number of nodes on this host. */
+  readonly nodes: number
   /** Called when the node's workers start or stop draining. */
   readonly onDrain: () => void
   /** Called when one of the node's workers has exited. */
@@ -223,11 +227,13 @@ interface NodeRoutersSpec {
 
 function createRouters(
   spec: HostSpec,
-  { nodeId, index, onDrain, onEnd }: NodeRoutersSpec,
+  { nodeId, index, nodes, onDrain, onEnd }: NodeRoutersSpec,
   controls: () => ControlGroup,
 ): NodeRouters {
   const { settings, workers: count } = spec
   const securePort = settings['server-options']['ssl-port']
+  const publicPort = settings['public-port']
+  requireDistinctPorts({ port: httpBindOf(spec, 0).port, securePort, publicPort }, nodes)
   const ports = planNodePorts(settings)
   const workers = new RouterWorkers({
     entry: fileURLToPath(new URL('../router/router-main.ts', import.meta.url)),
@@ -235,6 +241,7 @@ function createRouters(
     isInner: spec.isOneProcess,
     bind: httpBindOf(spec, index),
     securePort: securePort === undefined ? undefined : portOfNode(securePort, index),
+    publicPort: publicPort === undefined ? undefined : portOfNode(publicPort, index),
     startMessage: worker => {
       const role = worker === 1 ? 'router' : `router-${worker}`
       return {

@@ -29,7 +29,7 @@ export function createHandover(parts: HandoverParts): Handover {
     self: {
       startId: parts.host.startId,
       seatOffset: workerOffsetAfter(parts.predecessor),
-      ports: parts.addresses.flatMap(({ http, https }) => [portOf(http), portOf(https)]),
+      ports: parts.addresses.flatMap(node => [node.http, node.https, node.public].map(portOf)),
     },
     noteRouterEnded,
     suspend: async () => {

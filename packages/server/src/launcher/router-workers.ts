@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger } from '@waiter/base'
-import { requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
+import { PUBLIC_PORT_OPTION, requireFreePort, SECURE_PORT_OPTION } from '../listening.ts'
 import type {
   Bind,
   ChildNews,
@@ -22,6 +22,7 @@ const LINGER_MS = 5_000
 export interface RouterAddresses {
   readonly http: string
   readonly https: string | undefined
+  readonly public: string | undefined
 }
 
 /**
@@ -62,8 +63,9 @@ export interface RouterWorkersOptions {
   readonly bind: Bind
   /** The HTTPS port, or undefined without TLS. */
   readonly securePort: number | undefined
+  readonly publicPort: number | undefined
   /** Returns the fields of a worker's start message that this class does not set. */
-  readonly startMessage: (worker: number) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'tls'>
+  readonly startMessage: (worker: number) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'publicPort' | 'tls'>
   readonly onNews?: (news: ChildNews) => void
   /** Called when a worker has exited. Its replacement gets a new router id. */
   readonly onEnd?: (routerId: string) => void
@@ -84,6 +86,7 @@ export class RouterWorkers {
   /** The address that the workers listen on. If the system picks the port, it is known once the first one listens. */
   #address: string | undefined
   #secureAddress: string | undefined
+  #publicAddress: string | undefined
   /**
    * The secret for TLS session tickets. It is regenerated at each start, so that a later leak does not expose recorded
    * traffic.
@@ -101,11 +104,13 @@ export class RouterWorkers {
    * @throws WaiterError WTR_LISTEN_FAILED
    */
   async requireFreePorts(inherited: readonly number[] = []): Promise<void> {
-    const { count, bind, securePort } = this.#options
+    const { count, bind, securePort, publicPort } = this.#options
     if (!isPortShared(count)) return
     if (!inherited.includes(bind.port)) await requireFreePort(bind)
     if (securePort !== undefined && !inherited.includes(securePort))
       await requireFreePort({ ...bind, port: securePort }, SECURE_PORT_OPTION)
+    if (publicPort !== undefined && !inherited.includes(publicPort))
+      await requireFreePort({ ...bind, port: publicPort }, PUBLIC_PORT_OPTION)
   }
 
   /**
@@ -114,7 +119,7 @@ export class RouterWorkers {
    * @throws WaiterError if one fails to start; none is left running then
    */
   async start(): Promise<RouterAddresses> {
-    const { count, bind, securePort } = this.#options
+    const { count, bind, securePort, publicPort } = this.#options
     for (let worker = 1; worker <= count; worker++) this.#children.push(this.#create(worker))
     try {
       const [first, ...others] = this.#children
@@ -122,10 +127,11 @@ export class RouterWorkers {
       const leading = first?.start().then(address => {
         this.#address = address
         this.#secureAddress = first.secureAddress
+        this.#publicAddress = first.addresses?.publicAddress
       })
-      if (bind.port === 0 || securePort === 0) await leading
+      if (bind.port === 0 || securePort === 0 || publicPort === 0) await leading
       await Promise.all([leading, ...others.map(child => child.start())])
-      return { http: this.#address ?? '', https: this.#secureAddress }
+      return { http: this.#address ?? '', https: this.#secureAddress, public: this.#publicAddress }
     } catch (error) {
       await this.stop(0)
       throw error
@@ -172,7 +178,7 @@ export class RouterWorkers {
   }
 
   #create(worker: number): SupervisedChild {
-    const { entry, count, bind, securePort, startMessage, onNews = () => undefined, onEnd, log } = this.#options
+    const { entry, count, bind, securePort, publicPort, startMessage, onNews = () => undefined, onEnd, log } = this.#options
     const child: SupervisedChild = new SupervisedChild(
       entry,
       () => ({
@@ -185,6 +191,7 @@ export class RouterWorkers {
           port: this.#address === undefined ? bind.port : portOf(this.#address),
           isShared: isPortShared(count),
         },
+        publicPort: this.#publicAddress === undefined ? publicPort : portOf(this.#publicAddress),
         tls:
           securePort === undefined
             ? undefined

@@ -72,6 +72,8 @@ export interface RouterStart extends ChildContext {
     /** Whether other workers listen on the same port. */
     readonly isShared: boolean
   }
+  /** The port on which internal services do not answer, if there is one. */
+  readonly publicPort: number | undefined
   readonly tls:
     | {
         readonly port: number
@@ -149,6 +151,8 @@ export interface ChildAddresses {
   readonly address: string
   /** The HTTPS URL, if TLS is enabled. */
   readonly secureAddress?: string | undefined
+  /** The URL of the public port, if there is one. */
+  readonly publicAddress?: string | undefined
   /** For a control process: its Raft address, and since when it has had that address. */
   readonly raftAddress?: string | undefined
   readonly sinceMs?: number | undefined

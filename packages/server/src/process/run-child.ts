@@ -100,8 +100,8 @@ export function runChild<Start extends StartMessage>(
       started => {
         role = started
         releaseMemoryWhenIdle()
-        const { address, secureAddress, raftAddress, peerAddress, sinceMs, routerId } = started
-        send({ kind: 'ready', address, secureAddress, raftAddress, peerAddress, sinceMs, routerId })
+        const { address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId } = started
+        send({ kind: 'ready', address, secureAddress, publicAddress, raftAddress, peerAddress, sinceMs, routerId })
       },
       error => {
         log?.error({ err: error }, 'this process failed to start')

@@ -44,7 +44,7 @@ export class SupervisorLink {
 }
 
 function findObstacle(settings: Settings, port: number): string | undefined {
-  if (port === 0 || settings['server-options']['ssl-port'] === 0)
+  if (port === 0 || settings['server-options']['ssl-port'] === 0 || settings['public-port'] === 0)
     return 'with port 0 the new routers would listen elsewhere: configure a fixed port'
   if (planNodePorts(settings).isFixed)
     return 'a host with cluster ports cannot reload: restart one host after the other (docs/operations/clusters.md)'

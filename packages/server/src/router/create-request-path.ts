@@ -21,6 +21,7 @@ import {
   DescriptorCache,
   ForeignPages,
   ForwardedFields,
+  InternalGate,
   Interstitials,
   type KnownDescriptions,
   OwnAnswers,
@@ -61,6 +62,7 @@ interface Gates {
 /** The components that the request pipeline and Waiter's own HTTP API share. */
 export interface RequestParts extends Gates {
   readonly descriptors: DescriptorCache
+  readonly internalGate: InternalGate
   readonly finder: ServiceFinder
   readonly backendFields: BackendFields
   readonly ownAnswers: OwnAnswers
@@ -85,10 +87,12 @@ export function createRequestParts(options: RouterOptions, state: RouterState): 
   const isTrustedPeer = createPeerTest(options.trustedProxies, options.authentication.authenticator)
   const forwarded = new ForwardedFields(isTrustedPeer, log)
   const { onlyPrincipal } = authentication
+  const internalGate = new InternalGate({ insidePort: () => options.insidePort?.(), config: services, entitlements })
   return {
     ...gates,
     descriptors,
-    finder: new ServiceFinder({ descriptors, tokens, descriptions, store, log }),
+    internalGate,
+    finder: new ServiceFinder({ descriptors, internalGate, tokens, descriptions, store, log }),
     backendFields: new BackendFields({
       routerId,
       version,
@@ -167,7 +171,6 @@ export function createPipeline(
     table,
     versions,
     asyncRequests,
-    descriptors: parts.descriptors,
     finder: parts.finder,
     admission: parts.admission,
     authentication: parts.authentication,

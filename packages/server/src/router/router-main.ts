@@ -37,7 +37,7 @@ import { openKeyFiles } from '../config/key-files.ts'
 import { toEjection, toGossip } from '../config/router-settings.ts'
 import { toAuthentication, toCors, toServicesConfig } from '../config/services-config.ts'
 import { isLoopback } from '../host.ts'
-import { listenOrExplain, SECURE_PORT_OPTION } from '../listening.ts'
+import { listenOrExplain, PUBLIC_PORT_OPTION, type RouterPorts, SECURE_PORT_OPTION } from '../listening.ts'
 import { LogFile } from '../log-file.ts'
 import { openNodeAuth } from '../node-security.ts'
 import type { RouterStart } from '../process/messages.ts'
@@ -75,6 +75,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   const routerId = createRouterId(message)
   let securePort: number | undefined
   const httpsPort = () => securePort
+  let insidePort: number | undefined
   const tls = message.tls && (await openTls(message, { store, httpsPort, log }, certs => router.setCertificates(certs)))
   const keyFiles = await openKeyFiles(settings, process.env, log)
   const fullDisks = watchFullDisks(message, store, log)
@@ -96,6 +97,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     trustedProxies: settings['trusted-proxies'],
     hasPrivateMetrics: !settings['authenticator-config']['public-metrics'],
     httpsPort,
+    insidePort: () => insidePort,
     hasCertificate: tls && (host => tls.files.covers(host) || tls.acme?.find(host) !== undefined),
     createSlotExchange: find => new SlotExchange({ routerId, clients, find, log }),
     store,
@@ -136,8 +138,10 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     log,
   })
   const port = await listenOrExplain(() => router.listen({ ...bind, reusePort: bind.isShared }), bind)
+  if (message.publicPort !== undefined) insidePort = port
+  const publicPort = await listenPublicly(router, message)
   securePort = tls && (await listenSecurely(router, bind, tls))
-  const { httpUrl, httpsUrl } = urlsOf(message, port, securePort)
+  const { httpUrl, httpsUrl, publicUrl } = urlsOf(message, { port, securePort, publicPort })
   const peers = await listenForPeers(router, message, auth)
   const gossip = router.gossip && (await keepGossip(message, router.gossip, log))
   router.gossip?.introduce({ routerId, nodeId, version: VERSION, httpUrl, peerAddress: peers.address })
@@ -166,10 +170,11 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
   parent.onRouterEnded(routerId => agent.reportEnded(routerId))
   parent.onDrain(isDraining => router.setDraining(isDraining))
   const end = (graceMs: number): Promise<unknown> => Promise.all([gossip?.stop(), router.stop(graceMs)])
-  log.info({ httpUrl, httpsUrl, routerId }, 'router ready')
+  log.info({ httpUrl, httpsUrl, publicUrl, routerId }, 'router ready')
   return {
     address: httpUrl,
     secureAddress: httpsUrl,
+    publicAddress: publicUrl,
     peerAddress: peers.address,
     routerId,
     stop: async (graceMs, { lingerMs }) => {
@@ -260,12 +265,13 @@ function openSiblings({ workers }: RouterStart, auth: NodeAuth, parent: ParentLi
 }
 
 /** The URLs for clients. A router that listens on all interfaces uses its host's advertised address. */
-function urlsOf({ bind, host: { advertise } }: RouterStart, port: number, securePort: number | undefined) {
+function urlsOf({ bind, host: { advertise } }: RouterStart, { port, securePort, publicPort }: RouterPorts) {
   const isEverywhere = bind.host === '0.0.0.0' || bind.host === '::'
   const host = isEverywhere && !isLoopback(advertise) ? advertise : bind.host
   return {
     httpUrl: `http://${formatAddress(host, port)}`,
     httpsUrl: securePort === undefined ? undefined : `https://${formatAddress(host, securePort)}`,
+    publicUrl: publicPort === undefined ? undefined : `http://${formatAddress(host, publicPort)}`,
   }
 }
 
@@ -305,6 +311,12 @@ async function openTls(
     ticketSecret: Buffer.from(tls?.ticketSecret ?? '', 'base64'),
   }
   return { files, acme, port: tls?.port ?? 0, terms }
+}
+
+async function listenPublicly(router: Router, { bind, publicPort }: RouterStart): Promise<number | undefined> {
+  if (publicPort === undefined) return undefined
+  const where = { host: bind.host, port: publicPort }
+  return await listenOrExplain(() => router.listen({ ...where, reusePort: bind.isShared }), where, PUBLIC_PORT_OPTION)
 }
 
 async function listenSecurely(router: Router, bind: RouterStart['bind'], tls: OpenTls): Promise<number> {

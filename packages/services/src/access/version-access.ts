@@ -2,6 +2,7 @@ import type { Discovery } from '../request/descriptor.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import type { Entitlements } from './entitlements.ts'
 import { mayReadTokenEnv } from './env-access.ts'
+import { wouldPublish } from './internal-service.ts'
 
 /** The user to whom a token is shown. */
 export interface TokenViewer {
@@ -48,6 +49,7 @@ export function isOfFormerOwner(latest: Discovery, former: Discovery): boolean {
  * directory, which the new owner must not get.
  */
 export function mayServeInPlaceOf(latest: Discovery, former: Discovery): boolean {
+  if (wouldPublish(former.template, latest.template)) return false
   if (latest.records.some(({ record }, index) => wasDeletedSince(record, former.records[index]?.record ?? record)))
     return false
   const authenticationOf = ({ template }: Discovery): string => template.authentication ?? 'standard'

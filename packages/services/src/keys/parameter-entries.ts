@@ -203,6 +203,15 @@ export const PARAMETER_ENTRIES = {
     default: 7200,
     about: 'Older instances are replaced. 0: never.',
   },
+  internal: {
+    since: '0.4.0',
+    isTokenOnly: true,
+    isOwnerOnly: true,
+    makesPrivate: true,
+    check: booleanValue,
+    about: '`true`: only [callers inside](internal-services.md) reach the service.',
+    aboutInObjects: 'Only callers in the cluster reach the service, and only by its DNS names. No Ingress does.',
+  },
   'interstitial-secs': {
     since: '0.1.0',
     ...OVERRIDABLE,

@@ -112,7 +112,8 @@ function assemble(
       down === undefined
         ? undefined
         : { token: down.token, owner: down.record.owner, message: down.record.maintenance!.message },
-    isHttpsRedirected: metadata['https-redirect'],
+    // The port for HTTPS is a public one.
+    isHttpsRedirected: metadata['https-redirect'] && merged.internal !== true,
     // Authentication can be disabled only if the request names a single token. Otherwise an anonymous request could
     // combine tokens to inject one token's variables into another user's service.
     isAuthenticationDisabled: names.length === 1 && records[0]?.record.authentication === 'disabled',

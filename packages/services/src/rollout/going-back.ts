@@ -1,4 +1,5 @@
 import type { Millis } from '@waiter/base'
+import { wouldPublish } from '../access/internal-service.ts'
 import type { ServicesConfig } from '../config.ts'
 import { profileParameters } from '../description/effective-description.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
@@ -10,7 +11,7 @@ import { isSettled, type RolloutRecord, splitsTraffic } from './rollout-record.t
 export function mayGoBack(record: RolloutRecord, config: ServicesConfig, nowMs: Millis): boolean {
   const { latest, fallback } = record
   if (fallback?.isGood !== true || isSettled(record, nowMs)) return false
-  return allowsWithdrawal(latest.token, config) && !narrowsAccess(fallback.token, latest.token, config)
+  return allowsWithdrawal(latest.token, config) && !barsWayBack(fallback.token, latest.token, config)
 }
 
 /** Returns false if the write's settings forbid withdrawals. */
@@ -20,8 +21,9 @@ export function allowsWithdrawal(write: PreviousToken, config: ServicesConfig): 
   return metadata['fallback-period-secs'] > 0 || splitsTraffic(write) || isSingleInstance(write)
 }
 
-/** Returns true if the earlier write admits somebody whom the later one does not. */
-export function narrowsAccess(earlier: PreviousToken, later: PreviousToken, config: ServicesConfig): boolean {
+/** Returns true if going back would admit somebody whom the later write excludes, or publish an internal version. */
+export function barsWayBack(earlier: PreviousToken, later: PreviousToken, config: ServicesConfig): boolean {
+  if (wouldPublish(earlier, later)) return true
   const [before, after] = [accessOf(earlier, config), accessOf(later, config)]
   return (before.isAnonymous && !after.isAnonymous) || (after.user !== '*' && after.user !== before.user)
 }

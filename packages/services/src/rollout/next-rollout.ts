@@ -6,7 +6,7 @@ import { pickEditable, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
 import { writesOf } from '../versions/former-versions.ts'
 import { WITHDRAWALS_PER_TOKEN_MAX, type Withdrawal, type WithdrawalRecord } from '../versions/withdrawal.ts'
-import { allowsWithdrawal, mayGoBack, narrowsAccess } from './going-back.ts'
+import { allowsWithdrawal, mayGoBack, barsWayBack } from './going-back.ts'
 import { findLeftWrites } from './rolled-back.ts'
 import {
   descriptionKey,
@@ -156,7 +156,7 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, co
   }
   const fallback = chooseFallback(record, latest)
   const hasWayBack = (): boolean =>
-    isSame || (fallback?.isGood === true && !narrowsAccess(fallback.token, write, config))
+    isSame || (fallback?.isGood === true && !barsWayBack(fallback.token, write, config))
   const isLifted = (): boolean => isRetry(record, write) || !allowsWithdrawal(write, config) || !hasWayBack()
   const withdrawn = record.withdrawn
     .filter(one => one.key !== key || !isLifted())

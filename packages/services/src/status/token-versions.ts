@@ -117,7 +117,12 @@ export function planRollback({ token, latest, rollout, to, viewer }: RollbackInp
   // Drop `traffic-split`, because it would send a share of the requests to the version that the user is rolling back.
   const restored = Object.entries(editableOf(target)).filter(([key]) => !KEPT_KEYS.has(key) && key !== 'traffic-split')
   const kept = Object.entries(editableOf(latest)).filter(([key]) => KEPT_KEYS.has(key))
-  return ok(Object.fromEntries([...restored, ...kept]))
+  return ok({ ...Object.fromEntries([...restored, ...kept]), ...keepInternal(latest) })
+}
+
+/** A rollback never makes a service public. */
+function keepInternal({ internal }: PreviousToken): { readonly internal?: true } {
+  return internal === true ? { internal } : {}
 }
 
 function findLastGood(
@@ -132,7 +137,9 @@ function findLastGood(
   const versions = earlier.filter(record =>
     Object.keys(editableOf(record)).some(key => key !== 'owner' && key !== 'run-as-user'),
   )
-  return versions.find(record => !unwanted.has(descriptionKey(record)) && !unwanted.has(keyWithoutSecrets(record)))
+  const isUnwanted = (record: PreviousToken): boolean =>
+    unwanted.has(descriptionKey(record)) || unwanted.has(keyWithoutSecrets(record))
+  return versions.find(record => !isUnwanted(record) && !isUnwanted({ ...record, ...keepInternal(latest) }))
 }
 
 function findNamed(earlier: readonly PreviousToken[], name: string): PreviousToken | undefined {

@@ -1,5 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
 import { HIDDEN } from '../access/visible-env.ts'
+import { findInternalProblems } from '../access/internal-service.ts'
 import type { ServicesConfig } from '../config.ts'
 import { findKeepProblems } from '../data/kept-paths.ts'
 import type { ServiceDescription } from '../description/description.ts'
@@ -54,6 +55,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
   const lines = [
     ...(feature === undefined ? [] : findPrivateProblems(feature, token, config)),
     ...findSingleInstanceProblems(token, config),
+    ...findInternalProblems(token),
     ...findPlatformProblems(description, config),
     ...findKeepProblems(mergeDefaults(description, config)),
   ]

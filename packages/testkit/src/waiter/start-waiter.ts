@@ -50,6 +50,8 @@ export interface ReadyLine {
     readonly http: string
     /** The HTTPS URL. Present only if TLS is configured. */
     readonly https?: string
+    /** The URL of the public port. Present only if `public-port` is configured. */
+    readonly public?: string
     readonly grpc: string
   }[]
 }

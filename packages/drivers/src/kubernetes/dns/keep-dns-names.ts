@@ -25,10 +25,10 @@ export async function keepDnsNames(options: DnsNamesOptions): Promise<void> {
   const config = policy.get().servicesConfig
   const { routerService } = config
   if (routerService?.tokenNamespace === undefined) return
-  const { tokenNamespace } = routerService
+  const { tokenNamespace, insideName = routerService.name } = routerService
   const spec = {
     cluster: labelValue(options.clusterName),
-    target: hostsOfService(routerService, routerService.domain)[2],
+    target: hostsOfService({ ...routerService, name: insideName }, routerService.domain)[2],
   }
   const nameOfToken = new Map<string, ObjectName>()
   const wantedByNamespace = new Map<string, Set<string>>()

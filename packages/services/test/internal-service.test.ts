@@ -1,0 +1,46 @@
+import { createSimpleEntitlements, tokenUrls } from '@waiter/services'
+import t from 'tap'
+import { barsWayBack } from '../src/rollout/going-back.ts'
+import { planRollback } from '../src/status/token-versions.ts'
+import { validateTokenBody } from '../src/tokens/validate-token-body.ts'
+import { complete, config, record, resolve, resolved } from './fixtures.ts'
+
+const internal = { ...complete, internal: true }
+
+t.test('an internal token has no public host names, and one user', async t => {
+  const problemOf = (body: Record<string, unknown>): string | undefined => {
+    const result = validateTokenBody(body as never, config)
+    return result.ok ? undefined : result.error.message
+  }
+  t.equal(problemOf({ ...internal, hosts: ['db', 'db.internal/api', 'db.localhost'] }), undefined)
+  t.match(problemOf({ ...internal, hosts: ['example.com/api'] }), 'cannot have example.com/api in hosts')
+  t.match(problemOf({ ...internal, 'run-as-user': '*' }), 'internal needs a concrete run-as-user')
+})
+
+t.test('no other token and no header describes the service of an internal token', async t => {
+  const tokens = { one: record(internal), two: record(internal) }
+  const [one, two] = ['one', 'two'].map(host => resolved({ tokens, host }).serviceId)
+  t.not(one, two)
+  t.match(resolve({ with: { 'x-waiter-internal': 'true' } }), { error: { message: /Only a token can set internal/ } })
+})
+
+t.test('going back never makes a service public', async t => {
+  const viewer = { requester: 'alice', entitlements: createSimpleEntitlements() }
+  const rollBack = (...writes: object[]) => {
+    const latest = writes.reduce((previous, write) => record({ ...write, previous }), {}) as ReturnType<typeof record>
+    const plan = planRollback({ token: 'db', latest, rollout: undefined, to: undefined, viewer })
+    return plan.ok ? [plan.value['version'], plan.value['internal']] : plan.error.message
+  }
+  const second = { ...complete, version: 'v2' }
+  t.strictSame(rollBack(complete, second, { ...second, internal: true }), ['v1', true])
+  t.strictSame(rollBack(internal, second), ['v1', true])
+  t.ok(barsWayBack(internal, second, config), 'a public version is not withdrawn in favour of an internal one')
+  t.notOk(barsWayBack(second, internal, config))
+})
+
+t.test('the URLs of an internal token', async t => {
+  const inCluster = 'http://db.apps.svc.cluster.local/'
+  t.strictSame(tokenUrls('db', internal, 'http://localhost:9091', inCluster), [inCluster])
+  t.strictSame(tokenUrls('db', internal, 'http://localhost:9091'), ['http://db.localhost:9091/'])
+  t.strictSame(tokenUrls('db', internal, 'https://waiter.example.com:8443'), ['http://db.localhost/'])
+})
