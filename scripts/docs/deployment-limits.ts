@@ -2,6 +2,7 @@ import { VALUE_BYTES_MAX } from '@waiter/store/port'
 import { PIN_RECORDS_MAX, PIN_UNUSED_MS_MAX } from '../../packages/drivers/src/images/pins.ts'
 import { CALL_MS_MAX } from '../../packages/drivers/src/kubernetes/api/api-client.ts'
 import { OBJECTS_MAX, OBJECTS_PER_NAMESPACE_MAX } from '../../packages/drivers/src/kubernetes/objects/object-cache.ts'
+import { SELECTED_NAMESPACES_MAX } from '../../packages/drivers/src/kubernetes/objects/object-namespaces.ts'
 import {
   LAST_OUTPUT_BYTES_MAX,
   LAST_OUTPUT_TOTAL_MAX,
@@ -81,6 +82,7 @@ export const DEPLOYMENT_LIMITS: readonly LimitSection[] = [
       ],
       ['Kubernetes: WaiterToken objects in one namespace', count(OBJECTS_PER_NAMESPACE_MAX), IGNORED_OBJECTS, FIXED],
       ['Kubernetes: WaiterToken objects in all namespaces', count(OBJECTS_MAX), IGNORED_OBJECTS, FIXED],
+      ['Kubernetes: namespaces chosen by a label', count(SELECTED_NAMESPACES_MAX), 'further ones are ignored', FIXED],
       [
         'Kubernetes, containers: services with [pinned digests](../operations/kubernetes.md#tags-and-digests)',
         count(PIN_RECORDS_MAX),

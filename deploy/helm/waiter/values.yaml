@@ -21,6 +21,10 @@ access: []
 # The namespaces whose WaiterToken objects become tokens. Each must exist, and gets the same three objects.
 objectNamespaces: []
 
+# A label selector for further such namespaces: waiter.internal/objects=true
+# Whoever creates one gives Waiter its rights there (docs/reference/kubernetes-objects.md#choose-namespaces-by-a-label).
+objectNamespaceSelector: ""
+
 # Any keys of docs/reference/configuration.md. They are merged into files/waiter.yaml, and a change restarts the pods.
 config: {}
 

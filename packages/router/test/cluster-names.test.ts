@@ -1,8 +1,8 @@
 import { silentLogger } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
-import { createServicesConfig, createSimpleEntitlements, namespaceUser, tokenUrls } from '@waiter/services'
+import { createServicesConfig, createSimpleEntitlements, namespaceUser, STORE_PREFIXES, tokenUrls } from '@waiter/services'
 import { clusterUrlOf, parseRouterService } from '@waiter/services/cluster-names'
-import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
+import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import { createMemoryStore } from '@waiter/store'
 import t from 'tap'
 import { TokenService } from '../../api/src/writers/token-service.ts'
@@ -31,6 +31,7 @@ function createRouter(config = ON) {
   })
   let version = 1_000
   return {
+    store,
     tokens,
     /** Stores a token without any check, as the reconciler of objects or an earlier configuration may have. */
     put: (token: string, record: object) => tokens.learn(token, JSON.stringify(record), version++),
@@ -94,12 +95,30 @@ t.test("no user takes another's DNS name", async t => {
   await t.resolves(write('ada', 'paths', ['shop.apps/api']))
 })
 
-t.test("the short name of an object leads to no other owner's token", async t => {
-  const { write, writeObject, route } = createRouter()
+t.test('a namespace owns its names before its objects exist', async t => {
+  const { store, write, writeObject, put } = createRouter({ ...ON, objectNamespaces: { pods: ['team'] } })
+  put('old.team', { owner: 'eve', hosts: ['older.team.svc'] })
+  await store.compareAndSet(`${STORE_PREFIXES.objectNamespaces}pods`, 0, JSON.stringify({ all: ['pr-7'], selected: [] }))
+  const refusal = { status: 403, message: /belongs to the Kubernetes namespace/ }
+  for (const name of ['pay.team', 'Pay.Team.svc', 'pay.team.svc.cluster.local', 'pay.team.localhost', 'pay.pr-7']) {
+    await t.rejects(write('eve', name), refusal, name)
+    await t.rejects(write('root', 'mine', [`${name}/x`]), refusal, name)
+    await t.rejects(writeObject('mine', 'other', [name]), refusal, name)
+  }
+  await t.rejects(write('root', 'mine', ['*.team.svc']), refusal)
+  await t.resolves(write('eve', 'mine', ['pay.team.example.com', 'pay.unlisted', 'www.pay.team']))
+  await t.resolves(writeObject('pay', 'team', ['billing.team.svc']), 'the namespace itself may use them')
+  await t.resolves(write('eve', 'old.team', ['older.team.svc']), 'an existing token keeps its names')
+  await t.rejects(writeObject('older', 'team'), /its DNS name older.team.svc belongs to the token old.team/)
+})
+
+t.test("nobody newly takes the short name of another owner's object", async t => {
+  const { write, writeObject, route, tokens } = createRouter()
   await write('eve', 'Cart', ['blog/x'])
-  await t.rejects(writeObject('cart', 'team'), /its DNS name cart belongs to the token Cart/)
-  await t.rejects(writeObject('blog', 'team'), /its DNS name blog belongs to the token Cart/)
+  for (const name of ['cart', 'blog']) await t.resolves(writeObject(name, 'team'), 'a short name never blocks an object')
   for (const namespace of ['team', 'other']) await writeObject('shop', namespace)
+  const holderOf = (name: string) => findShortNameHolder({ token: `${name}.team`, owner: 'namespace team' }, tokens)
+  t.strictSame(['cart', 'blog', 'shop'].map(holderOf), ['Cart', 'Cart', undefined])
   await t.rejects(write('eve', 'Shop'), /pods may leave out their own namespace, so it is the same as shop.team/)
   await t.rejects(write('eve', 'mine', ['shop/x']), /hosts cannot have shop/)
   await t.rejects(writeObject('shop', 'other', ['shop']), /hosts cannot have shop/)

@@ -23,6 +23,8 @@ export interface ServicesConfig extends PodFieldsConfig {
   readonly machineHostname?: string | undefined
   /** The Kubernetes Service in front of the routers, if it is configured. */
   readonly routerService?: RouterService | undefined
+  /** The configured `object-namespaces` of each Kubernetes platform. The store has those that the leader has added. */
+  readonly objectNamespaces?: Readonly<Record<string, readonly string[]>>
   readonly defaults: DefaultedParameters
   /** True if operators have set the default of `health-check-url`, so applications are expected to serve that page. */
   readonly isHealthCheckUrlChosen?: boolean

@@ -140,6 +140,12 @@ const KINDS = {
   checkpoints: { prefix: 'platforms/', content: 'checkpoints: the addresses of pods and tasks', writers: ['leader'] },
   /** Platform and service id → `PinRecord` of `@waiter/drivers`. */
   imagePins: { prefix: 'image-pins/', content: 'the digests of images', writers: ['leader', 'hosts'] },
+  /** Platform → `NamespacesRecord`. */
+  objectNamespaces: {
+    prefix: 'object-namespaces/',
+    content: 'the Kubernetes namespaces whose objects are read',
+    writers: ['leader'],
+  },
   /** Host id → `FullDiskRecord`. */
   fullDisks: { prefix: 'full-disks/', content: 'the hosts whose disks are full', writers: ['hosts'] },
   /** Host id → `PullReport`. */

@@ -33,7 +33,7 @@ metadata:
 {{/* The text of the configuration file. */}}
 {{- define "waiter.config" -}}
 {{- $text := tpl (.Files.Get "files/waiter.yaml") . }}
-{{- range $key, $value := dict "namespace" "services.namespace" "access" "access" "object-namespaces" "objectNamespaces" "access-file" "access" "dns-names" "dnsNames" "dns-namespace" "services.dnsNamespace" }}
+{{- range $key, $value := dict "namespace" "services.namespace" "access" "access" "object-namespaces" "objectNamespaces" "object-namespace-selector" "objectNamespaceSelector" "access-file" "access" "dns-names" "dnsNames" "dns-namespace" "services.dnsNamespace" }}
 {{- if hasKey (dig "scheduler-config" "kubernetes" dict $.Values.config) $key }}
 {{- fail (printf "Set the value %s instead of config.scheduler-config.kubernetes.%s, so that the chart creates the Roles for it." $value $key) }}
 {{- end }}

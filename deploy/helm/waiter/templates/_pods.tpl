@@ -109,6 +109,10 @@ spec:
         {{- end }}
         - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE
           value: waiter-internal
+        {{- if and $isControl $root.Values.objectNamespaceSelector }}
+        - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__OBJECT_NAMESPACE_SELECTOR
+          value: {{ quote $root.Values.objectNamespaceSelector }}
+        {{- end }}
         {{- with $root.Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

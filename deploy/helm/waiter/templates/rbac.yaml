@@ -118,6 +118,27 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "{{ .Re
 subjects:
   - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote .Release.Namespace }} }
 {{- end }}
+{{- if .Values.objectNamespaceSelector }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ .Release.Namespace }}:waiter-namespaces
+  {{ include "waiter.labels" . }}
+rules:
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ .Release.Namespace }}:waiter-namespaces
+  {{ include "waiter.labels" . }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "{{ .Release.Namespace }}:waiter-namespaces" }
+subjects:
+  - { kind: ServiceAccount, name: waiter-control, namespace: {{ quote .Release.Namespace }} }
+{{- end }}
 {{- if .Values.aggregateRoles }}
 ---
 # Whoever may create pods in a namespace may also write its WaiterToken objects. Kubernetes adds this role to `edit` and

@@ -22,6 +22,7 @@ import {
   type TokenPostDecision,
   type TokenRecord,
 } from '@waiter/services'
+import type { NamespacesRecord } from '@waiter/services/objects'
 import { type KeyValueStore, type Outcome, VALUE_BYTES_MAX, type Version, type Write } from '@waiter/store/port'
 import { type GatePlan, planDeleteGates, planWriteGates, readNameGates } from './name-gate.ts'
 
@@ -52,7 +53,7 @@ export interface StoredToken {
   readonly version: Version
 }
 
-type Known = 'existing' | 'entitlements' | 'config' | 'countLiveTokens' | 'findNamed' | 'findOverlaps'
+type Known = 'existing' | 'objectNamespaces' | 'entitlements' | 'config' | 'countLiveTokens' | 'findNamed' | 'findOverlaps'
 type PlanGates = (existing: TokenRecord | undefined) => GatePlan
 /** Runs between a decision and its write, and throws to cancel the write. */
 type Confirm = () => Promise<void>
@@ -100,14 +101,16 @@ export class TokenService {
 
   /** Decides a write without making it. */
   async check(input: PostInput): Promise<Result<TokenPostDecision, TokenError>> {
-    return this.#decidePost(input, (await this.read(input.token)).record)
+    const objectNamespaces = await this.#readObjectNamespaces()
+    return this.#decidePost({ ...input, objectNamespaces }, (await this.read(input.token)).record)
   }
 
   async post(input: PostInput, confirm?: Confirm, companion?: Companion): Promise<TokenPostDecision> {
     await checkCronTimes(input)
+    const objectNamespaces = await this.#readObjectNamespaces()
     const planGates: PlanGates = existing => planWriteGates(input.token, existing, input.body)
     return await this.#write({ name: input.token, planGates, confirm, companion }, existing => {
-      const decision = this.#decidePost(input, existing)
+      const decision = this.#decidePost({ ...input, objectNamespaces }, existing)
       if (!decision.ok) throw tokenFailure(decision.error)
       const { kind, record } = decision.value
       if (kind === 'no-op') return { result: decision.value, record, change: 'none' }
@@ -119,7 +122,16 @@ export class TokenService {
     })
   }
 
-  #decidePost(input: PostInput, existing: TokenRecord | undefined): Result<TokenPostDecision, TokenError> {
+  async #readObjectNamespaces(): Promise<readonly string[]> {
+    const { store, services } = this.#options
+    const read = async ([platform, configured]: [string, readonly string[]]): Promise<readonly string[]> => {
+      const entry = await store.get(STORE_PREFIXES.objectNamespaces + platform)
+      return entry === undefined ? configured : [...configured, ...(JSON.parse(entry.value) as NamespacesRecord).all]
+    }
+    return (await Promise.all(Object.entries(services.objectNamespaces ?? {}).map(read))).flat()
+  }
+
+  #decidePost(input: PostInput & { readonly objectNamespaces: readonly string[] }, existing: TokenRecord | undefined): Result<TokenPostDecision, TokenError> {
     const { services, entitlements, replica } = this.#options
     return decideTokenPost({
       ...input,

@@ -8,6 +8,7 @@ import { type ConnectionSettings, openConnection } from './api/connection.ts'
 import { keepDnsNames, type WatchTokenOwners } from './dns/keep-dns-names.ts'
 import { KubernetesScheduler } from './kubernetes-scheduler.ts'
 import { keepObjects, readOwnNamespace } from './objects/keep-objects.ts'
+import { isNamespaceGone, keepObjectNamespaces, readSelectedNamespaces } from './objects/object-namespaces.ts'
 import type { ObjectTokens } from './objects/object-tokens.ts'
 import { LastOutput } from './output/last-output.ts'
 import { PodLogs } from './output/pod-logs.ts'
@@ -34,6 +35,10 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   readonly access?: readonly AccessRule[]
   /** The namespaces whose WaiterToken objects become tokens. */
   readonly objectNamespaces?: readonly string[]
+  /** Selects further such namespaces by their labels. */
+  readonly namespaceSelector?: string | undefined
+  /** Keeps the namespaces of objects. */
+  readonly store?: LeaderStore | undefined
   /** Opens the tokens that objects manage. If absent, objects are not read. */
   readonly openObjectTokens?: () => Promise<ObjectTokens>
   /** Further rules and namespaces, which may change while the scheduler runs. */
@@ -82,6 +87,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   const connection = await openConnection(options)
   const pins = options.pinStore && new PinRecords({ store: options.pinStore, platform, clock, signal, log })
   await pins?.load()
+  const selected = await readSelectedNamespaces({ ...options, platform })
   const namespace = options.namespace ?? connection.namespace
   // Every watch and every call in progress listens to the signal.
   setMaxListeners(0, signal)
@@ -91,6 +97,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     signal,
     readOwnNamespace(),
   )
+  policy.select(selected)
   const api = new ApiClient({ connection, clock, signal })
   const common = { api, policy, clusterName, group, clock, times: { ...TIMES, ...options.times }, signal, log }
   const termFence = new TermFence({ ...common, namespace })
@@ -139,7 +146,10 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
   watch.start()
   void upkeep.run()
   const readOutput = (ids: readonly ServiceId[]): string => renderOutput(lastOutput, ids)
-  if (options.openObjectTokens) keepObjects({ ...options, ...common, platform, readOutput }, options.openObjectTokens)
+  const ofObjects = { ...options, ...common, platform, readOutput }
+  keepObjectNamespaces(ofObjects)
+  const isGone = options.namespaceSelector === undefined ? undefined : (name: string) => isNamespaceGone(api, name)
+  if (options.openObjectTokens) keepObjects({ ...ofObjects, isNamespaceGone: isGone }, options.openObjectTokens)
   const { watchTokenOwners } = options
   if (watchTokenOwners !== undefined) void keepDnsNames({ ...common, confirmTerm, watchTokenOwners })
   const logs = new PodLogs({ api, cache, lastOutput })

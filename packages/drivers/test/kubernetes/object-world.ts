@@ -40,6 +40,9 @@ export class ObjectWorld implements Disposable {
   output = ''
   /** True if the definition is that of an earlier release, which has no field `output`. */
   dropsOutput = false
+  shortNameHolder: string | undefined
+  /** Undefined without a selector of namespaces. */
+  isNamespaceGone: (() => Promise<boolean>) | undefined
   #version = 0
   #namespaces = ['team']
   #onPolicy = (): void => undefined
@@ -62,8 +65,8 @@ export class ObjectWorld implements Disposable {
     }
     const configured = { namespace: 'services', access: [], objectNamespaces: [], servicesConfig: config }
     const policy = new CurrentPolicy(configured, source, signal)
-    const { clock, log } = this
-    const parts = { api: this.#createApi(), tokens: this.#createTokens(), policy, clock, log, signal }
+    const { clock, log, isNamespaceGone } = this
+    const parts = { api: this.#createApi(), tokens: this.#createTokens(), isNamespaceGone, policy, clock, log, signal }
     void new ObjectReconciler({ ...parts, platform: 'pods', readOutput: () => this.output, times: TIMES }).run()
   }
 
@@ -143,6 +146,7 @@ export class ObjectWorld implements Disposable {
     const listManaged = (): string[] => [...tokens.keys()].filter(token => objectOfToken(token, tokens.get(token)))
     return {
       find: token => tokens.get(token),
+      findShortNameHolder: () => this.shortNameHolder,
       listManaged,
       takeChanged: () => (this.instances > 0 ? listManaged() : []),
       listMembers: () => this.members,

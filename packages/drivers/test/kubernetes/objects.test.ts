@@ -42,6 +42,36 @@ t.test('a token is deleted only if its object is known to be gone', async t => {
   }
 })
 
+t.test('the tokens of a deleted namespace go, even if no leader saw its objects go', async t => {
+  const rows: [string, () => Promise<boolean>, boolean][] = [
+    ['the namespace is gone', async () => true, false],
+    ['it has only lost its label', async () => false, true],
+    ['Kubernetes does not say', () => Promise.reject(new Error('no answer')), true],
+  ]
+  for (const [title, isNamespaceGone, isKept] of rows) {
+    using world = await openWorld()
+    Object.assign(world, { failure: 403, isNamespaceGone }).lead()
+    await world.clock.advance(LONG_MS)
+    world.list([])
+    await world.clock.advance(LONG_MS)
+    t.equal(world.tokens.has('shop.team'), isKept, title)
+  }
+})
+
+t.test("the status warns while the short name leads to another owner's token", async t => {
+  using world = new ObjectWorld()
+  const message = () => world.objects.get('shop')?.status?.conditions?.[0]?.message
+  world.shortNameHolder = 'shop'
+  world.put('shop', SPEC)
+  world.lead()
+  await world.clock.advance(1_000)
+  t.equal(world.reasonOf('shop'), 'Idle')
+  t.match(message(), 'Call it as shop.team: http://shop/ leads to the token shop of another owner.')
+  world.shortNameHolder = undefined
+  await world.clock.advance(LONG_MS)
+  t.equal(message(), 'The next request starts it.')
+})
+
 t.test('a leader whose watch lags neither undoes nor deletes what a newer one has written', async t => {
   using world = await openWorld()
   world.isWatchStalled = true

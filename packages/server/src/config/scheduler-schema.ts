@@ -74,6 +74,12 @@ const kubernetes = section('Instances as pods.', {
     .describe('A YAML file with further `access` and `object-namespaces`. Waiter reads it again when it changes.'),
   'extra-pod-fields': extraPodFields,
   'object-namespaces': objectNamespaces,
+  'object-namespace-selector': z
+    .string()
+    .max(1_024)
+    .regex(/^[\w!][\w./=!,() -]*$/, 'a label selector, such as waiter.internal/objects=true')
+    .optional()
+    .describe('A label selector for [further such namespaces](kubernetes-objects.md#choose-namespaces-by-a-label).'),
   'pin-images': z
     .boolean()
     .default(true)

@@ -140,6 +140,11 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     waiterHostnames: [...new Set(waiterHostnames)],
     machineHostname: waiterHostnames.includes(machine) ? undefined : machine,
     routerService,
+    objectNamespaces: Object.fromEntries(
+      listPlatforms(settings).flatMap(([name, { kind, kubernetes }]) =>
+        kind === 'kubernetes' ? [[name, kubernetes['object-namespaces']]] : [],
+      ),
+    ),
     defaults: { ...base.defaults, ...settings['service-description-defaults'] },
     isHealthCheckUrlChosen: Object.hasOwn(settings['service-description-defaults'], 'health-check-url'),
     chosenDefaults: Object.keys(settings['service-description-defaults']),

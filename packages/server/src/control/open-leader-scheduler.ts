@@ -148,6 +148,7 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     access: kubernetes.access,
     accessSource: options.accessFiles?.get(options.platform),
     objectNamespaces: kubernetes['object-namespaces'],
+    namespaceSelector: kubernetes['object-namespace-selector'],
     pinStore: kubernetes['pin-images'] ? options.store : undefined,
     evictionWaitSecs: kubernetes['eviction-wait-secs'],
     watchTokenOwners: kubernetes['dns-names']

@@ -12,7 +12,7 @@ import {
   type SuspensionRecord,
   tokenVersion,
 } from '@waiter/services'
-import { OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
+import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import {
   computeStanding,
   editableOf,
@@ -66,6 +66,11 @@ export async function openObjectTokens(options: ObjectTokensOptions): Promise<Ob
   let cursor: StatusCursor = { epoch: '', revision: 0 }
   return {
     find: token => replica.find(token)?.record,
+    findShortNameHolder: token => {
+      const owner = replica.find(token)?.record.owner
+      const hasDnsName = owner !== undefined && config.routerService?.tokenNamespace !== undefined
+      return hasDnsName ? findShortNameHolder({ token, owner }, replica) : undefined
+    },
     listManaged,
     listMembers,
     takeChanged: () => {

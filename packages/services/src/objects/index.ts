@@ -1,5 +1,7 @@
 /** The decisions about tokens that Kubernetes objects manage. */
+export { findShortNameHolder } from '../tokens/host-ownership.ts'
 export { findObjectEvent, type ObjectEvent } from './object-event.ts'
+export type { NamespacesRecord } from './object-names.ts'
 export {
   awaitsStart,
   computeObjectStatus,

@@ -19,6 +19,13 @@ export interface ObjectName {
   readonly name: string
 }
 
+/** The namespaces from which one platform reads objects. The leader stores it for routers, and for the next leader. */
+export interface NamespacesRecord {
+  readonly all: readonly string[]
+  /** Those that have the label of `object-namespace-selector`. */
+  readonly selected: readonly string[]
+}
+
 /** Returns the user who owns the tokens of a namespace's objects, and as whom they run. No login has such a name. */
 export function namespaceUser(namespace: string): string {
   return USER_PREFIX + namespace

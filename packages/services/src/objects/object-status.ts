@@ -40,6 +40,8 @@ export interface ObjectStatusInput {
   readonly refusal: ObjectRefusal | undefined
   /** Absent if the object has no token. Then there is a refusal. */
   readonly served: { readonly standing: TokenStanding; readonly url: string } | undefined
+  /** Another owner's token that answers under the object's short name. */
+  readonly shortNameHolder?: string | undefined
   readonly nowMs: Millis
 }
 
@@ -53,7 +55,8 @@ interface Verdict {
 /** Computes the status of an object. It has no times or counters that change while nothing happens. */
 export function computeObjectStatus(input: ObjectStatusInput): ObjectStatus {
   const { generation, present, served, nowMs } = input
-  const { type, reason, message } = judge(input)
+  const { type, reason, message: verdict } = judge(input)
+  const message = withShortName(verdict, input)
   const conditionOf = (name: ObjectCondition['type']): ObjectCondition => {
     const status = name === type ? 'True' : 'False'
     const before = present.conditions?.find(one => one.type === name && one.status === status)
@@ -161,6 +164,13 @@ function judgeStanding(standing: TokenStanding, wasReady: boolean): Verdict {
     return verdict('Ready', 'Starting', `${name} is starting.`)
   const warning = trouble?.isUrgent ? ` ${withRemedy(trouble.reason)}` : ''
   return verdict('Reconciling', 'Progressing', `${name} is starting.${warning}`)
+}
+
+function withShortName(message: string, { served, shortNameHolder }: ObjectStatusInput): string {
+  if (served === undefined || shortNameHolder === undefined) return message
+  const { token } = served.standing
+  const shortUrl = `http://${token.split('.', 1)[0]}/`
+  return `${asSentence(message)} Call it as ${token}: ${shortUrl} leads to the token ${shortNameHolder} of another owner.`
 }
 
 function withServing(message: string, standing: TokenStanding | undefined): string {

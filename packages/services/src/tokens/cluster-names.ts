@@ -1,8 +1,9 @@
 import type { RouterService, ServicesConfig } from '../config.ts'
 import { OBJECT_NAME, type ObjectName, objectNameOf } from '../objects/object-names.ts'
-import { foldHost } from './host-token.ts'
+import { foldHost, hostKey } from './host-token.ts'
 
 const HTTP_PORT = 80
+const DOMAIN_DEFAULT = 'cluster.local'
 
 type Config = Pick<ServicesConfig, 'routerService'>
 
@@ -59,6 +60,15 @@ export function findClusterToken(
     const owner = findOwner(token)
     return owner !== undefined && clusterHostsOf(token, owner, config).includes(folded)
   })
+}
+
+/** Reads `NAME.NAMESPACE` and its longer forms, whether or not such an object exists. `NAME` may be a star. */
+export function readNamespacedHost(host: string, { routerService }: Config): ObjectName | undefined {
+  const key = hostKey(host)
+  const [name = '', namespace] = key.split('.', 2)
+  if (namespace === undefined || (name !== '*' && !OBJECT_NAME.test(name))) return undefined
+  const object = { name, namespace }
+  return hostsOfService(object, routerService?.domain ?? DOMAIN_DEFAULT).includes(key) ? object : undefined
 }
 
 /** Parses `NAME.NAMESPACE.svc.DOMAIN[:PORT]`. Returns undefined for any other text. */

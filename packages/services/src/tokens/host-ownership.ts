@@ -1,8 +1,8 @@
 import { err, ok, type Result } from '@waiter/base'
 import type { Entitlements } from '../access/entitlements.ts'
 import type { ServicesConfig } from '../config.ts'
-import { objectNameOf } from '../objects/object-names.ts'
-import { clusterHostsOf, findClusterToken } from './cluster-names.ts'
+import { namespaceOfUser, objectNameOf, objectTokenName } from '../objects/object-names.ts'
+import { clusterHostsOf, findClusterToken, readNamespacedHost } from './cluster-names.ts'
 import type { HostClaim } from './host-claims.ts'
 import { formatHostEntry, type HostEntry, hostEntriesOf, isWildcard } from './host-entry.ts'
 import { foldHost, isOwnHostName } from './host-token.ts'
@@ -24,6 +24,8 @@ export interface HostOwnershipInput {
   readonly findOverlaps: (name: string) => readonly HostClaim[]
   /** Finds the live tokens whose own names, or short DNS names, could share a host with a name. */
   readonly findNamed: (name: string) => readonly OwnedName[]
+  /** The namespaces from which objects are read. Each owns the names below it. */
+  readonly objectNamespaces?: readonly string[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
 }
@@ -43,14 +45,15 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
   const nameRefusal =
     isSameOwner || input.isAdminMode
       ? undefined
-      : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input))
+      : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input) ?? refuseForeignNamespace(input.token, input))
   if (nameRefusal !== undefined) return err(nameRefusal)
   for (const entry of added) {
     const refusal =
       refuseReserved(entry, input) ??
       refuseWildcard(entry, held, input) ??
       refuseOverlap(entry, input) ??
-      refuseForeignDnsName(entry.name, input)
+      refuseForeignDnsName(entry.name, input) ??
+      refuseForeignNamespace(entry.name, input)
     if (refusal !== undefined) return err(refusal)
   }
   return ok(added.flatMap(entry => warnIfHidden(entry, input)))
@@ -87,19 +90,11 @@ function refuseReserved({ name }: HostEntry, { token, config }: HostOwnershipInp
   return tokenError(403, `hosts cannot have ${name}: it is one of Waiter's own host names.`, { token, host: name })
 }
 
-/**
- * Refuses a token whose DNS name in the Kubernetes cluster is a host name of another owner. That includes an object's
- * short name: the pods beside the object `shop` resolve `http://shop/` to the routers, which cannot tell their namespace.
- * Objects may share a short name, because it leads to none of them.
- */
+/** Refuses a token whose DNS name in the Kubernetes cluster is a host name of another owner. */
 function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
-  const { token, owner, config, findNamed, findOverlaps } = input
-  const hosts = clusterHostsOf(token, owner, config)
-  const shortName = hosts.length > 0 ? objectNameOf(token, owner)?.name : undefined
-  for (const host of shortName === undefined ? hosts : [...hosts, shortName]) {
-    const named = findNamed(host).filter(one => objectNameOf(one.token, one.owner)?.name !== host)
-    const holders = [...named, ...findOverlaps(host).filter(({ name }) => !isWildcard(name))]
-    const other = holders.find(one => !mayShare(one, input))
+  const { token, owner, config } = input
+  for (const host of clusterHostsOf(token, owner, config)) {
+    const other = listHolders(host, input).find(one => !mayShare(one, input))
     if (other === undefined) continue
     const reason = `its DNS name ${host} belongs to the token ${other.token} of another owner`
     return tokenError(403, `The name ${token} is taken: ${reason}. Choose another name.`, {
@@ -108,6 +103,37 @@ function refuseTakenDnsName(input: HostOwnershipInput): TokenError | undefined {
     })
   }
   return undefined
+}
+
+/**
+ * Returns another owner's token that answers under the short name of an object. The pods beside the object `shop` resolve
+ * `http://shop/` to the routers, which cannot tell their namespace.
+ */
+export function findShortNameHolder(
+  { token, owner }: OwnedName,
+  names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>,
+): string | undefined {
+  const shortName = objectNameOf(token, owner)?.name
+  return shortName && listHolders(shortName, names).find(one => one.owner !== owner)?.token
+}
+
+/** Lists the tokens that have a host as their name or in `hosts`. The short name of an object does not lead to it. */
+function listHolders(host: string, names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>): readonly OwnedName[] {
+  const named = names.findNamed(host).filter(one => objectNameOf(one.token, one.owner)?.name !== host)
+  return [...named, ...names.findOverlaps(host).filter(({ name }) => !isWildcard(name))]
+}
+
+/** Refuses a token name or an entry of `hosts` that an object of another namespace could have as its own. */
+function refuseForeignNamespace(host: string, input: HostOwnershipInput): TokenError | undefined {
+  const { token, owner, objectNamespaces = [], config } = input
+  const object = readNamespacedHost(host, config)
+  if (object === undefined || !objectNamespaces.includes(object.namespace)) return undefined
+  if (namespaceOfUser(owner) === object.namespace) return undefined
+  return tokenError(
+    403,
+    `The name ${host} belongs to the Kubernetes namespace ${object.namespace}, and only its objects can have it. Choose another name.`,
+    { token, host, 'taken-by': objectTokenName(object) },
+  )
 }
 
 /** Refuses a token name or an entry of `hosts` that is the DNS name of another owner's token. */

@@ -51,6 +51,8 @@ export interface TokenPostInput extends Preconditions {
   readonly findNamed: (name: string) => readonly OwnedName[]
   /** Finds the entries in the `hosts` of live tokens that share a host with a name or a wildcard. */
   readonly findOverlaps: (name: string) => readonly HostClaim[]
+  /** The namespaces from which objects are read. Each owns the names below it. */
+  readonly objectNamespaces?: readonly string[]
   readonly entitlements: Entitlements
   readonly config: ServicesConfig
 }

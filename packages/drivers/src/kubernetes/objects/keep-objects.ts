@@ -13,7 +13,7 @@ export function readOwnNamespace(): string | undefined {
   }
 }
 
-/** Starts the reconciler as soon as a namespace is listed. Until then, objects cost nothing. */
+/** Starts the reconciler as soon as a namespace is listed, or may be selected. Until then, objects cost nothing. */
 export function keepObjects(
   options: Omit<ObjectReconcilerOptions, 'tokens'>,
   openTokens: () => Promise<ObjectTokens>,
@@ -30,7 +30,7 @@ export function keepObjects(
         { namespace },
         "objects are not read from Waiter's own namespace, from the default namespace of services, or from dns-namespace",
       )
-    if (isStarted || policy.get().objectNamespaces.length === 0) return
+    if (isStarted || (policy.get().objectNamespaces.length === 0 && options.isNamespaceGone === undefined)) return
     isStarted = true
     run().catch(error => {
       if (!signal.aborted) log.error({ err: error }, 'the reconciler of objects has stopped')

@@ -44,6 +44,8 @@ export interface ObjectReconcilerOptions {
   readonly extraPodFields?: readonly string[] | undefined
   /** Returns the last output of these services' ended pods. */
   readOutput(serviceIds: readonly ServiceId[]): string
+  /** Absent if Waiter may not list namespaces. */
+  readonly isNamespaceGone?: ((namespace: string) => Promise<boolean>) | undefined
   readonly times: Times
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -112,8 +114,8 @@ export class ObjectReconciler {
 
   #followPolicy(): void {
     this.#cache.follow(this.#options.policy.get().objectNamespaces)
-    // A changed rule may allow an object that was refused, or the reverse.
-    for (const token of this.#cache.tokens()) this.#queue.mark(token)
+    // A changed rule may allow an object that was refused, or the reverse. A namespace may have been deleted.
+    for (const token of [...this.#cache.tokens(), ...this.#options.tokens.listManaged()]) this.#queue.mark(token)
   }
 
   #context() {
@@ -127,7 +129,8 @@ export class ObjectReconciler {
     const object = this.#cache.find(token)
     const stored = tokens.find(token)
     const name = object ?? objectOfToken(token, stored)
-    if (name === undefined || !this.#cache.isListed(name.namespace)) return this.#forget(token)
+    if (name === undefined) return this.#forget(token)
+    if (!this.#cache.isListed(name.namespace)) return await this.#deleteIfOrphaned(token, name.namespace)
     const plan = planObject({
       ...this.#context(),
       token,
@@ -149,6 +152,19 @@ export class ObjectReconciler {
     this.#memoOf(token).goneAtMs = undefined
     if (plan.kind === 'write') return await this.#report(object, await this.#write(object, plan.body))
     return await this.#report(object, plan.kind === 'refuse' ? plan : undefined)
+  }
+
+  /** Deletes the token of a deleted namespace, whose objects can no longer be listed. Previews would otherwise pile up. */
+  async #deleteIfOrphaned(token: string, namespace: string): Promise<number> {
+    const { tokens, policy, isNamespaceGone, times, log } = this.#options
+    this.#forget(token)
+    const uid = findOwnUid(token, tokens.find(token), this.#context())
+    if (uid === undefined || !isNamespaceGone || policy.get().objectNamespaces.includes(namespace)) return NEVER
+    if (!(await isNamespaceGone(namespace))) return times.listEveryMs
+    // The namespace may be created again, but its objects then have other uids.
+    await tokens.delete({ token, uid }, async () => undefined)
+    log.info({ token }, 'deleted the token of a deleted namespace')
+    return NEVER
   }
 
   /** Waits before a deletion, because discovery shows that the definition is being deleted slightly after its objects. */
@@ -217,7 +233,8 @@ export class ObjectReconciler {
     const served = standing && { standing, url: this.#urlOf(standing) }
     const output = object.showsOutput ? this.#readOutput(standing) : undefined
     const shown = object.showsOutput ? (output !== memo.output && output) || present.output : undefined
-    const status = computeObjectStatus({ generation, present, refusal, served, nowMs: clock.wallMs() })
+    const shortNameHolder = tokens.findShortNameHolder(token)
+    const status = computeObjectStatus({ generation, present, refusal, served, shortNameHolder, nowMs: clock.wallMs() })
     const wanted = shown === undefined ? status : { ...status, output: shown }
     const gapMs = findStatusGapMs(present, wanted)
     if (gapMs !== undefined) {
@@ -228,9 +245,9 @@ export class ObjectReconciler {
       memo.output = output
     }
     // No event tells that a host name or a quota has become free, or that the last member has been upgraded.
-    const isReady = wanted.conditions?.length === 1
+    const isSettled = wanted.conditions?.length === 1 && shortNameHolder === undefined
     const outputMs = object.showsOutput ? STATUS_GAP_MS : NEVER
-    return Math.min(isReady ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
+    return Math.min(isSettled ? NEVER : times.objectRetryMs, outputMs, (standing?.untilMs ?? NEVER) - clock.wallMs())
   }
 
   #readOutput(standing: TokenStanding | undefined): string {

@@ -11,6 +11,8 @@ export type Confirm = () => Promise<void>
 export interface ObjectTokens {
   /** Returns a token from the leader's copy, even if it is marked as deleted. */
   find(token: string): TokenRecord | undefined
+  /** Returns another owner's token that pods reach if they leave out the namespace of this token's DNS name. */
+  findShortNameHolder(token: string): string | undefined
   /** Lists the live tokens that any object manages. */
   listManaged(): readonly string[]
   /** Returns the tokens that have changed, or whose services have, since the last call. */

@@ -19,12 +19,15 @@ export interface AccessSource {
  */
 export class CurrentPolicy {
   readonly #listeners: (() => void)[] = []
+  readonly #read: () => Required<AdoptionPolicy>
   #policy: Required<AdoptionPolicy>
   /**
    * The listed namespaces from which objects are not read. An object may use every Secret of its namespace, and these
    * hold Waiter's own or those of all users. The namespace of DNS names is among them, because it must have no pods.
    */
   refusedNamespaces: readonly string[] = []
+  /** The namespaces that have the label of `object-namespace-selector`. */
+  selectedNamespaces: readonly string[] = []
 
   /** @param ownNamespace the namespace in which Waiter itself runs */
   constructor(
@@ -35,16 +38,25 @@ export class CurrentPolicy {
   ) {
     const reserved = [ownNamespace, configured.namespace, configured.servicesConfig.routerService?.tokenNamespace]
     const isRefused = (name: string): boolean => reserved.includes(name)
-    const read = (): Required<AdoptionPolicy> => {
-      const policy = source === undefined ? configured : addLists(configured, source.current)
+    this.#read = () => {
+      const listed = source === undefined ? configured : addLists(configured, source.current)
+      const policy = addLists(listed, { access: [], objectNamespaces: this.selectedNamespaces })
       this.refusedNamespaces = policy.objectNamespaces.filter(isRefused)
       return { ...policy, objectNamespaces: policy.objectNamespaces.filter(name => !isRefused(name)) }
     }
-    this.#policy = read()
-    source?.onChange(() => {
-      this.#policy = read()
-      for (const listener of this.#listeners) listener()
-    }, signal)
+    this.#policy = this.#read()
+    source?.onChange(() => this.#update(), signal)
+  }
+
+  select(namespaces: readonly string[]): void {
+    if (namespaces.join() === this.selectedNamespaces.join()) return
+    this.selectedNamespaces = namespaces
+    this.#update()
+  }
+
+  #update(): void {
+    this.#policy = this.#read()
+    for (const listener of this.#listeners) listener()
   }
 
   get(): Required<AdoptionPolicy> {
