@@ -307,7 +307,9 @@ function addImport(add: AddCommand): void {
     return await importServices(context, files, options)
   })
     .option('--domain <domain>', 'domain of Knative; the tokens get the host names that the services have there')
+    .option('--fail-on-loss', 'fail and print no tokens if any behaviour would be lost')
     .option('--objects', 'print WaiterToken objects for kubectl apply instead')
+    .option('--public', 'callers need no login, as in Knative; cluster-local services stay internal')
     .option('--run-as-user <user>', 'user that the services run as (default: the user who asks)')
 }
 

@@ -1,6 +1,7 @@
-import { OBJECT_SPEC_KEYS, parseQuantity } from '@waiter/services'
+import { createServicesConfig, OBJECT_SPEC_KEYS, parseQuantity } from '@waiter/services'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
+import { validateTokenBody } from '../../services/src/tokens/validate-token-body.ts'
 import { convertService } from '../src/knative/convert-service.ts'
 import { parseDurationSecs } from '../src/knative/duration.ts'
 import { createCommandLine } from './support/command-line.ts'
@@ -314,7 +315,7 @@ t.test('fields of the pod become pod parameters, and forbidden ones are left out
     ],
   })
   const reported = Array.from(stderr.matchAll(/hello: (\S+):/g), ([, field]) => field)
-  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'spec', 'resources'])
+  t.strictSame(reported, ['volumes[1]', 'hostNetwork', 'volumeMounts[1]', 'privileged', 'resources', 'spec'])
   t.match(stderr, /must grant .*secrets db.*service-accounts reader.*`namespace: default`/)
 })
 
@@ -420,9 +421,9 @@ t.test('the pod template keeps the command, limits, labels, annotations and secu
     },
   })
   t.strictSame(
-    notes.filter(({ isGeneral }) => !isGeneral).map(({ path }) => path.at(-1)),
-    ['add', 'spec'],
-    'it reports the added capability and the grants',
+    notes.filter(({ kind }) => kind === 'loss').map(({ path }) => path.at(-1)),
+    ['add'],
+    'only the added capability is lost',
   )
 })
 
@@ -455,6 +456,37 @@ t.test('import --objects prints WaiterToken objects', async t => {
   ]
   for (const [args, stdin, code, stderr] of refused)
     t.match(await commandLine.runHere(['import', '-', '--objects', ...args], { stdin }), { code, stdout: '', stderr })
+})
+
+t.test('a cluster-local Service stays internal, also with --public', async t => {
+  for (const key of ['networking.knative.dev/visibility', 'serving.knative.dev/visibility']) {
+    const stdin = service('containers: [{image: a}]').replace('name: hello', `name: hello, labels: {${key}: cluster-local}`)
+    const args = ['import', '-', '--objects', '--domain', 'example.com', '--public', '--fail-on-loss']
+    const { stdout, stderr } = await commandLine.runHere(args, { stdin })
+    const { internal, hosts, authentication } = parse(stdout).spec
+    t.strictSame([internal, hosts, authentication], [true, undefined, 'disabled'], key)
+    t.notMatch(stderr, /no logins|is lost/)
+    t.match(await commandLine.runHere(['import', '-'], { stdin }), { stdout: /internal: true/, stderr: /--run-as-user/ })
+  }
+})
+
+t.test('--public gives tokens that Waiter accepts without logins', async t => {
+  const { stdout } = await commandLine.runHere(['import', '-', '--public', '--run-as-user', 'shop'], { stdin: PRINTED })
+  const { token: _, ...body } = parse(stdout)
+  t.has(body, { authentication: 'disabled', 'permitted-user': '*' })
+  t.ok(validateTokenBody(body, createServicesConfig()).ok)
+  t.match(await commandLine.runHere(['import', '-', '--public'], { stdin: PRINTED }), { code: 2, stdout: '' })
+})
+
+t.test('losses are listed apart from remarks, and fail the import only on request', async t => {
+  const stdin = service('hostNetwork: true, serviceAccountName: a, containers: [{image: a}]')
+  const { code, stderr } = await commandLine.runHere(['import', '-'], { stdin })
+  t.equal(code, 0)
+  t.match(stderr, /^waiter: this behaviour is lost:\n.*hostNetwork.*\nwaiter: remarks:\n(.*\n)*.*must grant/)
+  const strict = await commandLine.runHere(['import', '-', '--fail-on-loss'], { stdin })
+  t.match(strict, { code: 1, stderr: /hostNetwork.*\nwaiter: nothing was converted/ })
+  t.equal(strict.stdout, '', 'a pipeline applies nothing')
+  t.equal((await commandLine.runHere(['import', '-', '--fail-on-loss'], { stdin: PRINTED })).code, 0)
 })
 
 t.test('converts traffic rules for the newest and the previous version', async t => {

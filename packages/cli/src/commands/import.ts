@@ -30,55 +30,72 @@ interface Found {
   readonly placeOf: (path: readonly string[]) => Place
 }
 
+export interface ImportOptions extends ConvertOptions {
+  /** If true, nothing is printed on standard output if any behaviour would be lost. */
+  readonly failOnLoss?: boolean | undefined
+}
+
 /**
  * `waiter import FILE…`: prints Knative Services as tokens for `waiter apply -f -`, or as objects for `kubectl apply`.
- * It reports unconverted fields on standard error.
+ * On standard error it lists the behaviour that is lost, and then its remarks.
  */
 export async function importServices(
   { io }: Pick<CommandContext, 'io'>,
   names: readonly string[],
-  options: ConvertOptions,
+  options: ImportOptions,
 ): Promise<number> {
   const { objects = false } = options
   if (objects && options.runAsUser !== undefined)
     throw cliError('usage', '--run-as-user does not go with --objects: an object runs as its namespace')
+  if (options.public && !objects && options.runAsUser === undefined)
+    throw cliError('usage', '--public needs --run-as-user or --objects: without a login there is no caller to run as')
   const found: Found[] = []
   for (const name of names) found.push(...findObjects({ name: nameOf(name), text: await readText(io, name) }))
   const services = found.filter(({ value }) => isKnativeService(value))
-  const others = found.length - services.length
   if (services.length === 0)
     throw cliError('document', 'there is no Service of serving.knative.dev in what was read; nothing was converted')
+  const { documents, losses, remarks } = convertAll(services, options)
+  if (losses.length > 0) io.err(['waiter: this behaviour is lost:', ...losses].join('\n'))
+  if (losses.length > 0 && options.failOnLoss)
+    throw cliError('document', 'nothing was converted: change these fields, or accept the loss without --fail-on-loss')
+  io.err(['waiter: remarks:', ...remarks].join('\n'))
+  for (const remark of listGeneralRemarks(options)) io.err(`waiter: for all Services: ${remark}`)
+  const others = found.length - services.length
+  if (others > 0)
+    io.err(
+      `waiter: ${countOf(others, 'other object')} ${others === 1 ? 'is' : 'are'} left out: only Services of Knative are converted`,
+    )
+  const texts = await Promise.all(documents.map(document => renderData(document, 'yaml')))
+  io.out(texts.join('\n---\n'))
+  return EXIT.ok
+}
+
+/** Converts the Services, and returns a line for each loss, and one for each remark that any of them has. */
+function convertAll(services: readonly Found[], options: ConvertOptions) {
+  const { objects = false } = options
   const places = new Map<string, Place>()
+  const losses: string[] = []
   const remarks = new Map<string, { readonly line: string; readonly tokens: Set<string> }>()
-  const texts: string[] = []
-  for (const { value, placeOf } of services) {
+  const documents = services.map(({ value, placeOf }): JsonObject => {
     const converted = convertService(value, options)
     const { token, metadata, notes } = converted
     const place = placeOf(['metadata', 'name'])
     const problem = findProblem(converted, objects, places.get(token))
     if (problem !== undefined) throw cliError('document', `${renderPlace(place)}: ${problem}`)
     places.set(token, place)
-    for (const { path, message, isGeneral } of notes) {
+    for (const { path, message, kind } of notes) {
       const line = `${renderPlace(placeOf(path))}: ${token}: ${message}`
-      if (isGeneral) remarks.set(message, remarks.get(message) ?? { line, tokens: new Set() })
-      else io.err(line)
+      if (kind === 'loss') losses.push(line)
+      else remarks.set(message, remarks.get(message) ?? { line, tokens: new Set() })
       remarks.get(message)?.tokens.add(token)
     }
-    const body = keepValid(converted.body, message => io.err(`${renderPlace(place)}: ${token}: ${message}`))
-    const document = objects
-      ? { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata, spec: body }
-      : { token, ...body }
-    texts.push(await renderData(document, 'yaml'))
-  }
-  for (const { line, tokens } of remarks.values())
-    io.err(tokens.size === 1 ? line : `${line} (also in ${countOf(tokens.size - 1, 'other Service')})`)
-  for (const remark of listGeneralRemarks(objects)) io.err(`waiter: for all Services: ${remark}`)
-  if (others > 0)
-    io.err(
-      `waiter: ${countOf(others, 'other object')} ${others === 1 ? 'is' : 'are'} left out: only Services of Knative are converted`,
-    )
-  io.out(texts.join('\n---\n'))
-  return EXIT.ok
+    const body = keepValid(converted.body, message => losses.push(`${renderPlace(place)}: ${token}: ${message}`))
+    return objects ? { apiVersion: OBJECT_API_VERSION, kind: OBJECT_KIND, metadata, spec: body } : { token, ...body }
+  })
+  const lines = [...remarks.values()].map(({ line, tokens }) =>
+    tokens.size === 1 ? line : `${line} (also in ${countOf(tokens.size - 1, 'other Service')})`,
+  )
+  return { documents, losses, remarks: lines }
 }
 
 /**

@@ -22,9 +22,12 @@ export interface OwnMetadata {
 
 /** Returns the labels and annotations that a user has set for other programs than Knative. It reports unread settings. */
 export function readOwnMetadata({ labels, annotations }: Metadata): OwnMetadata {
-  for (const key of VISIBILITY)
-    if (labels.text(key) === 'cluster-local') labels.note([key], 'whoever reaches a router reaches its services')
   return { labels: readOwn(labels), annotations: readOwn(annotations) }
+}
+
+/** Returns true if these labels keep the Service inside the cluster. Call it before `readOwnMetadata`. */
+export function readClusterLocal(labels: Fields): boolean {
+  return VISIBILITY.map(key => labels.text(key)).includes('cluster-local')
 }
 
 /** Keeps the labels and annotations of a revision that a pod template may have. */
@@ -47,8 +50,8 @@ export function toTokenMetadata(labels: OwnMetadata['labels']): JsonObject {
 export function noteUnplaced(own: OwnMetadata, from: Metadata): void {
   for (const key of Object.keys(own.labels))
     if (!METADATA_KEY.test(key))
-      from.labels.note([key], 'keys of `metadata` have lower-case letters, digits and hyphens')
-  for (const key of Object.keys(own.annotations)) from.annotations.note([key], 'a token has no annotations')
+      from.labels.remark([key], 'keys of `metadata` have lower-case letters, digits and hyphens')
+  for (const key of Object.keys(own.annotations)) from.annotations.remark([key], 'a token has no annotations')
 }
 
 function readOwn(fields: Fields): Record<string, string> {

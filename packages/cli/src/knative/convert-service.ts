@@ -1,7 +1,7 @@
 import { inspectPodParameters, type JsonObject, namespaceUser } from '@waiter/services'
 import { OBJECT_GRANTS } from '@waiter/services/objects'
 import { convertContainer } from './convert-container.ts'
-import { noteUnplaced, readOwnMetadata, toPodMetadata, toTokenMetadata } from './convert-metadata.ts'
+import { noteUnplaced, readClusterLocal, readOwnMetadata, toPodMetadata, toTokenMetadata } from './convert-metadata.ts'
 import { convertPod } from './convert-pod.ts'
 import { convertProbes } from './convert-probes.ts'
 import { convertScaling } from './convert-scaling.ts'
@@ -18,6 +18,8 @@ export interface ConvertOptions {
   readonly runAsUser?: string | undefined
   /** If true, the body is the spec of a WaiterToken object. */
   readonly objects?: boolean | undefined
+  /** If true, callers need no login. */
+  readonly public?: boolean | undefined
 }
 
 export interface ConvertedService {
@@ -29,6 +31,7 @@ export interface ConvertedService {
 }
 
 const NAMESPACE_DEFAULT = 'default'
+const WITHOUT_LOGIN = { authentication: 'disabled', 'permitted-user': '*' }
 
 /** Distinguishes a Knative Service from a Kubernetes Service. */
 export function isKnativeService({ apiVersion, kind }: JsonObject): boolean {
@@ -45,14 +48,20 @@ export function convertService(document: JsonObject, options: ConvertOptions = {
   const name = metadata.text('name') ?? ''
   const givenNamespace = metadata.text('namespace')
   const namespace = givenNamespace ?? NAMESPACE_DEFAULT
-  const host = domain === undefined ? undefined : `${name}.${namespace}.${domain}`
   const from = { labels: metadata.map('labels'), annotations: metadata.map('annotations') }
+  const isInternal = readClusterLocal(from.labels)
+  if (isInternal && !objects && runAsUser === undefined)
+    metadata.remark(['labels'], '`internal` needs a fixed user if Waiter has several: add --run-as-user')
+  // Knative does not serve a cluster-local Service under its domain.
+  const host = domain === undefined || isInternal ? undefined : `${name}.${namespace}.${domain}`
   const own = readOwnMetadata(from)
   if (!objects) noteUnplaced(own, from)
   const spec = service.map('spec')
   const body = {
     ...(runAsUser === undefined ? {} : { 'run-as-user': runAsUser }),
     ...(objects && host !== undefined ? { hosts: [host] } : {}),
+    ...(isInternal && { internal: true }),
+    ...(options.public && WITHOUT_LOGIN),
     ...convertSpec(spec, toTokenMetadata(own.labels), objects),
   }
   noteGrants(spec.map('template').map('spec'), body, namespace, objects)
@@ -101,7 +110,7 @@ function noteGrants(pod: Fields, body: JsonObject, namespace: string, isObject: 
   const how = isObject
     ? ` to the user '${namespaceUser(namespace)}'`
     : `; to use objects of the Service's namespace, add \`namespace: ${namespace}\``
-  pod.note([], `an administrator must grant ${grants} in scheduler-config.kubernetes.access${how}`)
+  pod.remark([], `an administrator must grant ${grants} in scheduler-config.kubernetes.access${how}`)
 }
 
 /** Removes duplicate notes, because a malformed field is reported each time it is read. */

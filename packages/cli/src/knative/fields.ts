@@ -7,8 +7,8 @@ export interface Note {
   readonly path: readonly string[]
   /** Says what was not converted, and why. */
   readonly message: string
-  /** True for a remark that holds for many Services in the same words. The import prints it once. */
-  readonly isGeneral: boolean
+  /** A `loss` is behaviour that the file asks for, and the result lacks. The import prints equal remarks once. */
+  readonly kind: 'loss' | 'remark'
 }
 
 const NO_PARAMETER = 'Waiter has no parameter for this'
@@ -111,10 +111,10 @@ export class Fields {
     for (const key of keys) this.#taken.add(key)
   }
 
-  /** Reports a key as unconverted, and consumes it. */
+  /** Reports a key as lost, and consumes it. */
   note(path: readonly string[], reason: string): void {
     this.skip(...path.slice(0, 1))
-    this.#report(path, reason, false)
+    this.#report(path, reason, 'loss')
   }
 
   /** Returns the nearest value that Waiter allows, and reports the key if that is another one. */
@@ -124,9 +124,9 @@ export class Fields {
     return allowed
   }
 
-  /** Reports a difference that many Services share, such as another default. */
+  /** Reports a difference that loses no behaviour, such as another default or a step that the user must take. */
   remark(path: readonly string[], reason: string): void {
-    this.#report(path, reason, true)
+    this.#report(path, reason, 'remark')
   }
 
   /** Reports all keys that were not consumed, except empty maps and lists. */
@@ -134,9 +134,9 @@ export class Fields {
     for (const key of this.remainingKeys) if (!isNothing(ownValue(this.#map, key))) this.note([key], reason)
   }
 
-  #report(path: readonly string[], reason: string, isGeneral: boolean): void {
+  #report(path: readonly string[], reason: string, kind: Note['kind']): void {
     const full = [...this.#path, ...path]
-    this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}`, isGeneral })
+    this.#notes.push({ path: full, message: `${nameOf(full)}: ${reason}`, kind })
   }
 
   #list(key: string): readonly unknown[] {

@@ -1,6 +1,7 @@
+import type { ConvertOptions } from './convert-service.ts'
+
 /** The differences between Knative and Waiter that concern every Service, whatever its fields. */
 const REMARKS = [
-  'Knative has no logins. To keep a service open to everybody, add `authentication: disabled`',
   'pods get USER and LOGNAME, but not K_SERVICE, K_CONFIGURATION or K_REVISION, and an API token only with `service-account`',
   "containers run without NET_RAW and privilege escalation, with the runtime's default seccomp profile",
   "a pod does not get Knative's time-out to stop. In a node drain its requests have `eviction-wait-secs` (default: 30), and after SIGTERM it has up to 3 s unless you set `termination-grace-period-secs`",
@@ -9,8 +10,10 @@ const REMARKS = [
   'a new service starts no pod before its first request, unless it is always on. Without max-scale it has at most `max-instances` (default: 500)',
 ]
 
-export function listGeneralRemarks(areObjects: boolean): readonly string[] {
-  const namespace =
-    "pods run in Waiter's default namespace, where short DNS names mean other Services, unless you add `namespace`"
-  return areObjects ? REMARKS : [...REMARKS, namespace]
+const LOGINS = 'Knative has no logins, but here callers get 401 without one. To keep the services open, add --public'
+const NAMESPACE =
+  "pods run in Waiter's default namespace, where short DNS names mean other Services, unless you add `namespace`"
+
+export function listGeneralRemarks(options: ConvertOptions): readonly string[] {
+  return [...(options.public ? [] : [LOGINS]), ...REMARKS, ...(options.objects ? [] : [NAMESPACE])]
 }
