@@ -25,10 +25,15 @@ t.test('an internal service is deployed through the public port, and answers onl
   const token = { token: 'ledger', cmd: fastKitchenCommand(), cpus: 0.1, mem: 128, version: '1', internal: true }
   t.match(await commandLine.runHere(['apply', '-f', '-', '--wait'], { stdin: JSON.stringify(token) }), { code: 0 })
   t.match(await commandLine.runHere(['ping', 'ledger']), { code: 0 })
-  const ports = [[waiter.port, 200], [Number(new URL(publicUrl).port), 404]] as const
+  const ports = [
+    [waiter.port, 200],
+    [Number(new URL(publicUrl).port), 404],
+  ] as const
   for (const [port, status] of ports) {
     // The kernel spreads these connections over both router processes.
-    const answers = await Promise.all(Array.from({ length: 12 }, () => request({ port, headers: { host: 'ledger.localhost' } })))
+    const answers = await Promise.all(
+      Array.from({ length: 12 }, () => request({ port, headers: { host: 'ledger.localhost' } })),
+    )
     t.strictSame([...new Set(answers.map(answer => answer.status))], [status])
     t.equal(await askByHttp2(port, 'ledger.localhost'), status, 'HTTP/2')
     t.equal((await request({ port, headers: { 'x-waiter-token': 'ledger' } })).status, 404)

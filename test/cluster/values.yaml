@@ -1,4 +1,5 @@
 # How the installation of `npm run test:cluster` differs from the chart's defaults.
+objectNamespaceSelector: waiter.internal/objects=true
 control:
   # The test cluster's DNS returns an old address for at most 5 s.
   minReadySeconds: 8

@@ -98,6 +98,8 @@ spec:
             # A control pod is not behind the Service `waiter`, so it need not wait until it is removed from it.
             - name: WAITER_SHUTDOWN_NOTICE_MS
               value: "0"
+            - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE
+              value: waiter-internal
           ports:
             - { name: http, containerPort: 9091 }
           resources:

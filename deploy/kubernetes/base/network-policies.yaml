@@ -1,5 +1,5 @@
 # Generated from deploy/helm/waiter by `npm run gen:manifests`.
-# Anyone may reach the HTTP port. Only Waiter's own pods reach the ports between nodes.
+# Anyone may reach the HTTP ports. Only Waiter's own pods reach the ports between nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -12,6 +12,7 @@ spec:
   policyTypes: [ Ingress ]
   ingress:
     - ports:
+        - port: 9080
         - port: 9091
     - from:
         - podSelector:

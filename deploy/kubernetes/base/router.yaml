@@ -23,6 +23,19 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
+# The DNS names of tokens lead here, and internal services answer only here. Send no Ingress to this Service.
+apiVersion: v1
+kind: Service
+metadata:
+  name: waiter-internal
+  namespace: "waiter"
+  labels: { app.kubernetes.io/name: waiter }
+spec:
+  ipFamilyPolicy: PreferDualStack
+  selector: { app.kubernetes.io/component: router }
+  ports:
+    - { name: internal, port: 80, targetPort: 9091 }
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -91,8 +104,15 @@ spec:
               value: /etc/waiter/secret/passwords
             - name: WAITER_AUTHENTICATOR_CONFIG__API_KEYS__KEYS_FILE
               value: /etc/waiter/secret/api-keys
+            # This key and the next are not in the ConfigMap, which pods of the previous release still read during an upgrade.
+            - name: WAITER_PUBLIC_PORT
+              value: "9080"
+            - name: WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE
+              value: waiter-internal
           ports:
-            - { name: http, containerPort: 9091 }
+            # Pods of 0.3.0 have only 9091, and call it `http`. So they stay behind the Service `waiter` during an upgrade.
+            - { name: http, containerPort: 9080 }
+            - { name: internal, containerPort: 9091 }
           resources:
             limits:
               memory: 1Gi

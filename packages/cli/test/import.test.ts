@@ -460,13 +460,19 @@ t.test('import --objects prints WaiterToken objects', async t => {
 
 t.test('a cluster-local Service stays internal, also with --public', async t => {
   for (const key of ['networking.knative.dev/visibility', 'serving.knative.dev/visibility']) {
-    const stdin = service('containers: [{image: a}]').replace('name: hello', `name: hello, labels: {${key}: cluster-local}`)
+    const stdin = service('containers: [{image: a}]').replace(
+      'name: hello',
+      `name: hello, labels: {${key}: cluster-local}`,
+    )
     const args = ['import', '-', '--objects', '--domain', 'example.com', '--public', '--fail-on-loss']
     const { stdout, stderr } = await commandLine.runHere(args, { stdin })
     const { internal, hosts, authentication } = parse(stdout).spec
     t.strictSame([internal, hosts, authentication], [true, undefined, 'disabled'], key)
     t.notMatch(stderr, /no logins|is lost/)
-    t.match(await commandLine.runHere(['import', '-'], { stdin }), { stdout: /internal: true/, stderr: /--run-as-user/ })
+    t.match(await commandLine.runHere(['import', '-'], { stdin }), {
+      stdout: /internal: true/,
+      stderr: /--run-as-user/,
+    })
   }
 })
 

@@ -1,6 +1,12 @@
 import { silentLogger } from '@waiter/base'
 import type { RequestHead } from '@waiter/proxy'
-import { createServicesConfig, createSimpleEntitlements, namespaceUser, STORE_PREFIXES, tokenUrls } from '@waiter/services'
+import {
+  createServicesConfig,
+  createSimpleEntitlements,
+  namespaceUser,
+  STORE_PREFIXES,
+  tokenUrls,
+} from '@waiter/services'
 import { clusterUrlOf, parseRouterService } from '@waiter/services/cluster-names'
 import { findShortNameHolder, OBJECT_ENTITLEMENTS } from '@waiter/services/objects'
 import { createMemoryStore } from '@waiter/store'
@@ -96,9 +102,14 @@ t.test("no user takes another's DNS name", async t => {
 })
 
 t.test('a namespace owns its names before its objects exist', async t => {
-  const { store, write, writeObject, put } = createRouter({ ...ON, objectNamespaces: { pods: ['team'] } })
-  put('old.team', { owner: 'eve', hosts: ['older.team.svc'] })
-  await store.compareAndSet(`${STORE_PREFIXES.objectNamespaces}pods`, 0, JSON.stringify({ all: ['pr-7'], selected: [] }))
+  const { store, write, writeObject } = createRouter({ ...ON, objectNamespaces: { pods: ['team'] } })
+  const old = JSON.stringify({ owner: 'eve', hosts: ['older.team.svc'] })
+  await store.compareAndSet(`${STORE_PREFIXES.tokens}old.team`, 0, old)
+  await store.compareAndSet(
+    `${STORE_PREFIXES.objectNamespaces}pods`,
+    0,
+    JSON.stringify({ all: ['pr-7'], selected: [] }),
+  )
   const refusal = { status: 403, message: /belongs to the Kubernetes namespace/ }
   for (const name of ['pay.team', 'Pay.Team.svc', 'pay.team.svc.cluster.local', 'pay.team.localhost', 'pay.pr-7']) {
     await t.rejects(write('eve', name), refusal, name)
@@ -115,7 +126,8 @@ t.test('a namespace owns its names before its objects exist', async t => {
 t.test("nobody newly takes the short name of another owner's object", async t => {
   const { write, writeObject, route, tokens } = createRouter()
   await write('eve', 'Cart', ['blog/x'])
-  for (const name of ['cart', 'blog']) await t.resolves(writeObject(name, 'team'), 'a short name never blocks an object')
+  for (const name of ['cart', 'blog'])
+    await t.resolves(writeObject(name, 'team'), 'a short name never blocks an object')
   for (const namespace of ['team', 'other']) await writeObject('shop', namespace)
   const holderOf = (name: string) => findShortNameHolder({ token: `${name}.team`, owner: 'namespace team' }, tokens)
   t.strictSame(['cart', 'blog', 'shop'].map(holderOf), ['Cart', 'Cart', undefined])

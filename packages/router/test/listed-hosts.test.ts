@@ -35,7 +35,14 @@ function createRouter(store: KeyValueStore) {
   return {
     replica,
     cache,
-    finder: new ServiceFinder({ descriptors: cache, internalGate: { admits: () => false }, tokens: replica, descriptions, store, log: silentLogger }),
+    finder: new ServiceFinder({
+      descriptors: cache,
+      internalGate: { admits: () => false },
+      tokens: replica,
+      descriptions,
+      store,
+      log: silentLogger,
+    }),
     write: (requester: string, token: string, hosts: string[] = [], more = {}) =>
       service.post({
         token,

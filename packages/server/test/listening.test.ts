@@ -1,6 +1,6 @@
 import t from 'tap'
 import { loadSettings } from '../src/config/load-settings.ts'
-import { withUsableAddresses, requireDistinctPorts } from '../src/listening.ts'
+import { requireDistinctPorts, withUsableAddresses } from '../src/listening.ts'
 
 async function resolve(host: string, code?: string): Promise<readonly (string | undefined)[]> {
   const variables = {

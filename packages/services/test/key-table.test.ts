@@ -5,7 +5,6 @@ import {
   lacks,
   listNovelties,
   listUnsupported,
-  OBJECT_SPEC_KEYS,
   PARAMETERS,
   PLATFORM_KINDS,
   schemaOfKeys,
@@ -103,12 +102,11 @@ t.test('each kind of platform refuses the parameters that it lacks', async t => 
   t.strictSame(listUnsupported({ gpus: 0, 'single-instance': false }, 'marathon'), [])
 })
 
-t.test('no profile or object can have a key that makes a service private', async t => {
+t.test('no profile can have a key that makes a service private', async t => {
   const names = PARAMETERS.filter(key => key.makesPrivate).map(({ name }) => name)
   t.ok(names.includes('data-directory'))
   for (const name of names) {
     const config = createServicesConfig({ profiles: { small: { defaults: { [name]: true } } } })
     t.match(validateServicesConfig(config), { ok: false, error: [/a profile cannot give/] }, name)
-    t.notOk(OBJECT_SPEC_KEYS.includes(name), name)
   }
 })

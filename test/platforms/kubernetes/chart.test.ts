@@ -168,6 +168,27 @@ t.test('pods join as many control nodes as there are, and three if the value is 
   }
 })
 
+t.test('every way from outside leads to the public port, and DNS names to the first one', { skip }, async t => {
+  const objects = await render({
+    hosts: { api: ['waiter.example.com'] },
+    ingress: { enabled: true },
+    service: { type: 'NodePort' },
+  })
+  const serviceOf = (name: string) => objects.find(one => one.kind === 'Service' && one.metadata.name === name).spec
+  const envOf = (kind: string, name: string): string =>
+    find(objects, kind, '').spec.template.spec.containers[0].env.find((one: Manifest) => one.name === name).value
+  const outside = serviceOf(find(objects, 'Ingress', '').spec.rules[0].http.paths[0].backend.service.name)
+  t.equal(outside.type, 'NodePort')
+  t.strictSame(outside.ports, [{ name: 'http', port: 80, targetPort: 'http' }], 'pods of 0.3.0 have this name too')
+  const { ports } = find(objects, 'Deployment', '').spec.template.spec.containers[0]
+  t.equal(
+    String(ports.find(({ name }: Manifest) => name === 'http').containerPort),
+    envOf('Deployment', 'WAITER_PUBLIC_PORT'),
+  )
+  const inside = serviceOf(envOf('StatefulSet', 'WAITER_SCHEDULER_CONFIG__KUBERNETES__DNS_SERVICE'))
+  t.strictSame([inside.type, inside.ports[0].targetPort], [undefined, 9091])
+})
+
 t.test('an existing Secret replaces the Job and its rights', { skip }, async t => {
   const objects = await render({ existingSecret: 'mine' })
   t.strictSame(

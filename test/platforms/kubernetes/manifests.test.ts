@@ -61,7 +61,7 @@ for (const [kind, file] of Object.entries({ StatefulSet: 'control.yaml', Deploym
     const keys = [{ user: 'admin', sha256: createHash('sha256').update(adminKey).digest('hex') }]
     t.match(settings['authenticator-config'], { kind: 'api-keys', 'api-keys': { keys } }, 'the admin key is needed')
     t.equal(settings['password-store-config'].configured.passwords.length, 1, 'the nodes share a secret')
-    t.equal(pod.containers[0].ports[0].containerPort, settings.port)
+    t.equal(pod.containers[0].ports.at(-1).containerPort, settings.port)
     if (options.roles === 'router')
       t.ok(toServicesConfig(settings).waiterHostnames.includes(POD_IP), 'scrapes reach the API at the pod IP')
     t.strictSame([options.hasLauncher, settings.workers], [false, 1], 'the pod has one process')

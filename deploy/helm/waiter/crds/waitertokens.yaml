@@ -216,6 +216,9 @@ spec:
                   description: "Older instances are replaced. 0: never. Default: 7200."
                   type: integer
                   minimum: 0
+                internal:
+                  description: Only callers in the cluster reach the service, and only by its DNS names. No Ingress does.
+                  type: boolean
                 interstitial-secs:
                   description: "While the service starts, for so long at most, browsers see a page that says so. 0: they wait for the answer. Default: 0."
                   type: integer

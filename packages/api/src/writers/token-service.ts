@@ -53,7 +53,14 @@ export interface StoredToken {
   readonly version: Version
 }
 
-type Known = 'existing' | 'objectNamespaces' | 'entitlements' | 'config' | 'countLiveTokens' | 'findNamed' | 'findOverlaps'
+type Known =
+  | 'existing'
+  | 'objectNamespaces'
+  | 'entitlements'
+  | 'config'
+  | 'countLiveTokens'
+  | 'findNamed'
+  | 'findOverlaps'
 type PlanGates = (existing: TokenRecord | undefined) => GatePlan
 /** Runs between a decision and its write, and throws to cancel the write. */
 type Confirm = () => Promise<void>
@@ -131,7 +138,10 @@ export class TokenService {
     return (await Promise.all(Object.entries(services.objectNamespaces ?? {}).map(read))).flat()
   }
 
-  #decidePost(input: PostInput & { readonly objectNamespaces: readonly string[] }, existing: TokenRecord | undefined): Result<TokenPostDecision, TokenError> {
+  #decidePost(
+    input: PostInput & { readonly objectNamespaces: readonly string[] },
+    existing: TokenRecord | undefined,
+  ): Result<TokenPostDecision, TokenError> {
     const { services, entitlements, replica } = this.#options
     return decideTokenPost({
       ...input,

@@ -64,7 +64,8 @@ function convertResources(requests: Fields, limits: Fields): JsonObject {
   requests.skip(GPU)
   if (cpus === undefined) requests.remark(['cpu'], `there is none; \`cpus\` is ${CPUS_DEFAULT}`)
   if (bytes === undefined) limits.remark(['memory'], `there is none; \`mem\` is ${MEM_DEFAULT}`)
-  else if (limit === undefined) requests.remark(['memory'], '`mem` is also the limit, so a pod that uses more is killed')
+  else if (limit === undefined)
+    requests.remark(['memory'], '`mem` is also the limit, so a pod that uses more is killed')
   else if (request !== undefined && request < limit)
     requests.remark(['memory'], 'the request rises to the limit, because `mem` is both')
   return {

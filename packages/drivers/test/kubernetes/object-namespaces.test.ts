@@ -13,7 +13,12 @@ t.test('namespaces are chosen by a label, and stored for routers and the next le
       return JSON.parse(entry?.value ?? '{}').all?.join() === all.join() || undefined
     }, `the namespaces ${all}`)
   const label = (name: string, objects: string | null) =>
-    admin.call('PATCH', `/api/v1/namespaces/${name}`, { metadata: { labels: { objects } } })
+    admin.call(
+      'PATCH',
+      `/api/v1/namespaces/${name}`,
+      { metadata: { labels: { objects } } },
+      { contentType: 'application/merge-patch+json' },
+    )
   for (const name of ['team', 'pr-1', 'pr-2', 'other']) cluster.createNamespace(name)
   for (const name of ['pr-1', 'default']) await label(name, 'true')
   const options = { store, objectNamespaces: ['team'], namespaceSelector: 'objects=true' }
@@ -26,7 +31,7 @@ t.test('namespaces are chosen by a label, and stored for routers and the next le
   first.stop()
   const log = createTestLogger()
   const second = await lead({ ...options, objectNamespaces: [], namespaceSelector: 'not a selector', log })
-  await eventually(() => log.records.find(({ message }) => message.includes('the known ones stay')), 'the warning')
+  await log.records.waitFor(({ message }) => message.includes('the known ones stay'))
   await t.resolves(untilStored(['pr-2']), 'a leader that cannot list namespaces keeps the known ones')
   second.stop()
   await lead({ store, objectNamespaces: ['other'] })

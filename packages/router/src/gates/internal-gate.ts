@@ -41,6 +41,8 @@ export class InternalGate {
     const insidePort = this.#options.insidePort()
     if (insidePort !== undefined) return localPort === insidePort
     // The only port may face the Internet, directly or through a proxy on this machine.
-    return !isSecure && LOOPBACK.test(remoteAddress) && (head.get('x-forwarded-for') ?? head.get('forwarded')) === undefined
+    return (
+      !isSecure && LOOPBACK.test(remoteAddress) && (head.get('x-forwarded-for') ?? head.get('forwarded')) === undefined
+    )
   }
 }

@@ -221,7 +221,12 @@ export class Selection {
   #last: Choice | undefined
   #observing: Selection | undefined
 
-  constructor(discovery: Result<Discovery, DescriptorError>, resolve: Resolve, onSuccess: () => void, isInternal: boolean) {
+  constructor(
+    discovery: Result<Discovery, DescriptorError>,
+    resolve: Resolve,
+    onSuccess: () => void,
+    isInternal: boolean,
+  ) {
     this.discovery = discovery
     this.isInternal = isInternal
     this.#resolve = resolve
@@ -237,7 +242,12 @@ export class Selection {
   /** Creates a selection that refuses every requester. */
   static refusing(error: DescriptorError): Selection {
     const resolution = { ok: false, error } as const
-    return new Selection(resolution, () => ({ resolution, splitter: undefined }), () => undefined, false)
+    return new Selection(
+      resolution,
+      () => ({ resolution, splitter: undefined }),
+      () => undefined,
+      false,
+    )
   }
 
   /** The same selection for `no-wake` requests. Resolving it starts no version. */

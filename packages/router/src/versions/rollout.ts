@@ -9,7 +9,6 @@ import {
   latestUpdateMs,
   mayGoBack,
   mayServeInPlaceOf,
-  wouldPublish,
   mayStandIn,
   type ResolveInput,
   resolveDescriptor,
@@ -17,6 +16,7 @@ import {
   stopsBeforeStart,
   type TokenRecord,
   type VersionChoice,
+  wouldPublish,
 } from '@waiter/services'
 
 const MS_PER_SECOND = 1_000

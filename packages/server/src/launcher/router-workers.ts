@@ -65,7 +65,9 @@ export interface RouterWorkersOptions {
   readonly securePort: number | undefined
   readonly publicPort: number | undefined
   /** Returns the fields of a worker's start message that this class does not set. */
-  readonly startMessage: (worker: number) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'publicPort' | 'tls'>
+  readonly startMessage: (
+    worker: number,
+  ) => Omit<RouterStart, 'kind' | 'worker' | 'workers' | 'bind' | 'publicPort' | 'tls'>
   readonly onNews?: (news: ChildNews) => void
   /** Called when a worker has exited. Its replacement gets a new router id. */
   readonly onEnd?: (routerId: string) => void
@@ -178,7 +180,17 @@ export class RouterWorkers {
   }
 
   #create(worker: number): SupervisedChild {
-    const { entry, count, bind, securePort, publicPort, startMessage, onNews = () => undefined, onEnd, log } = this.#options
+    const {
+      entry,
+      count,
+      bind,
+      securePort,
+      publicPort,
+      startMessage,
+      onNews = () => undefined,
+      onEnd,
+      log,
+    } = this.#options
     const child: SupervisedChild = new SupervisedChild(
       entry,
       () => ({

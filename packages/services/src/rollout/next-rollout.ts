@@ -6,7 +6,7 @@ import { pickEditable, truncateHistory } from '../tokens/token-record.ts'
 import { canonicalJson, type JsonObject } from '../values/json.ts'
 import { writesOf } from '../versions/former-versions.ts'
 import { WITHDRAWALS_PER_TOKEN_MAX, type Withdrawal, type WithdrawalRecord } from '../versions/withdrawal.ts'
-import { allowsWithdrawal, mayGoBack, barsWayBack } from './going-back.ts'
+import { allowsWithdrawal, barsWayBack, mayGoBack } from './going-back.ts'
 import { findLeftWrites } from './rolled-back.ts'
 import {
   descriptionKey,
@@ -155,8 +155,7 @@ function applyWrite(record: RolloutRecord, write: PreviousToken, key: string, co
     return { latest: { ...latest, isGood }, parentEtag, withdrawn: [] }
   }
   const fallback = chooseFallback(record, latest)
-  const hasWayBack = (): boolean =>
-    isSame || (fallback?.isGood === true && !barsWayBack(fallback.token, write, config))
+  const hasWayBack = (): boolean => isSame || (fallback?.isGood === true && !barsWayBack(fallback.token, write, config))
   const isLifted = (): boolean => isRetry(record, write) || !allowsWithdrawal(write, config) || !hasWayBack()
   const withdrawn = record.withdrawn
     .filter(one => one.key !== key || !isLifted())

@@ -45,7 +45,10 @@ export function checkHostOwnership(input: HostOwnershipInput): Result<readonly s
   const nameRefusal =
     isSameOwner || input.isAdminMode
       ? undefined
-      : (refuseTokenName(input) ?? refuseTakenDnsName(input) ?? refuseForeignDnsName(input.token, input) ?? refuseForeignNamespace(input.token, input))
+      : (refuseTokenName(input) ??
+        refuseTakenDnsName(input) ??
+        refuseForeignDnsName(input.token, input) ??
+        refuseForeignNamespace(input.token, input))
   if (nameRefusal !== undefined) return err(nameRefusal)
   for (const entry of added) {
     const refusal =
@@ -118,7 +121,10 @@ export function findShortNameHolder(
 }
 
 /** Lists the tokens that have a host as their name or in `hosts`. The short name of an object does not lead to it. */
-function listHolders(host: string, names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>): readonly OwnedName[] {
+function listHolders(
+  host: string,
+  names: Pick<HostOwnershipInput, 'findNamed' | 'findOverlaps'>,
+): readonly OwnedName[] {
   const named = names.findNamed(host).filter(one => objectNameOf(one.token, one.owner)?.name !== host)
   return [...named, ...names.findOverlaps(host).filter(({ name }) => !isWildcard(name))]
 }

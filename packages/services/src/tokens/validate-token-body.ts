@@ -1,6 +1,6 @@
 import { err, ok, type Result } from '@waiter/base'
-import { HIDDEN } from '../access/visible-env.ts'
 import { findInternalProblems } from '../access/internal-service.ts'
+import { HIDDEN } from '../access/visible-env.ts'
 import type { ServicesConfig } from '../config.ts'
 import { findKeepProblems } from '../data/kept-paths.ts'
 import type { ServiceDescription } from '../description/description.ts'

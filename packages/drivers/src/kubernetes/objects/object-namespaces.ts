@@ -34,7 +34,8 @@ export async function readSelectedNamespaces({
   platform,
   namespaceSelector,
 }: Pick<ObjectNamespacesOptions, 'store' | 'platform' | 'namespaceSelector'>): Promise<readonly string[]> {
-  const entry = namespaceSelector === undefined ? undefined : await store?.get(STORE_PREFIXES.objectNamespaces + platform)
+  const entry =
+    namespaceSelector === undefined ? undefined : await store?.get(STORE_PREFIXES.objectNamespaces + platform)
   return entry === undefined ? [] : (JSON.parse(entry.value) as NamespacesRecord).selected
 }
 
