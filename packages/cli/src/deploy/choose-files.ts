@@ -17,6 +17,8 @@ export interface ChosenFiles {
   readonly excluded: readonly string[]
   /** What a `.gitignore` has left out, although Git tracks it or files in it. */
   readonly trackedIgnored: readonly string[]
+  /** How many levels the folder is below the top of its Git repository. 0 without one, and with a Dockerfile. */
+  readonly depthInRepository: number
 }
 
 /**
@@ -112,6 +114,7 @@ class Walk {
       envFiles: this.#envFiles.sort(),
       excluded: this.#excluded.sort(),
       trackedIgnored: this.#trackedIgnored.sort(),
+      depthInRepository: this.prefix.split('/').length - 1,
     }
   }
 

@@ -78,7 +78,7 @@ export async function deployFolder(
         ...composeFor(target, body, made.port),
         release: made.release,
       })),
-      listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(plan, body, symptom)),
+      listHints: (body, symptom) => (isImage ? listImageHints(body, symptom) : listHints(target.plan, body, symptom)),
     }
   }
   return await serve(target, { description, commit, prepare }, options, report)
@@ -128,6 +128,7 @@ function listHints(plan: Plan, body: JsonObject, symptom: Symptom | null): reado
     return [`Django answers 400 to unknown host names. Add "${body['health-check-host']}" to ALLOWED_HOSTS.`]
   if (symptom === 'no-health-page')
     return [`An earlier version answered /status, so this one must, too. Or write in ${APP_FILE}: health-check-url: /`]
+  if (plan.doubt !== undefined) return [plan.doubt]
   if (symptom === 'other-port')
     return [
       `In Node: listen(process.env.PORT). For a server with an option, add it to cmd in ${APP_FILE}: --port $PORT`,

@@ -36,6 +36,8 @@ export interface Plan {
   readonly checksHostName: boolean
   /** Hints about parts of the folder that have no effect. */
   readonly notes: readonly string[]
+  /** The note that is repeated if the start fails, because it names the likely reason. */
+  readonly doubt?: string | undefined
   /** The language or framework, unless this is a plan of 0.3.0. */
   readonly provider?: string
   /** The value of the token's `deploy-plan`. */

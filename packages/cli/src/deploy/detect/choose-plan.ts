@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { err, ok, type Result, WaiterError } from '@waiter/base'
 import { findKey, findUnknown, type MemberRelease } from '@waiter/services'
 import type { JsonObject } from '../../documents/json-document.ts'
+import { cliError } from '../../errors.ts'
 import { PLAN_RECORD, type Plan, type Project, planDeployment } from '../plan.ts'
 import { type Detected, detectPlan } from './detect-plan.ts'
 import { programOf, type Source } from './provider.ts'
@@ -71,10 +72,18 @@ export function choosePlan(plans: Plans, { stored, members }: KnownToken, isAske
   const isNeeded = mayFallBack && plan.build !== undefined && (mayBeWrong || former.build === undefined)
   return {
     ...plan,
+    ...heedObstacle(detected.value, former),
     ...(isNew && plan.build === undefined && runtime && { script: requireProgram(runtime), runtimes: [runtime] }),
     record: mayRecord ? plan.provider : undefined,
     fallback: isNeeded && dependsOnToken(plans) ? describeFallback(former, plans) : undefined,
   }
+}
+
+/** A folder for which 0.3.0 had a plan may run without the missing part, so it gets only a note. */
+function heedObstacle({ plan, obstacle }: Detected, former: Plan | undefined): Partial<Plan> {
+  if (obstacle === undefined) return {}
+  if (former === undefined) throw cliError('document', obstacle)
+  return { notes: [...plan.notes, obstacle], doubt: obstacle }
 }
 
 /** The fallback's build fails if the folder could not have run with 0.3.0 either, so that no token is written. */

@@ -18,7 +18,7 @@ const LISTENS = /\.Listen(?:AndServe)?\(|gin-gonic|labstack\/echo|TcpListener|Ht
 const BUILD_TOOL = /^(?:gradlew|mvnw|manage|configure|autogen|build|install|setup|deploy|release|test)(?:\.\w+)?$/
 const CARGO_TARGET = '$HOME/.cache/cargo-target'
 /** A build has a home of its own, in which rustup's launcher would find no compiler. */
-const FIND_RUSTUP = `rustup=$(command -v cargo); rustup=\${rustup%/.cargo/bin/cargo}/.rustup; [ ! -d "$rustup" ] || export RUSTUP_HOME="\${RUSTUP_HOME:-$rustup}"`
+export const FIND_RUSTUP = `rustup=$(command -v cargo); rustup=\${rustup%/.cargo/bin/cargo}/.rustup; [ ! -d "$rustup" ] || export RUSTUP_HOME="\${RUSTUP_HOME:-$rustup}"`
 
 export function findGo(source: Source): Finding | undefined {
   if (!source.has('go.mod')) return undefined
@@ -39,7 +39,17 @@ export function findGo(source: Source): Finding | undefined {
     compile: (to: string) => `go build -o ${to} ${quoteWord(directory === '.' ? '.' : `./${directory}`)}`,
   }))
   const found = compileOne(source, programs, posix.basename(module))
-  return found && { ...found, name: 'Go', source: 'go.mod', runtime: 'Go (Debian: apt install golang-go)' }
+  const runtime = 'Go (Debian: apt install golang-go)'
+  return found && { ...found, name: 'Go', source: 'go.mod', runtime, localDependencies: listGoReplacements(source) }
+}
+
+/** Go ignores the replacement of a module that is not required, or that `vendor` has. */
+function listGoReplacements({ has, read }: Source): readonly string[] {
+  if (has('vendor/modules.txt')) return []
+  const text = read('go.mod').replaceAll(/\/\/.*|"/g, '')
+  const required = new Set([...text.matchAll(/(\S+)[ \t]+v\d\S*[ \t\r]*$/gm)].map(([, module]) => module))
+  const replacements = [...text.matchAll(/(\S+?)(?:[ \t]+v\d\S*)?[ \t]*=>[ \t]*(\.\S*)/g)]
+  return replacements.flatMap(([, module, path]) => (required.has(module) ? path! : []))
 }
 
 export function findRust(source: Source): Finding | undefined {
@@ -53,7 +63,21 @@ export function findRust(source: Source): Finding | undefined {
   const { name, 'default-run': preferred = name } = mapAt(top, 'package')
   const found = compileOne(source, programs, String(preferred))
   const runtime = 'Rust with Cargo (Debian: apt install cargo)'
-  return found && { ...found, name: 'Rust', source: 'Cargo.toml', beforeBuild: FIND_RUSTUP, runtime }
+  const localDependencies = ['Cargo.toml', ...manifests].flatMap(path => listCargoPaths(source, path))
+  return found && { ...found, name: 'Rust', source: 'Cargo.toml', beforeBuild: FIND_RUSTUP, runtime, localDependencies }
+}
+
+/** Cargo reads the manifest of each dependency, also if only tests or other targets use it. */
+function listCargoPaths(source: Source, manifestPath: string): readonly string[] {
+  const manifest = readToml(source, manifestPath)
+  const tables = [manifest, ...Object.values(mapAt(manifest, 'target')), mapAt(manifest, 'workspace')].flatMap(owner =>
+    ['dependencies', 'dev-dependencies', 'build-dependencies'].map(key => mapAt(owner, key)),
+  )
+  return [...tables, ...Object.values(mapAt(manifest, 'patch'))]
+    .flatMap(table => Object.values(mapAt(table)).map(entry => mapAt(entry)['path']))
+    .flatMap(path =>
+      typeof path === 'string' && !posix.isAbsolute(path) ? posix.join(posix.dirname(manifestPath), path) : [],
+    )
 }
 
 function listCargoPrograms(source: Source, manifestPath: string): readonly Program[] {

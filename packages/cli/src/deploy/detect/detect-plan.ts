@@ -1,13 +1,14 @@
 import { cliError } from '../../errors.ts'
 import { APP_FILE } from '../app-file.ts'
 import { exportPath, type Plan, type Project, planDeployment } from '../plan.ts'
-import { findExecutable, findGo, findRust } from './compiled.ts'
+import { FIND_RUSTUP, findExecutable, findGo, findRust } from './compiled.ts'
 import { findDjangoDirectory } from './django.ts'
 import { noteUnbuiltFrontEnd } from './front-end.ts'
 import { BUILT_SERVER, requireSite } from './made-by-build.ts'
 import { findNode } from './node.ts'
 import { reuseNodeModules } from './npm-reuse.ts'
 import { findOtherLanguage } from './other-languages.ts'
+import { adviseOuterFolder } from './outer-folder.ts'
 import { type Finding, joinSteps, type Provider, type Source } from './provider.ts'
 import { findPython } from './python.ts'
 
@@ -18,6 +19,8 @@ export interface Detected {
   readonly plan: Plan
   /** True if the folder may be what 0.3.0 took it for, should this plan's build fail. */
   readonly mayBeWrong: boolean
+  /** Why the build cannot work in this folder, and what to do instead. */
+  readonly obstacle?: string | undefined
 }
 
 /**
@@ -37,18 +40,12 @@ export function detectPlan(project: Project, source: Source): Detected {
   const findings = [node, other].filter(one => one !== undefined)
   const start = file.static === undefined ? (isGiven ? undefined : main?.start) : { static: file.static }
   const site = start !== undefined && 'static' in start ? start.static : undefined
-  const steps = joinSteps(...findings.map(({ build }) => build))
-  // A built site does not need its tools, which are usually a hundred times as large.
-  const tools = [node?.leftovers, other && '.venv'].filter(Boolean).join(' ')
-  const build = steps !== undefined && site !== undefined && site !== '.' ? `${steps} && rm -rf ${tools}` : steps
+  const build = composeBuild(findings, site, [node?.leftovers, other && '.venv'])
   const path = findings.toReversed().flatMap(one => one.path ?? [])
-  const base = planDeployment(project, {
-    source: main?.source,
-    start,
-    build,
-    path,
-    djangoDirectory: findDjangoDirectory(source),
-  })
+  const found = { source: main?.source, start, build, path, djangoDirectory: findDjangoDirectory(source) }
+  const base = planDeployment(project, found)
+  const isOverruled = other === undefined ? isGiven : file.build !== undefined
+  const { notes = [], doubt } = (isOverruled ? undefined : main) ?? {}
   const check = site === undefined ? chooseServerCheck(base, main, isGiven) : requireSite(source, site, !isGiven)
   const plan: Plan = {
     ...base,
@@ -57,13 +54,11 @@ export function detectPlan(project: Project, source: Source): Detected {
     buildMem: main?.buildMem,
     files: Object.assign({}, ...findings.map(({ files }) => files)),
     runtimes: file.build === undefined ? findings.flatMap(({ runtime, build }) => (build && runtime) ?? []) : [],
-    notes: [
-      ...((other === undefined ? isGiven : file.build !== undefined) ? [] : (main?.notes ?? [])),
-      ...noteUnbuiltFrontEnd(project, source, base),
-      ...base.notes,
-    ],
+    doubt,
+    notes: [...notes.concat(doubt ?? []), ...noteUnbuiltFrontEnd(project, source, base), ...base.notes],
   }
-  return { plan, mayBeWrong: other !== undefined || (!isGiven && node?.isTentative === true) }
+  const mayBeWrong = other !== undefined || (!isGiven && node?.isTentative === true)
+  return { plan, mayBeWrong, obstacle: main && adviseOuterFolder(project, source, main, found) }
 }
 
 /** Whether `package.json` describes the application, and not just the tools for a part of it. */
@@ -93,13 +88,26 @@ function findOther(source: Source, node: Finding | undefined, isSite: boolean): 
   return advising
 }
 
+/** A built site does not need its tools, which are usually a hundred times as large. */
+function composeBuild(
+  findings: readonly Finding[],
+  site: string | undefined,
+  tools: readonly (string | undefined)[],
+): string | undefined {
+  const steps = joinSteps(...findings.map(({ build }) => build))
+  if (steps === undefined || site === undefined || site === '.') return steps
+  return `${steps} && rm -rf ${tools.filter(Boolean).join(' ')}`
+}
+
 /** A command that the user has written needs no check, unless it is one that `--init` wrote, and relies on the link. */
 function chooseServerCheck({ start }: Plan, main: Finding | undefined, isGiven: boolean): string | undefined {
   return !isGiven || ('cmd' in start && start.cmd.includes(BUILT_SERVER)) ? main?.afterBuild : undefined
 }
 
 function composeScript(build: string, findings: readonly Finding[], path: readonly string[], check?: string): string {
-  const before = [exportPath(path), ...findings.map(({ beforeBuild }) => beforeBuild && `${beforeBuild}; `)]
+  // The user's own build may call Cargo for a crate in an inner folder.
+  const steps = new Set([...findings.map(({ beforeBuild }) => beforeBuild), /\bcargo /.test(build) && FIND_RUSTUP])
+  const before = [exportPath(path), ...[...steps].map(step => step && `${step}; `)]
   return before.filter(Boolean).join('') + (check === undefined ? build : `(${build}\n) || exit\n${check}`)
 }
 

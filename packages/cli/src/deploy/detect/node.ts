@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
 import { quoteWord } from '@waiter/base'
 import { isMap, type JsonObject } from '../../documents/json-document.ts'
+import { APP_FILE } from '../app-file.ts'
 import { chooseNodeStart, chooseOutputDirectory, composeBuildScript, scriptOf } from '../node-project.ts'
 import { BUILT_SERVER, linkServer, requireServer } from './made-by-build.ts'
 import { dependsOn, type FoundFramework, findFramework, type NodePackage } from './node-frameworks.ts'
@@ -17,6 +18,8 @@ interface Run extends Omit<Finding, 'source'> {
 
 const SERVER_LIBRARY =
   /^(?:express|fastify|koa|hono|elysia|polka|restify|h3|socket\.io|ws|@hapi\/hapi|@nestjs\/core|@apollo\/server|graphql-yoga)$/
+/** These serve a site while it is edited, on ports of their own. */
+const SITE_PREVIEWS = ['browser-sync', 'lite-server', 'live-server', 'webpack-dev-server', 'gulp-connect']
 const ENTRIES = ['', 'src/'].flatMap(directory => ['server', 'index', 'app', 'main'].map(name => directory + name))
 const LISTENS = /\.listen\(|\bserve\(/
 /** Matches a command that starts in a workspace. */
@@ -45,6 +48,9 @@ export function findNode(source: Source): (Finding & Pick<NodeTools, 'leftovers'
     build: joinSteps(tools.install, hasOwnBuild ? composeBuildScript(manifest, tools.program, script) : run.build),
     path: [...(run.path ?? []), ...tools.path, ...(version.path ?? [])],
     runtime: tools.runtime,
+    localDependencies: Object.values(mapAt(manifest, 'dependencies')).flatMap(
+      version => /^(?:file:|link:|(?=\.\.))(.+)/.exec(String(version))?.[1] ?? [],
+    ),
     leftovers: tools.leftovers,
   }
 }
@@ -57,7 +63,7 @@ function findRun(found: NodePackage, { starter }: NodeTools, isBun: boolean): Ru
     starter === 'npm' ? all : `${starter} run `,
   )
   if (cmd !== undefined && !isReplaced(scriptOf(manifest, 'start'), framework))
-    return { name: 'Node', start: { cmd }, script }
+    return { name: 'Node', start: { cmd }, script, doubt: doubtStart(found) }
   if (framework !== undefined) {
     const { product, ...named } = framework
     if ('advice' in product) return { ...named, ...product, isTentative: true }
@@ -82,6 +88,19 @@ function findRun(found: NodePackage, { starter }: NodeTools, isBun: boolean): Ru
 function isReplaced(start: string | undefined, framework: FoundFramework | undefined): boolean {
   if (framework === undefined) return false
   return /^nux[ti](?: dev)?$/.test(start ?? '') || ('static' in framework.product && start === 'next start')
+}
+
+/** A `start` script may reach a development server through other scripts, so the dependencies only suggest one. */
+function doubtStart(found: NodePackage): string | undefined {
+  const { manifest, has, read } = found
+  const preview = SITE_PREVIEWS.find(name => dependsOn(manifest, new RegExp(`^${name}$`)))
+  const hasBuild = scriptOf(manifest, 'build') !== undefined
+  const files = (scriptOf(manifest, 'start') ?? '').split(/\s+/).map(word => read(posix.normalize(word)))
+  const isServer = dependsOn(manifest, SERVER_LIBRARY) || files.some(text => LISTENS.test(text))
+  if (preview === undefined || isServer || findFramework(found) !== undefined || !(hasBuild || has('index.html')))
+    return undefined
+  const directory = hasBuild ? chooseOutputDirectory(manifest, found) : '.'
+  return `The start script seems to run ${preview}, a server for development. To serve the site without it, write in ${APP_FILE}:\n  static: ${directory}`
 }
 
 /** Finds the server of a package without a `start` script and without a framework. */
@@ -129,7 +148,7 @@ function findWorkspace(source: Source, tools: NodeTools, top: Run): Run | undefi
   return { ...top, build, advice, notes: [advice.join('\n  ')], isTentative: true }
 }
 
-function moveInto(directory: string, { start, afterBuild, ...run }: Run): Run {
+function moveInto(directory: string, { start, afterBuild, doubt: _, ...run }: Run): Run {
   if (start === undefined || 'dockerfile' in start) return run
   if ('static' in start) return { ...run, start: { static: `${directory}/${start.static}` } }
   const enter = `cd ${quoteWord(directory)}`

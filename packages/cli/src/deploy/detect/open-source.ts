@@ -24,6 +24,8 @@ export function openSource({ folder, chosen, directory, manifest, file }: ReadPr
     read,
     paths: [...depths.keys()].sort((a, b) => depths.get(a)! - depths.get(b)!),
     manifest,
+    directory,
+    depthInRepository: chosen.depthInRepository,
     line: file.cmd ?? parseProcfile(read('Procfile')).get('web'),
     isExecutable: path => {
       const stats = statSync(join(directory, path), { throwIfNoEntry: false })

@@ -10,6 +10,10 @@ export interface Source extends Folder {
   readonly manifest: JsonObject | undefined
   /** The command of the server, if the settings or a Procfile give one. */
   readonly line: string | undefined
+  /** The absolute path of the folder, for messages. */
+  readonly directory: string
+  /** How many levels the folder is below the top of its Git repository, or 0. */
+  readonly depthInRepository: number
   isExecutable(path: string): boolean
 }
 
@@ -39,7 +43,11 @@ export interface Finding {
   readonly files?: Readonly<Record<string, string>>
   /** What the hosts must have. It completes the sentence "Install …". */
   readonly runtime?: string
+  /** The paths at which its manifest expects dependencies, relative to the folder. */
+  readonly localDependencies?: readonly string[]
   readonly notes?: readonly string[]
+  /** A likely reason why the start will fail, and what to write instead. */
+  readonly doubt?: string | undefined
 }
 
 /** Recognises one language. It is pure, and returns undefined for a folder of another kind. */

@@ -1,5 +1,6 @@
 import { type Finding, joinSteps, programOf, type Source } from './provider.ts'
 import { PYTHON_FRAMEWORKS, type PythonApp } from './python-frameworks.ts'
+import { guessImportedPackages } from './python-imports.ts'
 import { type PythonPackages, readPythonPackages } from './python-packages.ts'
 
 const PYTHON_LINE = /\b(?:python[\d.]*|[gu]u?[nv]icorn|daphne|hypercorn|waitress-serve|flask|fastapi|streamlit)\b/
@@ -18,13 +19,12 @@ export function findPython(source: Source): Finding | undefined {
   if (packages === undefined) return undefined
   const { name, app } = findApp(source, packages)
   if (listed === undefined && app.start === undefined) return undefined
-  const unlisted = `The folder has no requirements.txt, so the build installs the newest ${packages.pipArguments}, and nothing else that it imports.`
   const server = line === undefined ? app.server : SERVERS.find(one => one === programOf(line))
   const wanted = [packages.pipArguments, server !== undefined && !packages.names.has(server) && server].filter(Boolean)
   return {
     name,
     source: packages.source,
-    notes: listed === undefined && packages.pipArguments !== '' ? [unlisted] : [],
+    ...(listed === undefined && describeUnlisted(source, packages)),
     start: app.start,
     advice: [
       'Waiter installs the packages of this Python project, but has not found its server.',
@@ -50,6 +50,16 @@ function inferPackages({ read }: Source, script: string): PythonPackages {
   )
   const names = new Set([...imports].map(([, name]) => name!))
   return { source: script, names, pipArguments: [...names].join(' '), files: {} }
+}
+
+function describeUnlisted(source: Source, { names, pipArguments }: PythonPackages): Pick<Finding, 'notes' | 'doubt'> {
+  const installed = names.size === 0 ? 'nothing' : `only the newest ${pipArguments}`
+  const note = `The folder has no requirements.txt, so the build installs ${installed}.`
+  const imported = guessImportedPackages(source)
+  if (imported.every(name => names.has(name))) return { notes: names.size === 0 ? [] : [note] }
+  const advice =
+    'The code imports more. Check these names, which are guessed from its imports, and write in requirements.txt:'
+  return { doubt: [`${note} ${advice}`, ...new Set([...names, ...imported])].join('\n  ') }
 }
 
 function findApp(source: Source, { names }: PythonPackages): { readonly name: string; readonly app: PythonApp } {
