@@ -40,6 +40,40 @@ t.test('a token runs in a granted namespace, and its pod is deleted with its ser
   await cluster.until(() => cluster.pods().length === 0, 'the pod to go')
 })
 
+t.test('the write of a token warns of a missing grant or image', async t => {
+  const token = { image: 'web', cpus: 0.1, mem: 64, version: '1' }
+  const cases: [changes: object, warning: RegExp][] = [
+    [{}, /^$/],
+    [{ namespace: 'team', secrets: [{ name: 'db' }] }, /^$/],
+    [{ secrets: [{ name: 'bank' }] }, /^This token cannot run\. User \S+ may not use secrets\/bank/],
+    [{ image: undefined, cmd: 'true' }, /^This token cannot run\. .*default-image/],
+  ]
+  for (const [changes, warning] of cases) {
+    const body = JSON.stringify({ ...token, ...changes })
+    const { status, text } = await waiter.request({ method: 'POST', path: '/token?token=warned', body })
+    t.equal(status, 200)
+    t.match(JSON.parse(text).warnings?.join() ?? '', warning)
+  }
+})
+
+t.test('a data directory is a claim that outlives its token, until its owner removes it', async t => {
+  const CLAIMS = '/api/v1/namespaces/default/persistentvolumeclaims'
+  const listClaims = async () => (await admin.call('GET', CLAIMS)).body.items
+  const token = { image: 'web', cpus: 0.1, mem: 64, 'data-directory': true, 'single-instance': true }
+  for (const version of ['1', '2']) {
+    await waiter.request({ method: 'POST', path: '/token?token=shop', body: JSON.stringify({ ...token, version }) })
+    t.match(await waiter.request({ headers: { 'x-waiter-token': 'shop' } }), { status: 200 })
+  }
+  const [{ metadata }] = await listClaims()
+  t.has(await waiter.api('/data-directories'), [{ state: 'in-use', host: 'kubernetes/default', path: metadata.name }])
+  const deleted = await waiter.request({ method: 'DELETE', path: '/token?token=shop' })
+  t.match(deleted.text, `The data of shop is kept in the claim ${metadata.name} in namespace default`)
+  t.equal((await listClaims()).length, 1)
+  t.match((await waiter.request({ method: 'DELETE', path: '/data-directories?token=shop' })).text, /removing/)
+  await eventually(async () => (await waiter.api('/data-directories')).length === 0 || undefined, 'the record to go')
+  t.strictSame(await listClaims(), [])
+})
+
 t.test('a change of secrets replaces the pods, whose specs do not contain the values', async t => {
   const post = (path: string, body: object) => waiter.request({ method: 'POST', path, body: JSON.stringify(body) })
   await post('/token?token=keyed', { image: 'key', cpus: 0.1, mem: 64, version: '1' })

@@ -1,5 +1,14 @@
 /** The table of token keys as a page. */
-import { OBJECT_SPEC_KEYS, PLATFORM_KINDS, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from '@waiter/services'
+import {
+  CAPABILITIES,
+  OBJECT_SPEC_KEYS,
+  PLATFORM_COMMANDS,
+  PLATFORM_KEYS,
+  PLATFORM_KINDS,
+  SYSTEM_KEYS,
+  TOKEN_KEYS,
+  type TokenKey,
+} from '@waiter/services'
 import { renderTable } from './markdown-table.ts'
 import { listParameterLimits } from './parameter-limits.ts'
 
@@ -19,8 +28,9 @@ Generated from the code by \`npm run gen:docs\`. The defaults of parameters can 
 const SYSTEM = `Waiter sets these keys. \`GET /token?include=metadata\` shows them.
 `
 
-const PLATFORMS = `These keys depend on the [kind of platform](../operations/platforms.md). All others work on every kind. "Refused" means that the
-write of the token gets 400, "fails" that the service does not start, and "ignored" that it runs as if it did not have the key.
+const PLATFORMS = `These depend on the [kind of platform](../operations/platforms.md). All other keys work on every kind. "Refused" means 400,
+"fails" that the service does not start, and "ignored" that it runs as if it did not have the key. For the last two, the write of the token
+gets a warning. So does a token that lacks a [grant](pods.md#access-rules) or an image for its pods.
 `
 
 const VALUES = `A token, or a request with \`x-waiter-\` headers, gets 400 if it breaks one of these rules. The rules are fixed, but
@@ -67,14 +77,15 @@ function renderKeys(keys: readonly TokenKey[]): string {
 }
 
 function renderPlatforms(): string {
-  const rows = working.flatMap(({ name, platforms }) => {
-    if (platforms === undefined) return []
-    const { kinds, isIgnoredElsewhere, ownHostsReason, setup } = platforms
-    const elsewhere = isIgnoredElsewhere ? 'ignored' : ownHostsReason === undefined ? 'fails' : 'refused'
-    const cells = PLATFORM_KINDS.map(kind => (kinds.includes(kind) ? 'yes' : elsewhere))
-    return [[code({ name }), ...cells, setup ?? ownHostsReason ?? '']]
-  })
-  return renderTable(['key', ...PLATFORM_KINDS.map(name => code({ name })), 'note'], rows)
+  const labels = { ...Object.fromEntries(PLATFORM_KEYS.map(name => [name, code({ name })])), ...PLATFORM_COMMANDS }
+  const rows = Object.entries(labels).map(([name, label]) => [
+    label,
+    ...PLATFORM_KINDS.map(kind => {
+      const support = CAPABILITIES[kind][name as keyof typeof labels]
+      return support.state === 'yes' && support.needs !== undefined ? `with ${support.needs}` : support.state
+    }),
+  ])
+  return renderTable(['key or command', ...PLATFORM_KINDS.map(name => code({ name }))], rows)
 }
 
 function renderRestrictions(): string {

@@ -35,6 +35,9 @@ rules:
     resources: [ pods/log ]
     verbs: [ get ]
   - apiGroups: [ "" ]
+    resources: [ persistentvolumeclaims ] # for data directories; only `waiter data remove` deletes one
+    verbs: [ get, create, delete ]
+  - apiGroups: [ "" ]
     resources: [ events ]
     verbs: [ list, create ]
   - apiGroups: [ "" ]

@@ -71,6 +71,7 @@ type ApiOptions = Pick<
   | 'findClockProblem'
   | 'findContactProblem'
   | 'isAnotherReady'
+  | 'findRefusal'
   | 'tlsState'
   | 'acme'
   | 'warnings'

@@ -13,7 +13,7 @@ async function begin(t: Test, changes: object = {}) {
     services: createServicesConfig({
       waiterHostnames: ['localhost'],
       platforms: ['process', 'tasks'],
-      platformsWithoutSecrets: ['tasks'],
+      platformKinds: { tasks: 'mesos' },
     }),
     ...changes,
   })

@@ -3,7 +3,7 @@ import type { AuthenticationSettings } from '@waiter/auth'
 import type { Durations, Logger } from '@waiter/base'
 import type { ClusterReleases, ControlReport } from '@waiter/protocol'
 import type { ProxyServer, ProxyServerOptions, UpstreamTls } from '@waiter/proxy'
-import type { Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
+import type { EffectiveDescription, Entitlements, SecretSealer, ServicesConfig, TokenRecord } from '@waiter/services'
 import type { DiskReport } from '@waiter/services/data'
 import type { CertificateStatus } from '@waiter/services/status'
 import type { EjectionConfig, FindService } from '@waiter/slots'
@@ -112,6 +112,8 @@ export interface RouterOptions {
   readonly findContactProblem?: (advice?: string) => string | undefined
   /** Whether a router behind `router-service` passes `/ready`. */
   readonly isAnotherReady?: (() => Promise<boolean>) | undefined
+  /** Says why a Kubernetes platform would refuse a service, for the warnings of a write. */
+  readonly findRefusal?: (platform: string, effective: EffectiveDescription) => Promise<string | undefined>
   /** Effective configuration for `/settings`, secrets already hidden. */
   readonly settings: Readonly<Record<string, unknown>>
   readonly version: string

@@ -19,7 +19,7 @@ export {
 } from './errors.ts'
 export { EventHub } from './event-hub.ts'
 export type { HostCapacity } from './fleet/choose-hosts.ts'
-export type { DataRecordSource } from './fleet/data-placement.ts'
+export type { DataRecordSource, VolumeRecords } from './fleet/data-placement.ts'
 export { FleetScheduler } from './fleet/fleet-scheduler.ts'
 export { type ContactLimits, DEFAULT_CONTACT_LIMITS } from './fleet/host-contact.ts'
 export type { FleetHost, HostReport } from './fleet/host-follower.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { findHostWarnings, findPlatformProblems } from '../../services/src/description/own-hosts.ts'
+import { findPlatformProblems, findPlatformWarnings } from '../../services/src/platforms/check-platform.ts'
 import { findEngineSocket, findSocketWarnings } from '../src/config/engine-socket.ts'
 import { loadSettings } from '../src/config/load-settings.ts'
 import { toServicesConfig } from '../src/config/services-config.ts'
@@ -44,7 +44,7 @@ t.test('the write of a token warns if its platform will not run it', async t => 
     [both, { image: 'shop', scheduler: 'own' }, /because the platform own runs no images/],
     [{ containers: { 'allow-commands': false } }, { cmd: 'true' }, /^This token needs an image/],
   ]
-  for (const [config, token, expected] of rows) t.match(findHostWarnings(token, configOf(config)).join(), expected)
+  for (const [config, token, expected] of rows) t.match(findPlatformWarnings(token, configOf(config)).join(), expected)
 })
 
 t.test('with containers, an image may have what only own hosts offer', async t => {

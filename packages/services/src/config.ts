@@ -3,6 +3,7 @@ import { type DefaultedParameters, PARAMETER_DEFAULTS } from './description/para
 import type { NamesWith, ValuesOf } from './keys/key-entry.ts'
 import { defaultsOf, type ParameterName, USER_METADATA } from './keys/key-table.ts'
 import type { METADATA_ENTRIES } from './keys/metadata-entries.ts'
+import type { PlatformKind } from './platforms/capabilities.ts'
 import type { PodFieldsConfig } from './pods/pod-checks.ts'
 
 /**
@@ -47,18 +48,14 @@ export interface ServicesConfig extends PodFieldsConfig {
   readonly resourceLimits?: ResourceLimits | undefined
   /** The platform of a service that has no image and names no platform. */
   readonly defaultPlatform?: string | undefined
-  /** The platforms other than Waiter's own hosts. */
-  readonly remotePlatforms?: readonly string[]
+  /** The kind of each platform, by its name. */
+  readonly platformKinds?: Readonly<Record<string, PlatformKind>>
   /** The platform of a service that has an image and names no platform. */
   readonly imagePlatform?: string | undefined
   /** Set if Waiter's own hosts run images. */
   readonly containers?: { readonly allowsCommands: boolean } | undefined
-  /** The platforms of the kind `kubernetes`. */
-  readonly podPlatforms?: readonly string[]
   /** The remote platforms that have a `release-url`, from which their pods or tasks download releases. */
   readonly platformsWithReleases?: readonly string[]
-  /** The platforms that cannot keep secrets. */
-  readonly platformsWithoutSecrets?: readonly string[]
   /** The user of all requests, if this Waiter has only one. */
   readonly oneUser?: string | undefined
 }

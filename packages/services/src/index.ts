@@ -8,6 +8,7 @@
  * or authenticates, and nothing decides which instance answers.
  *
  * - `keys/`: the table of token keys, and the version gate. Start with `key-entry.ts`.
+ * - `platforms/`: what each driver can do, and the checks of a token against that.
  * - `description/`: validation, defaults and the service id.
  * - `request/`: which service a request names (`discover-service`, then `resolve-descriptor`).
  * - `tokens/`: reading and writing tokens (`token-body`, then `token-post`).
@@ -104,6 +105,10 @@ export {
   DATA_FOLDER,
   type DataRecord,
   dataKeyOf,
+  isVolumeClaimName,
+  nameVolumeClaim,
+  nameVolumePlace,
+  readVolumePlace,
   dataPathOf,
   nameDataDirectory,
   parseDataRecord,
@@ -126,13 +131,6 @@ export {
 } from './description/instance-environment.ts'
 export { type OverridesInput, type OverridesRecord, validateOverrides } from './description/overrides.ts'
 export { findOversize } from './description/oversize.ts'
-export {
-  findRemotePlace,
-  explainNoBuild,
-  explainNoDownload,
-  explainOwnHostsOnly,
-  HOW_TO_RUN_IMAGES,
-} from './description/own-hosts.ts'
 export {
   type BackendProto,
   findParameter,
@@ -199,12 +197,21 @@ export {
   withEndCause,
 } from './diagnosis/released-messages.ts'
 export { doInstancesFail } from './diagnosis/trouble.ts'
-export { PLATFORM_KINDS } from './keys/key-entry.ts'
 export { plainAbout, schemaOfKeys } from './keys/key-schema.ts'
 export { findKey, PARAMETERS, type ParameterName, SYSTEM_KEYS, TOKEN_KEYS, type TokenKey } from './keys/key-table.ts'
 export { STREAM_CLOSE_SECS } from './keys/metadata-entries.ts'
 export { LOAD_BALANCING } from './keys/parameter-entries.ts'
-export { listUnsupported, worksOn } from './keys/platform-needs.ts'
+export {
+  CAPABILITIES,
+  listUnsupported,
+  PLATFORM_COMMANDS,
+  PLATFORM_KEYS,
+  PLATFORM_KINDS,
+  type PlatformKind,
+  worksOn,
+} from './platforms/capabilities.ts'
+export { explainNoBuild, explainNoDownload, explainRefusedKey, HOW_TO_RUN_IMAGES } from './platforms/check-platform.ts'
+export { findPlatform, findRemotePlace, kindOf } from './platforms/find-platform.ts'
 export {
   findMemberLacking,
   FEATURES_SINCE,

@@ -11,7 +11,7 @@ import {
   renderDockerfile,
 } from '@waiter/services'
 import t from 'tap'
-import { findPlatformProblems } from '../src/description/own-hosts.ts'
+import { findPlatformProblems } from '../src/platforms/check-platform.ts'
 
 const PATHS = ['package.json', 'package-lock.json', 'app.jar', 'src/a.js', 'link']
 
@@ -238,8 +238,7 @@ t.test('COPY treats patterns and modes as BuildKit does', async t => {
 t.test("orders need the engine of Waiter's hosts", async t => {
   const platforms = {
     platforms: ['own', 'pods'],
-    remotePlatforms: ['pods'],
-    podPlatforms: ['pods'],
+    platformKinds: { pods: 'kubernetes' } as const,
     defaultPlatform: 'own',
   }
   const config = createServicesConfig({ ...platforms, containers: { allowsCommands: false }, imagePlatform: 'own' })

@@ -97,7 +97,7 @@ t.test('each kind of platform refuses the parameters that it lacks', async t => 
   const description = { gpus: 1, image: 'shop', secrets: [], 'single-instance': true, standby: true, namespace: '*' }
   t.strictSame(
     PLATFORM_KINDS.map(kind => listUnsupported(description, kind).join()),
-    ['gpus,secrets', 'single-instance', 'secrets,single-instance', 'gpus,image,secrets,single-instance'],
+    ['gpus,secrets', '', 'secrets,single-instance', 'gpus,image,secrets,single-instance'],
   )
   t.strictSame(listUnsupported({ gpus: 0, 'single-instance': false }, 'marathon'), [])
 })

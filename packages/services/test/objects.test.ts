@@ -29,7 +29,12 @@ import t from 'tap'
 import type { Settings } from '../src/diagnosis/facts.ts'
 import { config as base, complete, post, posted, record, refused, resolved, root } from './fixtures.ts'
 
-const config = { ...base, platforms: ['pods'], remotePlatforms: ['pods'], hasSharedNamespaces: true }
+const config = {
+  ...base,
+  platforms: ['pods'],
+  platformKinds: { pods: 'kubernetes' } as const,
+  hasSharedNamespaces: true,
+}
 const entitlements = createSimpleEntitlements([root], undefined, { administratorsActForOthers: true })
 const token = 'shop.team'
 const USER = 'namespace team'
@@ -167,7 +172,7 @@ t.test("every user may call an object's service, and nobody can derive another o
   t.equal(authorizeRequest(descriptor, 'rita', entitlements).ok, true)
   t.match(refused(request({ 'x-waiter-cmd': 'x' })).message, /cannot be combined with headers/)
   t.match(refused(request({ 'x-waiter-token': `${token},other` })).message, /cannot be combined with other tokens/)
-  t.match(refused({ ...request({}), config: { ...config, remotePlatforms: [] } }).message, /only on the platform pods/)
+  t.match(refused({ ...request({}), config: { ...config, platformKinds: {} } }).message, /only on the platform pods/)
   const overrides = validateOverrides({ core: descriptor.core, existing: {}, body: { namespace: 'other' }, config })
   t.equal(overrides.ok, false)
   t.equal(entitlements.mayChooseUser(root, USER), false)

@@ -22,7 +22,11 @@ t.test("a build gets the token's user, variables and memory", async t => {
 
 const quotas = new Map([['*', { cpus: 8, memMb: 1024 }]])
 const limited = { ...config, resourceLimits: { capacity: { cpus: 8, memMb: 8192 }, quotas } }
-const pods = createServicesConfig({ platforms: ['pods'], remotePlatforms: ['pods'], defaultPlatform: 'pods' })
+const pods = createServicesConfig({
+  platforms: ['pods'],
+  platformKinds: { pods: 'kubernetes' } as const,
+  defaultPlatform: 'pods',
+})
 
 for (const [title, requester, description, more, status, message] of [
   ['as root', 'alice', { ...complete, 'run-as-user': 'root' }, {}, 403, /cannot run as user 'root'/],

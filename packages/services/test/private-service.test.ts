@@ -65,10 +65,15 @@ t.test("a former owner's version does not serve in place of the latest if it has
 t.test('a token with a data directory needs one fixed service on one of the own hosts', async t => {
   t.match(postRefused({ body: { ...withData, 'run-as-user': '*' } }).message, /data-directory needs a concrete/)
   t.match(postRefused({ body: { ...withData, 'allowed-params': ['A'] } }).message, /allowed-params/)
-  const mixed = { ...config, platforms: ['pods', 'hosts'], remotePlatforms: ['pods'], defaultPlatform: 'pods' }
+  const mixed = {
+    ...config,
+    platforms: ['tasks', 'hosts'],
+    platformKinds: { tasks: 'mesos' } as const,
+    defaultPlatform: 'tasks',
+  }
   t.match(
     postRefused({ body: withData, config: mixed }).message,
-    /data-directory is not available on the platform pods/,
+    /data-directory is not available on the platform tasks/,
   )
   t.ok(post({ body: { ...withData, scheduler: 'hosts' }, config: mixed }).ok)
 })

@@ -42,8 +42,13 @@ t.test('N2 a write that could lead to a second instance is refused with the reas
 })
 
 t.test('N3 a write for another platform is refused with the reason', async t => {
-  const mixed = { ...config, platforms: ['pods', 'hosts'], remotePlatforms: ['pods'], defaultPlatform: 'pods' }
-  t.match(postRefused({ body: single, config: mixed }).message, /platform pods\. .* Set scheduler to hosts\./)
+  const mixed = {
+    ...config,
+    platforms: ['tasks', 'hosts'],
+    platformKinds: { tasks: 'mesos' } as const,
+    defaultPlatform: 'tasks',
+  }
+  t.match(postRefused({ body: single, config: mixed }).message, /platform tasks\. .* Set scheduler to hosts\./)
   t.match(postRefused({ body: { ...single, image: 'app:1' }, config: mixed }).message, /with an image/)
   t.ok(post({ body: { ...single, scheduler: 'hosts' }, config: mixed }).ok)
 })

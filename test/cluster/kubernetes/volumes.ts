@@ -2,7 +2,9 @@ import { mkdirSync } from 'node:fs'
 import { STATE } from '../layout.ts'
 
 /** A volume serves one claim, and is not used again. */
-const VOLUMES = 60
+const VOLUMES = 90
+/** A volume cannot have both access modes. The others are for data directories. */
+const NODE_VOLUMES = 60
 
 /** Creates folders, and returns a default StorageClass with a volume for each. Both nodes see them, like network storage. */
 export function createVolumes(): object[] {
@@ -19,7 +21,7 @@ export function createVolumes(): object[] {
     const spec = {
       storageClassName: 'standard',
       capacity: { storage: '10Gi' },
-      accessModes: ['ReadWriteOnce'],
+      accessModes: [index < NODE_VOLUMES ? 'ReadWriteOnce' : 'ReadWriteOncePod'],
       local: { path },
       nodeAffinity: { required: { nodeSelectorTerms: [anyNode] } },
     }

@@ -136,6 +136,9 @@ spec:
                 cpus:
                   description: "Processors that each pod requests. Default: 0.1."
                   type: number
+                data-directory:
+                  description: The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It needs single-instance.
+                  type: boolean
                 env:
                   description: Environment variables, as a map of names to strings. PORT also tells Waiter where the image listens.
                   type: object
@@ -227,6 +230,11 @@ spec:
                 jitter-threshold:
                   description: "The number of instances changes only if the wanted number differs from it by this or more. Default: 0.5."
                   type: number
+                keep:
+                  description: Directories of the image, such as /data, that live in the volume of data-directory.
+                  type: array
+                  items:
+                    type: string
                 keep-warm-secs:
                   description: The last instance stays at least so long after the last request. The scaling policy does not change.
                   type: integer
@@ -465,6 +473,9 @@ spec:
                   type: integer
                   minimum: 1
                   maximum: 604800
+                single-instance:
+                  description: At most one instance of the token exists at any time.
+                  type: boolean
                 socket-timeout-ms:
                   description: "How long an instance may stay silent before it responds. Default: 900000."
                   type: integer

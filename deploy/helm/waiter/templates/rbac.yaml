@@ -30,6 +30,9 @@ rules:
     resources: [pods/log]
     verbs: [get]
   - apiGroups: [""]
+    resources: [persistentvolumeclaims] # for data directories; only `waiter data remove` deletes one
+    verbs: [get, create, delete]
+  - apiGroups: [""]
     resources: [events]
     verbs: [list{{ if $hasObjects }}, create{{ end }}]
   - apiGroups: [""]

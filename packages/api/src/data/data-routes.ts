@@ -1,6 +1,15 @@
 import { WaiterError } from '@waiter/base'
 import type { MembersView } from '@waiter/protocol'
-import { type DataRecord, dataKeyOf, dataPathOf, findParameter, listed, usesDataOf } from '@waiter/services'
+import {
+  type DataRecord,
+  dataKeyOf,
+  dataPathOf,
+  findParameter,
+  kindOf,
+  listed,
+  readVolumePlace,
+  usesDataOf,
+} from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, mayManage, requireAdministrator } from '../api-context.ts'
 import { clusterOf } from '../cluster/cluster-routes.ts'
@@ -76,7 +85,7 @@ export function addDataRoutes(endpoints: Endpoints, parts: ApiParts): void {
       access: 'administrator',
       query: {
         ...TARGET,
-        node: text('A node or the id of the host that has the directory now.'),
+        node: text('A node or the id of the host that has the directory now, or `PLATFORM/NAMESPACE` for a claim.'),
         'run-as-user': text('The user whose services get the directory from now on.'),
       },
       answers: { 200: { description: 'The changed directory.', json: directorySchema } },
@@ -131,7 +140,7 @@ async function remove(
       { code: 'WTR_DATA_IN_USE', status: 409, details: { token } },
     )
   const view = await clusterOf(parts).members()
-  const hasLeft = contactOf(host, view) === 'left'
+  const hasLeft = contactOf(parts, host, view) === 'left'
   const removing: DataRecord = { ...record, state: 'removing' }
   await replace(parts, stored, hasLeft ? undefined : removing)
   parts.options.log.warn({ token, owner, host, name, user: call.env.requester }, 'a user removes a data directory')
@@ -153,7 +162,7 @@ async function assign(
   const { record } = stored
   if (record.state === 'removing') throw changed(`The data directory of ${record.token} is being removed.`)
   const view = await clusterOf(parts).members()
-  const host = node === undefined ? record.host : findHost(node, view)
+  const host = node === undefined ? record.host : findHost(parts, node, view)
   const path = host === record.host ? record.path : undefined
   const assigned: DataRecord = { ...record, host, path, user: user ?? record.user }
   await replace(parts, stored, assigned)
@@ -202,7 +211,13 @@ function changed(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_CONTENDED', status: 409 })
 }
 
-function findHost(name: string, { members }: MembersView): string {
+/** Returns true if a place is a namespace of one of the Kubernetes platforms. */
+function isNamespace({ options }: ApiParts, place: string): boolean {
+  return kindOf(readVolumePlace(place)?.platform, options.services) === 'kubernetes'
+}
+
+function findHost(parts: ApiParts, name: string, { members }: MembersView): string {
+  if (isNamespace(parts, name)) return name
   const hostId = members.find(member => member.nodeId === name || member.hostId === name)?.hostId
   if (hostId) return hostId
   throw badRequest(
@@ -211,14 +226,15 @@ function findHost(name: string, { members }: MembersView): string {
 }
 
 /** A host has left only if the host of every member is known. Only the leader knows the contact of the others. */
-function contactOf(hostId: string, { members, hosts }: MembersView): Directory['host-contact'] {
+function contactOf(parts: ApiParts, hostId: string, { members, hosts }: MembersView): Directory['host-contact'] {
+  if (isNamespace(parts, hostId)) return 'unknown'
   if (members.length > 0 && members.every(member => member.hostId !== '' && member.hostId !== hostId)) return 'left'
   return (hosts.find(host => host.hostId === hostId)?.contact ?? 'unknown') as Directory['host-contact']
 }
 
-function render({ tokens }: ApiParts, record: DataRecord, view: MembersView): Directory {
+function render(parts: ApiParts, record: DataRecord, view: MembersView): Directory {
   const { token, owner, host } = record
-  const use = usesDataOf(tokens.find(token)?.record, owner) ? 'in-use' : 'unused'
+  const use = usesDataOf(parts.tokens.find(token)?.record, owner) ? 'in-use' : 'unused'
   return {
     token,
     owner,
@@ -226,7 +242,7 @@ function render({ tokens }: ApiParts, record: DataRecord, view: MembersView): Di
     state: record.state === 'removing' ? 'removing' : use,
     host,
     nodes: view.members.filter(member => member.hostId === host).map(member => member.nodeId),
-    'host-contact': contactOf(host, view),
+    'host-contact': contactOf(parts, host, view),
     path: dataPathOf(record),
     'created-at': new Date(record['created-at']).toISOString(),
   }

@@ -23,6 +23,7 @@ import { requireUsableRelease } from '../releases/release-access.ts'
 import { descriptionSchema } from '../schemas/service.ts'
 import { withKeys } from '../schemas/token-keys.ts'
 import { tokenFailure } from '../writers/token-service.ts'
+import { warnOfRefusal } from './platform-refusal.ts'
 import { readJsonObject } from './read-json.ts'
 import { clusterUrlHeader } from './token-url.ts'
 import { requireKnownKeys } from './version-gate.ts'
@@ -149,7 +150,8 @@ export function addTokenRoutes(endpoints: Endpoints, parts: ApiParts): void {
       }
       const decision = await tokenService.post(input, undefined, deployment)
       const notices = await noticeKeptData(call, parts, token.value, { before, after: decision.record })
-      return call.json(withWarnings(decision.body, notices), 200, {
+      const refusals = await warnOfRefusal(parts, token.value, decision.record)
+      return call.json(withWarnings(decision.body, [...refusals, ...notices]), 200, {
         etag: decision.etag,
         'x-waiter-operation-result': decision.operationResult,
         ...clusterUrlHeader(parts, token.value, decision.record),

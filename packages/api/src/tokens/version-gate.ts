@@ -14,7 +14,7 @@ import { requireGuards } from '../writers/require-guards.ts'
 /** @throws WaiterError 409 if the body brings a key or a part of a value that a member of the cluster does not know */
 export async function requireKnownKeys(parts: ApiParts, token: string, body: JsonObject): Promise<void> {
   const stored = parts.tokens.find(token)?.record
-  await requireKnown(parts, token, listNovelties(body, stored as JsonObject | undefined))
+  await requireKnown(parts, token, listNovelties(body, stored as JsonObject | undefined, parts.options.services))
   await requireGuards(body, stored, () => leaderOf(parts))
 }
 

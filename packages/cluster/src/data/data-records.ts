@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Logger, Term } from '@waiter/base'
-import type { DataRecordSource } from '@waiter/schedulers'
+import type { VolumeRecords } from '@waiter/schedulers'
 import {
   type DataClaim,
   dataKeyOf,
@@ -83,7 +83,7 @@ export class DataRecords {
   }
 
   /** Brings the cache up to date, as a new leader must, and returns the records as its scheduler needs them. */
-  async openForLeader(term: Term): Promise<DataRecordSource> {
+  async openForLeader(term: Term): Promise<VolumeRecords> {
     for await (const { key, value, version } of this.#store.list(PREFIX)) {
       try {
         this.#mirror.learn(key.slice(PREFIX.length), value, version)
@@ -94,6 +94,9 @@ export class DataRecords {
     return {
       fence: { term },
       find: claim => this.find(claim),
+      all: () => this.all(),
+      read: identity => this.read(identity),
+      update: (identity, change) => this.update(identity, change),
       claim: (claim, chooseHost) => this.#claim(claim, chooseHost),
       onChange: listener => this.onChange(listener),
     }

@@ -20,6 +20,7 @@ import { ClusterCache } from './state/cluster-cache.ts'
 import { ClusterWatch } from './state/cluster-watch.ts'
 import { PodUsage } from './state/pod-usage.ts'
 import { TIMES, type Times } from './times.ts'
+import { type ClaimSettings, DataClaims } from './write/data-claims.ts'
 import { PinRecords } from './write/pin-records.ts'
 import { PodLimit } from './write/pod-limit.ts'
 import { Pods } from './write/pods.ts'
@@ -61,6 +62,8 @@ export interface KubernetesOptions extends ConnectionSettings, Omit<ReplicaSetSp
   passwordFor(id: ServiceId): string
   /** Keeps the digests of images. If absent, images are not pinned. */
   readonly pinStore?: LeaderStore | undefined
+  /** If absent, pods get no data directories. */
+  readonly data?: ClaimSettings | undefined
   /** If absent, pods get no secrets. */
   readonly readSecrets?: ReadSecrets
   /** If absent, tokens get no DNS names in this cluster. */
@@ -130,6 +133,7 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     onListed: () => inventory.endListing(),
   })
   const pods = new Pods(api, watch)
+  const claims = new DataClaims({ ...common, cache, pods, platform, confirmTerm, data: options.data })
   const sets = new ReplicaSets({
     ...common,
     cache,
@@ -138,8 +142,9 @@ export async function openKubernetesScheduler(options: KubernetesOptions): Promi
     readSecrets: options.readSecrets,
     hasStandby: options.hasStandby ?? false,
     pins,
+    claims,
   })
-  const parts = { ...common, inventory, cache, watch, sets, pods, termFence, lock: new KeyedLock() }
+  const parts = { ...common, inventory, cache, watch, sets, pods, claims, termFence, lock: new KeyedLock() }
   const standby = new PodStandby(parts)
   const upkeep = new Upkeep({ ...parts, standby, pins, term: options.term, confirmTerm })
   const limit = new PodLimit({ ...parts, term: options.term })

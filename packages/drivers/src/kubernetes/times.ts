@@ -31,6 +31,8 @@ export interface Times {
   readonly objectRetryMs: number
   /** The pause after a failed write of the Service that is a token's DNS name. */
   readonly nameRetryMs: number
+  /** The pause after a failed call for a claim that is removed or created again. */
+  readonly claimRetryMs: number
   /** How long a pod may serve without its full requests after standby. Then the leader replaces it. */
   readonly restoreMs: number
 }
@@ -46,6 +48,7 @@ export const TIMES: Times = {
   objectGraceMs: 2_000,
   objectRetryMs: 10_000,
   nameRetryMs: 10_000,
+  claimRetryMs: 10_000,
   restoreMs: 15_000,
 }
 

@@ -85,6 +85,7 @@ t.test('a cluster that refuses sleep hooks gets pods without them, and is asked 
   const policy = { namespace: 'n', access: [], objectNamespaces: [], servicesConfig: createServicesConfig() }
   const sets = new ReplicaSets({
     api: { create },
+    claims: { ensure: async () => undefined },
     cache: { creating: new Set(), changeSet: () => undefined },
     watch: { assertWatched: () => undefined, expectEvent: () => undefined },
     specOptions: () => ({ ...policy, clusterName: 'w', servicePrefix: '', environmentFor: () => ({}) }),

@@ -13,7 +13,7 @@ import { TIMES } from '../../src/kubernetes/times.ts'
 
 export const config: ServicesConfig = createServicesConfig({
   platforms: ['pods'],
-  remotePlatforms: ['pods'],
+  platformKinds: { pods: 'kubernetes' } as const,
   hasSharedNamespaces: true,
   routerService: { name: 'waiter', namespace: 'waiter', domain: 'cluster.local', port: 80, tokenNamespace: 'names' },
 })

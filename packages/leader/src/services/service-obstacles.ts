@@ -196,7 +196,7 @@ export class ServiceObstacles {
   }
 
   get isDataUnavailable(): boolean {
-    return this.#startError?.code === 'data-unavailable'
+    return this.#startError?.code === 'data-unavailable' || this.#refusal?.key === 'WTR_DATA_UNAVAILABLE'
   }
 
   /** True if the platform is full or the data directory is unavailable. Neither is a reason to withdraw the version. */

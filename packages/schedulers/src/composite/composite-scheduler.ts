@@ -1,5 +1,5 @@
 import { type Clock, type LeaderStore, type Logger, type ServiceId, type Term, WaiterError } from '@waiter/base'
-import { explainNoSecrets, explainOwnHostsOnly, type ServiceDefinition, secretsRefOf, worksOn } from '@waiter/services'
+import { explainNoSecrets, explainRefusedKey, type ServiceDefinition, secretsRefOf, worksOn } from '@waiter/services'
 import { schedulerClock } from '../clock.ts'
 import { fencedError, obstacleOf, schedulerError } from '../errors.ts'
 import { type OutputAnswer, type OutputQuery, readOrWarn } from '../output/output.ts'
@@ -86,10 +86,10 @@ export class CompositeScheduler implements Scheduler {
   async create(definition: ServiceDefinition, count: number, fence: Fence): Promise<void> {
     const link = this.#admit(definition.id, fence) ?? this.#place(definition)
     // The token was accepted when it was written, but the default platform may have changed since.
-    const problem = explainOwnHostsOnly(definition.core, `on the platform ${link.platform.name}`)
-    if (link.platform.isRemote && problem !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', problem)
+    const problem = explainRefusedKey(definition.core, link.platform)
+    if (problem !== undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', problem)
     const { kind, name } = link.platform
-    if (secretsRefOf(definition.core) !== undefined && !worksOn('secrets-id', kind))
+    if (secretsRefOf(definition.core) !== undefined && !worksOn('token-secrets', kind))
       throw schedulerError('WTR_UNSUPPORTED_SERVICE', explainNoSecrets(name))
     this.#view.expect(link, { definition, requested: count })
     try {

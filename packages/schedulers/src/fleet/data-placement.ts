@@ -5,6 +5,7 @@ import {
   type DataProblem,
   type DataRecord,
   dataClaimOf,
+  type PrivateIdentity,
   type ServiceDefinition,
 } from '@waiter/services'
 import { obstacleOfProblem } from '../errors.ts'
@@ -28,6 +29,18 @@ export interface DataRecordSource {
   claim(claim: DataClaim, chooseHost: (planned: string | undefined) => string): Promise<DataProblem | undefined>
   /** @returns a function that unsubscribes */
   onChange(listener: () => void): () => void
+}
+
+/** What a driver needs in addition if it keeps data directories in the volumes of its platform. */
+export interface VolumeRecords extends DataRecordSource {
+  /** Returns the records in memory, which may be behind the store. */
+  all(): readonly DataRecord[]
+  read(identity: PrivateIdentity): Promise<DataRecord | undefined>
+  /** Replaces or deletes a record by compare-and-set. @returns the stored result */
+  update(
+    identity: PrivateIdentity,
+    change: (record: DataRecord | undefined) => DataRecord | undefined,
+  ): Promise<DataRecord | undefined>
 }
 
 /** Keeps every service that has a data directory on the host of that directory. Other services are not affected. */

@@ -65,6 +65,16 @@ const kubernetes = section('Instances as pods.', {
     .describe(
       'The Service to which DNS names lead, in the namespace and with the port of `router-service`. Default: that Service.',
     ),
+  'data-size': z
+    .string()
+    .regex(/^[1-9]\d{0,5}[MGT]i$/, 'a size such as 500Mi or 10Gi')
+    .default('1Gi')
+    .describe('The size of the claim of a new [data directory](data-directories.md#on-kubernetes).'),
+  'data-storage-class': z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9.-]{0,252}$/, 'the name of a StorageClass')
+    .optional()
+    .describe("The storage class of those claims. Default: the cluster's default class."),
   'require-non-root': z.boolean().default(false).describe('Refuse images that run as root, and drop all capabilities.'),
   access: kubernetesAccess,
   'access-file': z

@@ -170,14 +170,10 @@ function buildServicesConfig(settings: Settings): ServicesConfig {
     },
     platforms: listPlatforms(settings).map(([name]) => name),
     defaultPlatform: settings['scheduler-config']['default-platform'] ?? listPlatforms(settings)[0]?.[0],
-    remotePlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'process' ? [] : [name])),
+    platformKinds: Object.fromEntries(listPlatforms(settings).map(([name, { kind }]) => [name, kind])),
     imagePlatform: imagePlatformOf(settings),
     containers: containers && { allowsCommands: containers['allow-commands'] },
-    podPlatforms: listPlatforms(settings).flatMap(([name, { kind }]) => (kind === 'kubernetes' ? [name] : [])),
     platformsWithReleases: listPlatforms(settings).flatMap(([name, one]) => (releaseUrlOf(one) ? [name] : [])),
-    platformsWithoutSecrets: listPlatforms(settings).flatMap(([name, { kind }]) =>
-      worksOn('secrets-id', kind) ? [] : [name],
-    ),
     oneUser: settings['authenticator-config'].kind === 'one-user' ? oneUserOf(settings) : undefined,
     hasSharedNamespaces: listPlatforms(settings).some(([, { kind }]) => kind === 'kubernetes'),
     // A token may have the fields of any platform. Each driver checks its own list again.

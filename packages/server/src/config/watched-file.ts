@@ -43,7 +43,7 @@ export class WatchedFile<T> {
    */
   static async open<T>(options: WatchedFileOptions<T>): Promise<WatchedFile<T>> {
     const file = new WatchedFile(options, await FileChanges.open([options.path]))
-    file.#current = options.fallback ?? (await read(options))
+    file.#current = options.fallback ?? (await readWatchedFile(options))
     if (options.fallback !== undefined) await file.#reload()
     file.#schedule()
     return file
@@ -83,7 +83,7 @@ export class WatchedFile<T> {
   /** @returns whether the file was usable */
   async #reload(): Promise<boolean> {
     try {
-      this.#current = await read(this.#options)
+      this.#current = await readWatchedFile(this.#options)
       this.#problem = undefined
       this.#shouldRetry = false
     } catch (error) {
@@ -97,7 +97,13 @@ export class WatchedFile<T> {
   }
 }
 
-async function read<T>({ path, key, schema, bytesMax = WATCHED_FILE_BYTES_MAX }: WatchedFileOptions<T>): Promise<T> {
+/** Reads such a file once. @throws WaiterError `WTR_CONFIG` if it is unusable */
+export async function readWatchedFile<T>({
+  path,
+  key,
+  schema,
+  bytesMax = WATCHED_FILE_BYTES_MAX,
+}: Omit<WatchedFileOptions<T>, 'log'>): Promise<T> {
   const refuse = (problem: string, cause?: Error) =>
     new WaiterError(`${key}: ${path}: ${problem}`, { code: 'WTR_CONFIG', cause })
   const document = await readYaml(path, bytesMax).catch((error: Error) => {

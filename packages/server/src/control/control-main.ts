@@ -367,6 +367,7 @@ async function beginSession(parts: SessionParts, term: Term, signal: AbortSignal
     hosts: fleet.scheduler,
     settings,
     accessFiles: parts.accessFiles,
+    dataRecords,
     term,
     signal: end.signal,
     log,

@@ -2,6 +2,7 @@ import type { Logger } from '@waiter/base'
 import { epochClock } from '@waiter/base/node'
 import { type HostEngine, HostImages, imageUseOf, pullFailed, type TokenImages } from '@waiter/drivers/containers'
 import {
+  kindOf,
   mergeDefaults,
   type PreviousToken,
   type RolloutRecord,
@@ -85,7 +86,7 @@ export function openHostImages(
 function needsImage(write: PreviousToken, config: ServicesConfig): boolean {
   const { scheduler, image } = mergeDefaults(write, config)
   const platform = config.platforms?.find(name => name === scheduler) ?? config.imagePlatform
-  return image !== undefined && !config.remotePlatforms?.includes(platform ?? '')
+  return image !== undefined && kindOf(platform, config) === 'process'
 }
 
 /** @param writes the token's writes, newest first, and then its fallback; undefined for those that need no image */

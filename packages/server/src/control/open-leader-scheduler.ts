@@ -1,7 +1,7 @@
 import { type LeaderStore, type Logger, type Term, WaiterError } from '@waiter/base'
 import type { ObjectTokens } from '@waiter/drivers/kubernetes'
 import type { ReleaseId, ReleaseRecord } from '@waiter/releases'
-import type { Scheduler } from '@waiter/schedulers'
+import type { Scheduler, VolumeRecords } from '@waiter/schedulers'
 import type { HealthySince } from '@waiter/schedulers/composite'
 import { computeInstanceEnvironment, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
 import type { KeyValueStore } from '@waiter/store'
@@ -20,6 +20,7 @@ export interface LeaderSchedulerOptions {
   readonly settings: Settings
   readonly accessFiles?: AccessFiles
   readonly store: LeaderStore
+  readonly dataRecords?: VolumeRecords
   readonly term: Term
   /** The Raft group that elected this leader. */
   readonly group: string
@@ -150,6 +151,11 @@ async function openKubernetes({ settings, clusterSecret, ...options }: DriverOpt
     objectNamespaces: kubernetes['object-namespaces'],
     namespaceSelector: kubernetes['object-namespace-selector'],
     pinStore: kubernetes['pin-images'] ? options.store : undefined,
+    data: options.dataRecords && {
+      records: options.dataRecords,
+      size: kubernetes['data-size'],
+      storageClass: kubernetes['data-storage-class'],
+    },
     evictionWaitSecs: kubernetes['eviction-wait-secs'],
     watchTokenOwners: kubernetes['dns-names']
       ? onChange => watchTokenOwners({ ...options, store: options.tokenStore }, onChange)

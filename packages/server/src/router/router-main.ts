@@ -126,6 +126,7 @@ runChild<RouterStart>('start-router', async (message, log, parent) => {
     warnings: () =>
       [tls?.files, tls?.acme, keyFiles].flatMap(part => part?.warnings() ?? []).concat(clocks.findProblem() ?? []),
     findClockProblem: clocks.findProblem,
+    findRefusal: async (...question) => (await import('./find-refusal.ts')).findRefusal(settings, ...question),
     findContactProblem: advice => {
       const problem = contact?.findProblem(advice)
       return problem && (clocks.findProblem() ?? problem)

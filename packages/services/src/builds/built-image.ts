@@ -1,6 +1,8 @@
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
+import { worksOn } from '../platforms/capabilities.ts'
+import { findOwnHosts, kindOf } from '../platforms/find-platform.ts'
 
 /**
  * The `image` of a token whose `release` is an image that was built from a Dockerfile. No registry can have this name,
@@ -15,8 +17,8 @@ export function findImagePlatform(token: ServiceDescription, config: ServicesCon
 }
 
 /** Returns the platform of Waiter's own hosts if they run images. */
-export function findEnginePlatform({ containers, platforms, remotePlatforms }: ServicesConfig): string | undefined {
-  return containers && platforms?.find(name => remotePlatforms?.includes(name) !== true)
+export function findEnginePlatform(config: ServicesConfig): string | undefined {
+  return config.containers && findOwnHosts(config)
 }
 
 /** Explains why a token cannot run an image that Waiter builds. Returns undefined if it can. */
@@ -26,6 +28,6 @@ export function explainNoDockerfile(token: ServiceDescription, config: ServicesC
   if (enginePlatform === undefined)
     return `${needs}, and this cluster has none. An administrator starts Waiter with --containers, or sets scheduler-config.containers.socket.`
   const platform = findImagePlatform(token, config)
-  if (platform === enginePlatform) return undefined
+  if (worksOn('dockerfiles', kindOf(platform, config))) return undefined
   return `${needs}, but the token would run on the platform ${platform}. Set scheduler to ${enginePlatform}.`
 }

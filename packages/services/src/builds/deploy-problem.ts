@@ -1,7 +1,9 @@
 import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
-import { explainNoBuild, explainOwnHostsOnly, findRemotePlace } from '../description/own-hosts.ts'
+import { worksOn } from '../platforms/capabilities.ts'
+import { explainNoBuild, explainRefusedKey } from '../platforms/check-platform.ts'
+import { findPlatform } from '../platforms/find-platform.ts'
 import type { TokenError } from '../tokens/token.ts'
 import { tokenError } from '../tokens/token-name.ts'
 import { validateTokenBody } from '../tokens/validate-token-body.ts'
@@ -20,19 +22,18 @@ export function findDeployProblem(token: JsonObject, isBuilt: boolean, config: S
   if (!validated.ok) return validated.error
   if (body['image'] === BUILT_IMAGE) return undefined
   const placed = validated.value as ServiceDescription
-  const where = findRemotePlace(placed, config)
-  const problem = isBuilt
-    ? explainNoCommandBuild(placed, config)
-    : where && explainOwnHostsOnly(token as ServiceDescription, where)
+  const problem =
+    (isBuilt ? explainNoCommandBuild(placed, config) : undefined) ??
+    explainRefusedKey(token as ServiceDescription, findPlatform(placed, config))
   return problem === undefined ? undefined : tokenError(400, problem, {})
 }
 
 /** Explains why no command may build a token's release on a host. Returns undefined if one may. */
 export function explainNoCommandBuild(token: ServiceDescription, config: ServicesConfig): string | undefined {
+  const { name, kind } = findPlatform(token, config)
+  if (!worksOn('builds', kind)) return explainNoBuild(`on the platform ${name}`)
   // The command runs outside of the image, so its result may not work there, even on the same host.
-  const hasImage = mergeDefaults(token, config).image !== undefined
-  const where = findRemotePlace(token, config) ?? (hasImage ? 'with an image' : undefined)
-  if (where !== undefined) return explainNoBuild(where)
+  if (mergeDefaults(token, config).image !== undefined) return explainNoBuild('with an image')
   if (config.containers?.allowsCommands !== false) return undefined
   return 'This cluster runs only containers, because scheduler-config.containers.allow-commands is false. Build with a Dockerfile.'
 }

@@ -4,7 +4,8 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
-import { HOW_TO_RUN_IMAGES } from '../description/own-hosts.ts'
+import { HOW_TO_RUN_IMAGES } from '../platforms/check-platform.ts'
+import { kindOf } from '../platforms/find-platform.ts'
 import { refuseOtherWriter } from '../objects/object-token.ts'
 import type { TokenError, TokenRecord } from '../tokens/token.ts'
 import { authorizeTokenPost } from '../tokens/token-authorization.ts'
@@ -84,8 +85,8 @@ export function planPull(
   const { description, owner, user } = allowed.value
   const platform = findImagePlatform(description, config)
   if (platform !== undefined && platform === findEnginePlatform(config)) return ok({ token, owner, user, image })
-  if (platform !== undefined && config.remotePlatforms?.includes(platform) === true)
-    return ok({ kind: 'unchecked', pods: config.podPlatforms?.includes(platform) === true })
+  const kind = kindOf(platform, config)
+  if (kind !== 'process') return ok({ kind: 'unchecked', pods: kind === 'kubernetes' })
   return refuse(token, `The token's platform runs no images. ${HOW_TO_RUN_IMAGES}`)
 }
 

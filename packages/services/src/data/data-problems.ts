@@ -1,7 +1,7 @@
 // The reasons why a service cannot get its data directory, each with the command that resolves it.
 import { quoteWord } from '@waiter/base'
 import type { PrivateIdentity } from '../description/private-service.ts'
-import { type DataRecord, dataPathOf } from './data-record.ts'
+import { type DataRecord, describeDataPlace, nameVolumeClaim } from './data-record.ts'
 
 /** The limit on the data directories of one owner. It is needed because they outlive their tokens. */
 export const DATA_DIRECTORIES_PER_OWNER_MAX = 1_000
@@ -39,6 +39,31 @@ export const DATA_PROBLEMS = {
     problem(
       `The data directory of ${record.token} is missing on the host ${record.host}, so no instance starts.`,
       `Restore ${path} from a backup. To start with an empty directory: waiter data remove ${quoteWord(record.token)} --in-use.`,
+    ),
+  elsewhere: (record: DataRecord, wanted: string): DataProblem =>
+    problem(
+      `The data directory of ${record.token} is in ${describeDataPlace(record)}, so no instance starts in ${wanted}.`,
+      `Undo the change of scheduler or namespace. To use a copy in the claim ${nameVolumeClaim(record)}: waiter data assign ${quoteWord(record.token)} --node ${quoteWord(wanted)}.`,
+    ),
+  claimMissing: (record: DataRecord): DataProblem =>
+    problem(
+      `The data directory of ${record.token} is missing, so no instance starts.`,
+      `Restore ${describeDataPlace(record)} from a backup. To start with an empty directory: waiter data remove ${quoteWord(record.token)} --in-use.`,
+    ),
+  claimEnding: (identity: PrivateIdentity): DataProblem =>
+    problem(
+      `The data directory of ${identity.token} is being deleted in Kubernetes, so no instance starts.`,
+      `Wait until the claim ${nameVolumeClaim(identity)} is gone. Kubernetes keeps it while a pod uses it.`,
+    ),
+  claimRefused: ({ token }: PrivateIdentity, reason: string): DataProblem =>
+    problem(
+      `The data directory of ${token} gets no claim. ${reason}`,
+      'An administrator must raise the quota, or give Waiter the verbs get, create and delete on persistentvolumeclaims.',
+    ),
+  foreignClaim: (identity: PrivateIdentity, namespace: string): DataProblem =>
+    problem(
+      `The data directory of ${identity.token} belongs to a Waiter with another cluster-config.name.`,
+      `To take it over: kubectl -n ${namespace} label pvc ${nameVolumeClaim(identity)} waiter/cluster-`,
     ),
   foreignFiles: ({ token, host }: DataRecord, path: string, account: string): DataProblem =>
     problem(
@@ -107,7 +132,7 @@ export const DATA_PROBLEMS = {
 
 /** Tells a user that a directory stays although its token has let go of it, and how to remove it. */
 export function describeKeptData(record: DataRecord, asker: string): string {
-  const { token, owner, host } = record
+  const { token, owner } = record
   const command = `waiter data remove ${quoteWord(token)}${asker === owner ? '' : ` --owner ${quoteWord(owner)}`}`
-  return `The data of ${token} is kept in ${dataPathOf(record)} on the host ${host}. To delete it: ${command}`
+  return `The data of ${token} is kept in ${describeDataPlace(record)}. To delete it: ${command}`
 }

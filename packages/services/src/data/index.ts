@@ -1,9 +1,11 @@
 /** The paths that a token keeps, and the files that it would lose. */
 export { type Copy, chooseCopy } from './choose-copy.ts'
 export {
+  beginsAsDirectory,
   CONTAINER_DATA_PATH,
   expandDataVariable,
   isKeepable,
+  KEPT_FOLDER,
   KEPT_HOME,
   KEPT_PATHS_MAX,
   liesIn,

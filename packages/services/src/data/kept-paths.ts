@@ -1,10 +1,13 @@
 // The key `keep` names the paths whose files live in the data directory.
 import { utf8Length } from '@waiter/base'
 import type { ServiceDescription } from '../description/description.ts'
+import type { PlatformKind } from '../platforms/capabilities.ts'
 import { TEXT_LIST_SCHEMA, type TypedCheck, withSchema } from '../values/value-checks.ts'
 
 /** The entry of `keep` that stands for the home directory of a process. */
 export const KEPT_HOME = 'HOME'
+/** The folder in a data directory that has a directory for each kept path. That directory exists once it is complete. */
+export const KEPT_FOLDER = '.kept'
 /** The path at which a container gets the data directory. */
 export const CONTAINER_DATA_PATH = '/waiter/data'
 
@@ -51,15 +54,25 @@ export function withoutSlash(path: string): string {
   return path.replace(/\/$/, '')
 }
 
+/** Returns true if a kept path that does not exist yet becomes a directory. A name with an extension does not. */
+export function beginsAsDirectory(path: string): boolean {
+  return !/[^/.][^/]*\.\w+$/.test(path)
+}
+
 /** Returns the name under which a path is stored. No path has a `%` of its own, so the name can be read back. */
 export function nameKept(path: string): string {
   return withoutSlash(path).replaceAll('/', '%')
 }
 
 /** Returns a sentence for each reason why the token's `keep` cannot work. */
-export function findKeepProblems({ keep = [], image, env, ...others }: ServiceDescription): readonly string[] {
+export function findKeepProblems(
+  { keep = [], image, env, ...others }: ServiceDescription,
+  kind: PlatformKind = 'process',
+): readonly string[] {
   if (keep.length === 0) return []
-  const misfit = keep.find(path => path.startsWith('/') !== (image !== undefined))
+  // A pod has its release beside the files of its image.
+  const mayBeRelative = image === undefined || (kind === 'kubernetes' && others.release !== undefined)
+  const misfit = keep.find(path => (path.startsWith('/') ? image === undefined : !mayBeRelative))
   const why =
     image === undefined
       ? 'a process can keep only HOME and paths beside its code'

@@ -1,20 +1,6 @@
 import type { TypedCheck } from '../values/value-checks.ts'
 import type { WaiterRelease } from './releases.ts'
 
-export const PLATFORM_KINDS = ['process', 'kubernetes', 'mesos', 'marathon'] as const
-export type PlatformKind = (typeof PLATFORM_KINDS)[number]
-
-/** The kinds of platform on which a key works. The others refuse to start a service that uses it. */
-export interface PlatformNeed {
-  readonly kinds: readonly PlatformKind[]
-  /** The other platforms run the service as if it did not have the key. */
-  readonly isIgnoredElsewhere?: true
-  /** Why only Waiter's own hosts have the key. A token that would run elsewhere is refused with this when it is written. */
-  readonly ownHostsReason?: string
-  /** What an administrator must have set up, for the manual. */
-  readonly setup?: string
-}
-
 /** A part of a value that came with a later release than its key. Earlier releases reject a token that has it. */
 export interface LaterPart {
   /** Names the part in a message. */
@@ -32,8 +18,6 @@ export interface BaseEntry {
   readonly mayBeIgnored?: 'off' | 'any'
   /** Lists the later parts of a value, which may be invalid. */
   readonly listLaterParts?: (value: unknown) => readonly LaterPart[]
-  /** Absent if the key works on all platforms. */
-  readonly platforms?: PlatformNeed
 }
 
 /** Everything that the code and the manual know about a key that users set. */

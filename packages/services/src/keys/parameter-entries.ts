@@ -38,14 +38,12 @@ import {
   oneOf,
 } from '../values/value-checks.ts'
 import { HEALTH_CHECK_ENTRIES, LIVENESS_CHECK_ENTRIES } from './health-entries.ts'
-import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, PLATFORM_KINDS, type PlatformNeed, TEXT } from './key-entry.ts'
+import { NO_EFFECT, OVERRIDABLE, type ParameterEntry, TEXT } from './key-entry.ts'
 import { KPA_ENTRIES } from './kpa-entries.ts'
 
 /** Ways to choose the instance that gets a request. Each has its picker in `packages/slots/src/balancing/picker.ts`. */
 export const LOAD_BALANCING = ['oldest', 'youngest', 'random', 'least-loaded', 'round-robin'] as const
 const SCALING_POLICIES = ['adaptive', 'kpa', 'waiter'] as const
-
-const PODS: PlatformNeed = { kinds: ['kubernetes'] }
 
 /**
  * All service parameters. They are hashed into service ids in this order, so a new parameter may be inserted anywhere,
@@ -111,7 +109,6 @@ export const PARAMETER_ENTRIES = {
   },
   'config-maps': {
     since: '0.2.0',
-    platforms: PODS,
     check: checkConfigMaps,
     about: '[ConfigMaps](pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
@@ -127,9 +124,10 @@ export const PARAMETER_ENTRIES = {
     mayBeIgnored: 'off',
     isTokenOnly: true,
     makesPrivate: true,
-    platforms: ownHosts("It is a directory on one of Waiter's own hosts, which pods and tasks cannot reach."),
     check: booleanValue,
-    about: 'Instances get a [directory that outlives them](../guides/data.md) in `$WAITER_DATA`, and stay on its host.',
+    about: 'Instances get a [directory that outlives them](../guides/data.md) in `$WAITER_DATA`.',
+    aboutInObjects:
+      'The pod gets a persistent volume in $WAITER_DATA, which outlives the object. It needs single-instance.',
   },
   'distribution-scheme': {
     since: '0.1.0',
@@ -158,7 +156,6 @@ export const PARAMETER_ENTRIES = {
   },
   gpus: {
     since: '0.2.0',
-    platforms: { kinds: ['kubernetes', 'mesos'] },
     check: checkGpus,
     about: '[GPUs](pods.md#gpus) (`nvidia.com/gpu`) that each pod gets. On Mesos, the resource `gpus` of each task.',
   },
@@ -166,7 +163,6 @@ export const PARAMETER_ENTRIES = {
     since: '0.4.0',
     isTokenOnly: true,
     makesPrivate: true,
-    platforms: ownHosts('Kubernetes, Mesos and Marathon choose the ports of their hosts themselves.'),
     check: integerBetween(1, 65_535),
     about: 'The [port of a process](fixed-ports.md) that ignores `$PORT`. It needs `single-instance`.',
   },
@@ -188,10 +184,6 @@ export const PARAMETER_ENTRIES = {
   image: {
     since: '0.1.0',
     ...TEXT,
-    platforms: {
-      kinds: ['process', 'kubernetes', 'mesos'],
-      setup: 'On `process`, it needs a [container engine](../operations/containers.md).',
-    },
     check: nameText(1024),
     about: 'The [container image](../guides/images.md). It needs Docker, Podman, Kubernetes or Mesos.',
     aboutInObjects: 'The container image. It must listen on $PORT, which is 8080 unless env sets it.',
@@ -230,9 +222,9 @@ export const PARAMETER_ENTRIES = {
   keep: {
     since: '0.4.0',
     isTokenOnly: true,
-    platforms: ownHosts('The files live in a data directory, which pods and tasks cannot reach.'),
     check: checkKeep,
     about: '[Paths that live in the data directory](kept-paths.md): `HOME`, beside the code, or in an image.',
+    aboutInObjects: 'Directories of the image, such as /data, that live in the volume of data-directory.',
   },
   ...KPA_ENTRIES,
   ...LIVENESS_CHECK_ENTRIES,
@@ -299,13 +291,11 @@ export const PARAMETER_ENTRIES = {
     since: '0.1.0',
     ...TEXT,
     isNotForObjects: true,
-    platforms: { ...PODS, isIgnoredElsewhere: true },
     check: checkName,
     about: 'The namespace of its pods, with Kubernetes. `*`: called like `run-as-user`. Processes have none.',
   },
   'node-selector': {
     since: '0.2.0',
-    platforms: PODS,
     check: checkNodeSelector,
     about: 'Labels that a Kubernetes node must have to run the pods.',
   },
@@ -318,7 +308,6 @@ export const PARAMETER_ENTRIES = {
   },
   'pod-template': {
     since: '0.2.0',
-    platforms: PODS,
     listLaterParts: listLaterPodFields,
     check: checkPodTemplate,
     about: '[Further fields](pods.md#the-pod-template) of the pods: volumes, sidecars, affinity.',
@@ -347,10 +336,6 @@ export const PARAMETER_ENTRIES = {
     ...TEXT,
     isNotForObjects: true,
     isTokenOnly: true,
-    platforms: {
-      kinds: PLATFORM_KINDS,
-      setup: 'Except on `process`, it needs a [`release-url`](../operations/releases-on-platforms.md).',
-    },
     check: checkRelease,
     about: 'The uploaded code in whose directory `cmd` starts: `sha256:` and a hash. `waiter deploy` sets it.',
   },
@@ -360,7 +345,6 @@ export const PARAMETER_ENTRIES = {
     isNotForObjects: true,
     isTokenOnly: true,
     makesPrivate: true,
-    platforms: ownHosts('Kubernetes, Mesos and Marathon run no tasks for Waiter.'),
     check: nonBlankText(),
     about: 'A shell command that [runs once](../guides/release-steps.md) before the first instance of new code.',
   },
@@ -431,14 +415,12 @@ export const PARAMETER_ENTRIES = {
   },
   secrets: {
     since: '0.2.0',
-    platforms: PODS,
     check: checkSecrets,
     about: '[Secrets](pods.md#secrets-and-config-maps) that pods get as variables or files.',
   },
   'service-account': {
     since: '0.2.0',
     ...TEXT,
-    platforms: PODS,
     check: checkServiceAccount,
     about: 'The Kubernetes service account of the pods. Without it they get no API token.',
   },
@@ -447,9 +429,6 @@ export const PARAMETER_ENTRIES = {
     mayBeIgnored: 'off',
     isTokenOnly: true,
     makesPrivate: true,
-    platforms: ownHosts(
-      'Kubernetes, Mesos and Marathon replace an instance on an unreachable node before it has ended.',
-    ),
     check: booleanValue,
     about: '[At most one instance](single-instance.md) of the token exists at any time.',
   },
@@ -473,11 +452,6 @@ export const PARAMETER_ENTRIES = {
   standby: {
     since: '0.3.0',
     ...OVERRIDABLE,
-    platforms: {
-      kinds: ['process', 'kubernetes'],
-      isIgnoredElsewhere: true,
-      setup: 'It needs a [budget](../operations/standby.md).',
-    },
     check: booleanValue,
     about: '`false`: the last instance stops even if its host has room for [standby](../operations/standby.md).',
   },
@@ -490,7 +464,6 @@ export const PARAMETER_ENTRIES = {
   },
   tolerations: {
     since: '0.2.0',
-    platforms: PODS,
     check: checkTolerations,
     about: 'Taints of Kubernetes nodes that the pods tolerate, written as in a pod spec.',
   },
@@ -510,7 +483,3 @@ export const PARAMETER_ENTRIES = {
     about: 'With `adaptive`: what a start costs besides its time, in instance-seconds. Default: 10.',
   },
 } satisfies Record<string, ParameterEntry>
-
-function ownHosts(ownHostsReason: string): PlatformNeed {
-  return { kinds: ['process'], ownHostsReason }
-}

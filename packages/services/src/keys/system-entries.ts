@@ -23,7 +23,6 @@ export const SYSTEM_ENTRIES: Readonly<Record<keyof TokenSystemMetadata | 'previo
   'secrets-id': {
     since: FEATURES_SINCE.secrets,
     isHidden: true,
-    platforms: { kinds: ['process', 'kubernetes'] },
     about: "The id of the token's secrets.",
   },
 }

@@ -1,4 +1,8 @@
 // The version gate: a token must not use what a member of the cluster would ignore or reject.
+import type { ServicesConfig } from '../config.ts'
+import type { ServiceDescription } from '../description/description.ts'
+import { listUsedKeys } from '../platforms/capabilities.ts'
+import { findPlatform } from '../platforms/find-platform.ts'
 import { type JsonObject, ownValue } from '../values/json.ts'
 import type { BaseEntry } from './key-entry.ts'
 import { byName, SYSTEM_KEYS, TOKEN_KEYS } from './key-table.ts'
@@ -31,8 +35,16 @@ export function listLaterKeys(token: JsonObject | undefined): readonly Novelty[]
 }
 
 /** Lists what a write brings into a token, and nodes of some release lack. The body need not be valid. */
-export function listNovelties(body: JsonObject, stored: JsonObject | undefined): readonly Novelty[] {
-  const listAll = (token: JsonObject | undefined): Novelty[] => [...listLaterKeys(token), ...listLaterParts(token)]
+export function listNovelties(
+  body: JsonObject,
+  stored: JsonObject | undefined,
+  config?: ServicesConfig,
+): readonly Novelty[] {
+  const listAll = (token: JsonObject | undefined): Novelty[] => [
+    ...listLaterKeys(token),
+    ...listLaterParts(token),
+    ...(token === undefined || config === undefined ? [] : listLaterOnPlatform(token, config)),
+  ]
   const present = new Set(listAll(stored).map(({ name }) => name))
   return listAll(body).filter(({ name }) => !present.has(name))
 }
@@ -56,6 +68,17 @@ function listLaterParts(token: JsonObject = {}): readonly Novelty[] {
   return KEYS_WITH_PARTS.flatMap(({ name: key, listLaterParts: list }) =>
     (list?.(ownValue(token, key)) ?? []).map((part): Novelty => ({ key, ...part, effect: 'reject' })),
   )
+}
+
+/** Lists the keys that the driver of the token's platform has gained later than Waiter's other drivers. */
+function listLaterOnPlatform(token: ServiceDescription, config: ServicesConfig): readonly Novelty[] {
+  const platform = findPlatform(token, config)
+  return listUsedKeys(token, platform.kind).flatMap((used): Novelty[] => {
+    if (used.state !== 'yes' || used.since === undefined) return []
+    return [
+      { key: used.name, name: `${used.name} on the platform ${platform.name}`, since: used.since, effect: 'reject' },
+    ]
+  })
 }
 
 /** By default even `false` counts. It is part of the service id, so nodes that ignored it would run a second service. */

@@ -71,7 +71,7 @@ export type ObjectPlan =
  * of its predecessor is deleted first, whether or not a leader saw that one go.
  */
 export function planObject(input: ObjectPlanInput): ObjectPlan {
-  const { token, object, stored, members } = input
+  const { token, object, stored } = input
   const live = stored?.deleted === true ? undefined : stored
   const ownUid = findOwnUid(token, live, input)
   if (ownUid !== undefined && ownUid !== object?.uid) return { kind: 'delete', uid: ownUid }
@@ -85,7 +85,7 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
   const denial = input.findDenial(resolved.value.effective)
   if (denial !== undefined) return refuse('NotAllowed', denial)
   if (live !== undefined && canonicalJson(editableOf(live)) === canonicalJson(body.value)) return { kind: 'keep' }
-  const waiting = explainWait(body.value, live, members)
+  const waiting = explainWait(body.value, live, input)
   return waiting === undefined ? { kind: 'write', body: body.value } : refuse('WaitingForUpgrade', waiting)
 }
 
@@ -93,12 +93,12 @@ export function planObject(input: ObjectPlanInput): ObjectPlan {
 function explainWait(
   body: JsonObject,
   live: TokenRecord | undefined,
-  members: readonly MemberRelease[],
+  { members, config }: ObjectPlanInput,
 ): string | undefined {
   const earlier = findMemberLacking(members, FEATURES_SINCE.objects)
   if (earlier !== undefined)
     return `${earlier.nodeId} runs Waiter ${earlier.release}, which does not know objects. Upgrade all hosts.`
-  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live)), members)
+  const [unknown] = findUnknown(listNovelties(body, live && editableOf(live), config), members)
   return unknown && explainUnknown(unknown)
 }
 

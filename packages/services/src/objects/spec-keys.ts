@@ -1,10 +1,10 @@
 import { TOKEN_KEYS } from '../keys/key-table.ts'
-import { hasKind } from '../keys/platform-needs.ts'
+import { worksOn } from '../platforms/capabilities.ts'
 import type { GrantKind } from '../pods/shapes.ts'
 
 /** The keys that the spec of an object may have, sorted. */
 export const OBJECT_SPEC_KEYS: readonly string[] = TOKEN_KEYS.filter(
-  key => !key.isNotForObjects && !key.hasNoEffect && hasKind(key, 'kubernetes'),
+  key => !key.isNotForObjects && !key.hasNoEffect && worksOn(key.name, 'kubernetes'),
 ).map(key => key.name)
 
 /** The size of an object whose spec has none. */

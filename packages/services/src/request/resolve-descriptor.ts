@@ -15,6 +15,7 @@ import {
 } from '../description/private-service.ts'
 import { computeServiceId } from '../description/service-id.ts'
 import { type DescriptionProblems, validateDescription } from '../description/validate-description.ts'
+import { kindOf } from '../platforms/find-platform.ts'
 import type { SourceToken } from '../tokens/token.ts'
 import type { Descriptor, DescriptorError, Discovery } from './descriptor.ts'
 import { type DiscoveryInput, discoverService } from './discover-service.ts'
@@ -74,7 +75,7 @@ export function resolveDiscovery(discovery: Discovery, input: ResolveInput): Res
   if (feature !== undefined && runAsUserSource === 'requester' && input.config.oneUser === undefined)
     return err(headerError(`A token with ${feature} needs a concrete run-as-user`, {}))
   // Other tokens fall back to another platform if theirs is removed from the configuration.
-  if (first?.record['kubernetes-object'] && !input.config.remotePlatforms?.includes(first.record.scheduler ?? ''))
+  if (first?.record['kubernetes-object'] && kindOf(first.record.scheduler, input.config) === 'process')
     return err(
       headerError(`This token runs only on the platform ${first.record.scheduler}, which is not configured`, {}),
     )

@@ -1,7 +1,8 @@
 import type { Millis } from '@waiter/base'
 import type { ServicesConfig } from '../config.ts'
-import { mergeDefaults } from '../description/effective-description.ts'
 import { findPrivateProblems } from '../description/private-service.ts'
+import { worksOn } from '../platforms/capabilities.ts'
+import { findPlatform } from '../platforms/find-platform.ts'
 import { type RolloutRecord, usesFallback } from '../rollout/rollout-record.ts'
 import type { PreviousToken, TokenRecord } from '../tokens/token.ts'
 import { truncateHistory } from '../tokens/token-record.ts'
@@ -13,13 +14,9 @@ export function explainNoSecrets(platform: string): string {
 
 /** Returns a sentence for each reason why a token cannot have secrets. */
 export function findSecretsProblems(token: PreviousToken, config: ServicesConfig): readonly string[] {
-  const { scheduler, image } = mergeDefaults(token, config)
-  const platform =
-    config.platforms?.find(name => name === scheduler) ??
-    (image === undefined ? undefined : config.imagePlatform) ??
-    config.defaultPlatform
-  const isRefused = platform !== undefined && config.platformsWithoutSecrets?.includes(platform) === true
-  return [...findPrivateProblems('secrets', token, config), ...(isRefused ? [explainNoSecrets(platform)] : [])]
+  const { name, kind } = findPlatform(token, config)
+  const refusals = worksOn('token-secrets', kind) ? [] : [explainNoSecrets(name)]
+  return [...findPrivateProblems('secrets', token, config), ...refusals]
 }
 
 export interface FirstSecretInput {

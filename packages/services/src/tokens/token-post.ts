@@ -4,11 +4,11 @@ import type { ServicesConfig } from '../config.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
 import { describeOversize } from '../description/oversize.ts'
-import { findHostWarnings } from '../description/own-hosts.ts'
 import { isSingleInstance } from '../description/single-instance.ts'
 import { validateDescription } from '../description/validate-description.ts'
 import { PARAMETERS } from '../keys/key-table.ts'
 import { refuseOtherWriter } from '../objects/object-token.ts'
+import { findPlatformWarnings } from '../platforms/check-platform.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { findSecretsProblems } from '../secrets/token-with-secrets.ts'
 import { canonicalJson, type JsonObject, ownValue } from '../values/json.ts'
@@ -258,7 +258,7 @@ function describe(
   const warnings = PARAMETERS.filter(({ name, hasNoEffect }) => hasNoEffect && description[name] !== undefined).map(
     ({ name, about }) => `${name} has no effect. ${about.replaceAll('`', '')}`,
   )
-  warnings.push(...hostWarnings, ...findHostWarnings(description, config))
+  warnings.push(...hostWarnings, ...findPlatformWarnings(description, config))
   if (description.scheduler !== undefined && !platforms.includes(description.scheduler))
     warnings.push(`scheduler has no effect. No platform has this name; use one of: ${platforms.join(', ')}.`)
   if (Object.hasOwn(body, 'cluster') && body.cluster !== record.cluster)

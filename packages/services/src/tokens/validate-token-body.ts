@@ -5,10 +5,11 @@ import type { ServicesConfig } from '../config.ts'
 import { findKeepProblems } from '../data/kept-paths.ts'
 import type { ServiceDescription } from '../description/description.ts'
 import { mergeDefaults } from '../description/effective-description.ts'
-import { findPlatformProblems } from '../description/own-hosts.ts'
 import { CONFIG_TOKEN_VARIABLE, findPrivateFeature, findPrivateProblems } from '../description/private-service.ts'
 import { findSingleInstanceProblems } from '../description/single-instance.ts'
 import { findMissingRequired, validateDescription } from '../description/validate-description.ts'
+import { findPlatformProblems } from '../platforms/check-platform.ts'
+import { findPlatform } from '../platforms/find-platform.ts'
 import { pickParameters } from '../request/discover-service.ts'
 import { redactEnv } from '../request/resolve-descriptor.ts'
 import { isJsonObject, type JsonObject, ownValue } from '../values/json.ts'
@@ -57,7 +58,7 @@ function findCombinationProblems(description: ServiceDescription, body: JsonObje
     ...findSingleInstanceProblems(token, config),
     ...findInternalProblems(token),
     ...findPlatformProblems(description, config),
-    ...findKeepProblems(mergeDefaults(description, config)),
+    ...findKeepProblems(mergeDefaults(description, config), findPlatform(description, config).kind),
   ]
   const merged = mergeDefaults(description, config)
   const missing = findMissingRequired(description, config)

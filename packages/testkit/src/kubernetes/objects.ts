@@ -81,6 +81,7 @@ export interface Volume {
   readonly name: string
   readonly secret?: { readonly secretName: string; readonly optional?: boolean }
   readonly configMap?: { readonly name: string; readonly optional?: boolean }
+  readonly persistentVolumeClaim?: { readonly claimName: string }
 }
 
 export interface Container {

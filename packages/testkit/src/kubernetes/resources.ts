@@ -18,6 +18,7 @@ export const NODES: Resource = core('nodes', 'Node', false)
 export const PODS: Resource = core('pods', 'Pod')
 export const SECRETS: Resource = core('secrets', 'Secret')
 export const CONFIG_MAPS: Resource = core('configmaps', 'ConfigMap')
+export const CLAIMS: Resource = core('persistentvolumeclaims', 'PersistentVolumeClaim')
 export const EVENTS: Resource = core('events', 'Event')
 export const SERVICE_ACCOUNTS: Resource = core('serviceaccounts', 'ServiceAccount')
 export const RESOURCE_QUOTAS: Resource = core('resourcequotas', 'ResourceQuota')
@@ -47,6 +48,7 @@ export const RESOURCES: readonly Resource[] = [
   SERVICE_ACCOUNTS,
   RESOURCE_QUOTAS,
   core('limitranges', 'LimitRange'),
+  CLAIMS,
   REPLICA_SETS,
   LEASES,
 ]

@@ -2,6 +2,7 @@ const GROUPS = {
   events: '/api/v1',
   leases: '/apis/coordination.k8s.io/v1',
   limitranges: '/api/v1',
+  persistentvolumeclaims: '/api/v1',
   pods: '/api/v1',
   replicasets: '/apis/apps/v1',
   secrets: '/api/v1',

@@ -5,6 +5,7 @@ import {
   envOwnersOf,
   type GrantKind,
   inspectPodParameters,
+  isVolumeClaimName,
   namespaceOfUser,
   type ObjectName,
   objectNameOf,
@@ -74,6 +75,8 @@ export function findDenial(
   if (problems.length > 0) return problems[0]
   const own = grants.find(({ kind, name }) => kind === 'secrets' && isOwnSecretName(name))
   if (own !== undefined) return `The Secret ${own.name} holds the secrets of a token. No pod parameter may name it.`
+  const data = grants.find(({ kind, name }) => kind === 'volume-claims' && isVolumeClaimName(name))
+  if (data !== undefined) return `The claim ${data.name} holds the data of a token. No pod parameter may name it.`
   const denied = grants.filter(({ kind, name }) => !rules.some(rule => matches(rule[kind] ?? [], name, user)))
   if (denied.length === 0) return undefined
   const names = [...new Set(denied.map(({ kind, name }) => `${kind}/${name}`))].slice(0, DENIALS_SHOWN_MAX)

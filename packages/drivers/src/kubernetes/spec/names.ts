@@ -18,6 +18,8 @@ export const LABELS = {
   user: 'waiter/user',
   /** The name of the WaiterToken object, if the service has one. */
   object: 'waiter/object',
+  /** The token, if it has `single-instance`. Pods with the same value exclude each other. */
+  singleInstance: 'waiter/single-instance',
 } as const
 
 export const ANNOTATIONS = {
@@ -47,6 +49,10 @@ export const ANNOTATIONS = {
   fullRequests: 'waiter/full-requests',
   /** `true` on a WaiterToken object puts the last output of its ended pods into its status. */
   showOutput: 'waiter/show-output',
+  /** On a claim: the token and the owner whose data it has, and the user for whom it was created. */
+  token: 'waiter/token',
+  owner: 'waiter/owner',
+  runAsUser: 'waiter/run-as-user',
   /** A built-in annotation. Among equally ready pods, Kubernetes deletes the one with the lowest cost first. */
   deletionCost: 'controller.kubernetes.io/pod-deletion-cost',
 } as const

@@ -8,7 +8,9 @@ import {
   type ServiceDefinition,
   type TemplateContainer,
 } from '@waiter/services'
+import { renderDataVolume, type VolumeFields } from './data-fields.ts'
 import { type DataFields, renderDataSources } from './data-sources.ts'
+import { NEEDS_IMAGE } from './refusal.ts'
 import {
   createDownloadContainer,
   type PodReleaseSource,
@@ -51,6 +53,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   const { effective } = definition
   const { containers = [], initContainers, volumes = [], ...template } = effective['pod-template']?.spec ?? {}
   const data = renderDataSources(effective)
+  const volume = renderDataVolume(definition)
   const own = containers.find(({ name }) => name === APP_CONTAINER) ?? { name: APP_CONTAINER }
   const createOther = (container: TemplateContainer): object => createOtherContainer(container, effective, options)
   const { release } = effective
@@ -64,11 +67,11 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
   return {
     ...template,
     containers: [
-      createAppContainer(own, { ...data, secret }, definition, options),
+      createAppContainer(own, { ...data, secret, volume }, definition, options),
       ...containers.filter(one => one !== own).map(createOther),
     ],
     initContainers: init.length > 0 ? init : undefined,
-    volumes: [...volumes, ...data.volumes, ...(download ? [RELEASE_VOLUME] : [])],
+    volumes: [...volumes, ...data.volumes, ...volume.volumes, ...(download ? [RELEASE_VOLUME] : [])],
     nodeSelector: effective['node-selector'],
     tolerations: [...(effective.tolerations ?? []), ...gpuTolerations],
     serviceAccountName: effective['service-account'],
@@ -77,6 +80,7 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
     // Service links would add environment variables for every Service in the namespace.
     enableServiceLinks: false,
     securityContext: {
+      ...volume.securityContext,
       ...template.securityContext,
       seccompProfile: { type: 'RuntimeDefault' },
       ...(options.requiresNonRoot ? { runAsNonRoot: true } : {}),
@@ -86,14 +90,14 @@ export function createPodSpec(definition: ServiceDefinition, options: PodSpecOpt
 
 function createAppContainer(
   template: TemplateContainer,
-  data: DataFields & { readonly secret: TokenSecret | undefined },
+  data: DataFields & { readonly secret: TokenSecret | undefined; readonly volume: VolumeFields },
   definition: ServiceDefinition,
   options: PodSpecOptions,
 ): object {
   const { effective } = definition
   const ports = containerPortsOf(definition)
   const memory = memoryOf(effective)
-  const { secret } = data
+  const { secret, volume } = data
   const { release } = effective
   const placeholders = Object.fromEntries(secret?.keys.map(key => [key, FROM_SECRET + key]) ?? [])
   const shell = carryDottedNames({
@@ -101,6 +105,7 @@ function createAppContainer(
     variables: {
       ...options.environmentFor(definition, ports),
       ...(release && { WAITER_RELEASE: release }),
+      ...volume.variables,
       ...placeholders,
     },
   })
@@ -116,11 +121,16 @@ function createAppContainer(
     ...(release && { workingDir: RELEASE_DIRECTORY }),
     ...restrict(template, options),
     image: chooseImage(effective, options),
-    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(shell.command)] }),
+    ...(effective.cmd === '' ? {} : { command: ['/bin/sh', '-c', escapeDollars(volume.wrap(shell.command))] }),
     // Waiter's variables come last, because Kubernetes uses the later of two variables with the same name.
     env: [...(template.env ?? []), ...data.env, ...variables],
     envFrom: [...(template.envFrom ?? []), ...data.envFrom, ...wholeSecret],
-    volumeMounts: [...(release ? [RELEASE_MOUNT] : []), ...(template.volumeMounts ?? []), ...data.volumeMounts],
+    volumeMounts: [
+      ...(release ? [RELEASE_MOUNT] : []),
+      ...volume.volumeMounts,
+      ...(template.volumeMounts ?? []),
+      ...data.volumeMounts,
+    ],
     ports: ports.map(containerPort => ({ containerPort })),
     resources: {
       requests: { ...template.resources?.requests, ...requestsOf(effective) },
@@ -171,10 +181,7 @@ function memoryOf({ mem }: EffectiveDescription): string {
 function chooseImage(effective: EffectiveDescription, { defaultImage, releases }: PodSpecOptions): string {
   const image = effective.image ?? defaultImage ?? (effective.release === undefined ? undefined : releases?.image)
   if (image !== undefined) return image
-  throw schedulerError(
-    'WTR_UNSUPPORTED_SERVICE',
-    'Services run in containers here: name a container image in `image`. An administrator can set one for all with scheduler-config.kubernetes.default-image.',
-  )
+  throw schedulerError('WTR_UNSUPPORTED_SERVICE', NEEDS_IMAGE)
 }
 
 /** Doubles each `$`, because Kubernetes expands `$(NAME)` in commands and variables, and turns `$$` into `$`. */

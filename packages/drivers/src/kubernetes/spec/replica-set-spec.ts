@@ -1,5 +1,12 @@
 import { schedulerError } from '@waiter/schedulers'
-import { containerPortsOf, listUnsupported, type OpenSecrets, type ServiceDefinition } from '@waiter/services'
+import {
+  containerPortsOf,
+  isSingleInstance,
+  listUnsupported,
+  type OpenSecrets,
+  privateIdentityOf,
+  type ServiceDefinition,
+} from '@waiter/services'
 import type { Pins } from '../../images/pins.ts'
 import type { PodSpec } from '../api/objects.ts'
 import type { ObjectName } from '../api/paths.ts'
@@ -9,6 +16,7 @@ import { ANNOTATIONS, LABELS, labelValue, replicaSetName, secretName } from './n
 import { pinImages } from './pinned-images.ts'
 import { createPodSpec, type PodSpecOptions } from './pod-spec.ts'
 import { assertPodRelease } from './release-fields.ts'
+import { excludeOtherPods } from './single-pod.ts'
 
 /**
  * The size limit of a definition. Kubernetes allows 256 KiB of annotations; the rest is reserved for the list of
@@ -48,8 +56,11 @@ export function createReplicaSetSpec(
   const name = replicaSetName(id, options.servicePrefix)
   const matchLabels = { [LABELS.cluster]: labelValue(options.clusterName), [LABELS.service]: name }
   const object = objectOfService(effective)
+  const token = isSingleInstance(effective) ? privateIdentityOf(effective)?.token : undefined
+  const single = token && { [LABELS.cluster]: matchLabels[LABELS.cluster], [LABELS.singleInstance]: labelValue(token) }
   const labels = {
     ...matchLabels,
+    ...single,
     ...(object && { [LABELS.object]: object.name }),
     'app.kubernetes.io/managed-by': 'waiter',
     [LABELS.user]: labelValue(effective['run-as-user']),
@@ -60,6 +71,7 @@ export function createReplicaSetSpec(
   const revision = secrets && { [ANNOTATIONS.secretsRevision]: String(secrets.revision) }
   const pod = pinImages(createPodSpec(definition, options, secret) as EvictablePod, options.pins ?? {})
   const [port = 0] = containerPortsOf(definition)
+  const hooked = addEvictionHooks(pod, { effective, port }, options)
   return {
     metadata: {
       name,
@@ -74,7 +86,7 @@ export function createReplicaSetSpec(
           labels: { ...added?.labels, ...labels },
           annotations: { ...added?.annotations, ...annotations, ...revision },
         },
-        spec: spreadOverNodes(addEvictionHooks(pod, { effective, port }, options), matchLabels),
+        spec: single ? excludeOtherPods(hooked, single) : spreadOverNodes(hooked, matchLabels),
       },
     },
   }

@@ -16,6 +16,7 @@ import {
 } from './kube-service.ts'
 import { type PodFacts, readPod } from './read-pod.ts'
 import { readReplicaSet, type SetFacts } from './read-replica-set.ts'
+import { explainSingleWait } from './single-wait.ts'
 import { describePodEnd, type InstanceContext, syncInstances } from './sync-instances.ts'
 import { isLackOfRoom, keepPullReason, toObstacle, toStartError } from './trouble.ts'
 
@@ -201,6 +202,10 @@ export class ClusterCache {
       const waitsForRoom = service.lacksRoomSinceMs !== undefined && nowMs < service.lacksRoomSinceMs + capacityWaitMs
       const noRoom = findNoRoom(trouble, service.set)
       const startError = trouble !== null && isBlocked && !waitsForRoom ? toStartError(trouble) : null
+      const { set, claimProblem, lacksRoomSinceMs = nowMs } = service
+      const waitedMs = nowMs - lacksRoomSinceMs
+      const singleWait =
+        trouble && set && explainSingleWait({ definition, namespace: set.namespace, trouble, waitedMs, claimProblem })
       service.stopping = this.countStopping(service)
       inventory.setService({
         definition,
@@ -208,6 +213,7 @@ export class ClusterCache {
         placed: stayingPods(service).filter(isPlaced).length,
         startTrouble: trouble && toObstacle(trouble, startError),
         startError,
+        ...singleWait,
         ...(noRoom && { noRoom }),
         ...(service.stopping > 0 && { stopping: service.stopping }),
       })

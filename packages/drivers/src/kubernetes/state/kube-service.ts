@@ -1,4 +1,5 @@
 import type { Millis, ServiceId } from '@waiter/base'
+import type { StartError } from '@waiter/schedulers'
 import { PostponedStarts, type RemoteInstance } from '@waiter/schedulers/driver'
 import type { ServiceDefinition } from '@waiter/services'
 import type { PodFacts } from './read-pod.ts'
@@ -51,6 +52,8 @@ export interface KubeService {
   /** The number of pods that are stopping or must be stopped, as of the last report. */
   stopping: number
   lacksRoomSinceMs: Millis | undefined
+  /** Why the claim that a waiting pod lacks is not created again. */
+  claimProblem: StartError | undefined
   /** The instance on standby. If it ends by itself, it stays here until the replica count has been lowered for it. */
   onStandby: RemoteInstance | undefined
   /** When Kubernetes was last made to try a failed start again. */
@@ -71,6 +74,7 @@ export function createService(id: ServiceId): KubeService {
     postponed: new PostponedStarts(() => service.set?.replicas ?? 0),
     stopping: 0,
     lacksRoomSinceMs: undefined,
+    claimProblem: undefined,
     onStandby: undefined,
     retriedAtMs: 0,
     retries: undefined,

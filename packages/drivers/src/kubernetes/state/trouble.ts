@@ -7,6 +7,9 @@ import { adviseOnLimits } from './limit-advice.ts'
 
 const MESSAGE_CHARS_MAX = 1_000
 const WAIT_FOR_NODES = 'If the cluster adds nodes on demand, raise scheduler-config.kubernetes.capacity-wait-secs.'
+const STOP_FIRST = 'set single-instance: true, so that an update stops the old version first.'
+const VOLUME_IN_USE = `Only one pod can have the volume. If the old version has it, ${STOP_FIRST}`
+const ROOM_IN_USE = `If the old version takes the room, ${STOP_FIRST}`
 
 /** Advice for users, by deployment error code. */
 const ADVICE = {
@@ -17,7 +20,7 @@ const ADVICE = {
     'Read the log of that container with kubectl logs, and check its probes. If it needs more time, raise grace-period-secs.',
   'release-download-failed':
     'If the release is gone, deploy its folder again. Otherwise an administrator must check release-url and release-image in scheduler-config.kubernetes, and that pods may reach Waiter.',
-  'quota-exceeded': 'Lower cpus, mem or gpus, stop other services, or ask for a larger quota.',
+  'quota-exceeded': `Lower cpus, mem or gpus, stop other services, or ask for a larger quota. ${ROOM_IN_USE}` as string,
   unschedulable: `Check cpus, mem, gpus, node-selector and tolerations. ${WAIT_FOR_NODES}` as string,
 } as const
 
@@ -111,7 +114,8 @@ export function toStartError({ code, message }: Trouble): StartError | null {
 export function toObstacle({ reason = '', message }: Trouble, error: StartError | null): Obstacle {
   const code = CODE_OF_REASON.get(reason)
   const passing = code === 'image-pull-failed' || code === 'unschedulable' ? code : 'start-refused'
-  return { cause: error?.code ?? passing, message }
+  // A ReadWriteOnce volume that another node has is no error, because it may be on its way.
+  return { cause: error?.code ?? passing, message, ...(message.includes('Multi-Attach') && { advice: VOLUME_IN_USE }) }
 }
 
 /** Keeps the reason of a failed pull during the back-off, in which older kubelets name only the image. */
@@ -152,13 +156,15 @@ function adviseOnSecurity(message: string): string | undefined {
 
 /** Names the parameters that the kube-scheduler's message points to. Returns undefined if it points to none. */
 function adviseOnNodes(message: string): string | undefined {
+  if (message.includes('ReadWriteOncePod')) return VOLUME_IN_USE
   const lacking = [
     message.includes('Insufficient cpu') && 'cpus',
     message.includes('Insufficient memory') && 'mem',
     /Insufficient \S+\/gpu/.test(message) && 'gpus',
   ].filter(Boolean)
   // A node that lacks a resource has passed the selector and the taints, so these are not the cause.
-  if (lacking.length > 0) return `Lower ${lacking.join(' and ')}, stop other services, or add nodes. ${WAIT_FOR_NODES}`
+  if (lacking.length > 0)
+    return `Lower ${lacking.join(' and ')}, stop other services, or add nodes. ${WAIT_FOR_NODES} ${ROOM_IN_USE}`
   if (!message.includes('node affinity/selector') || message.includes('Too many pods')) return undefined
   const taints = message.includes('taint') ? ' A node with a taint also needs tolerations.' : ''
   return `Make node-selector, or the affinity in pod-template, match a node (kubectl get nodes --show-labels).${taints} ${WAIT_FOR_NODES}`

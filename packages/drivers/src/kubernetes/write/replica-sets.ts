@@ -11,6 +11,7 @@ import type { ClusterCache } from '../state/cluster-cache.ts'
 import type { ClusterWatch } from '../state/cluster-watch.ts'
 import type { KubeService } from '../state/kube-service.ts'
 import { renderLeader, type SetFacts, type TemplateImage } from '../state/read-replica-set.ts'
+import type { DataClaims } from './data-claims.ts'
 import { prepareForStandby } from './limit-ranges.ts'
 import type { PinRecords } from './pin-records.ts'
 import { ServiceSecrets } from './service-secrets.ts'
@@ -33,6 +34,7 @@ export interface ReplicaSetsOptions {
   readonly specOptions: () => ReplicaSetSpecOptions
   readonly readSecrets: ReadSecrets | undefined
   readonly pins: PinRecords | undefined
+  readonly claims: DataClaims
   readonly hasStandby: boolean
   readonly group: string
   readonly clock: Clock
@@ -62,9 +64,10 @@ export class ReplicaSets {
   }
 
   async #createWithSecret(definition: ServiceDefinition, replicas: number, fence: Fence): Promise<void> {
-    const { cache, readSecrets } = this.#options
+    const { cache, claims, readSecrets } = this.#options
     const secrets = await readSecrets?.(definition)
     const wanted = await this.#render(definition, secrets, false)
+    await claims.ensure(definition)
     if (secrets === undefined) return await this.#create(definition, wanted, replicas, fence)
     // The Secret comes first, because the kubelet waits for seconds before it looks for a missing one again.
     await this.#secrets.write(wanted.metadata, secrets)

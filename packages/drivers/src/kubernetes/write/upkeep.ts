@@ -18,6 +18,7 @@ import { findNewPins, listUnapplied, runsOtherImage } from '../state/pinning.ts'
 import { renderHealthy } from '../state/read-pod.ts'
 import { readEventTrouble } from '../state/trouble.ts'
 import { BACKGROUND_DELAY_MS } from '../times.ts'
+import type { DataClaims } from './data-claims.ts'
 import type { PinRecords } from './pin-records.ts'
 import { exceedsLimit } from './pod-limit.ts'
 import type { SetChange } from './replica-sets.ts'
@@ -38,6 +39,7 @@ export interface UpkeepOptions extends Omit<RetriesOptions, 'unrestrict'> {
   /** Undefined if images are not pinned. */
   readonly pins: PinRecords | undefined
   readonly standby: PodStandby
+  readonly claims: DataClaims
   readonly lock: KeyedLock
   readonly term: Term
   readonly signal: AbortSignal
@@ -81,7 +83,7 @@ export class Upkeep {
   }
 
   #listTasks(): Task[] {
-    const { cache, sets, standby, clock, times } = this.#options
+    const { cache, sets, standby, claims, clock, times } = this.#options
     const tasks: Task[] = []
     const slow: { service: KubeService; entry: PodEntry }[] = []
     const dueMs = clock.nowMs() - times.eventsMs
@@ -105,7 +107,7 @@ export class Upkeep {
     for (const { service, entry } of slow.slice(0, EVENT_QUERIES_MAX))
       tasks.push(() => this.#readEvents(service, entry))
     const unrestrict = (service: KubeService): Promise<void> => this.#restrict(service, false)
-    return [...tasks, ...listRetries({ ...this.#options, unrestrict }), ...this.#listPinDeletions()]
+    return [...tasks, ...listRetries({ ...this.#options, unrestrict }), ...this.#listPinDeletions(), ...claims.listTasks()]
   }
 
   /** Stores the digests of a service's images first, and then writes them into its template. */

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { dataUnavailable } from '@waiter/schedulers'
 import { DATA_PROBLEMS, privateIdentityOf, type ServiceDefinition } from '@waiter/services'
-import { chooseCopy, KEPT_HOME, liesIn, overlaps, type Tenant } from '@waiter/services/data'
+import { chooseCopy, KEPT_FOLDER, KEPT_HOME, liesIn, overlaps, type Tenant } from '@waiter/services/data'
 import type { UserIdentity } from '../accounts.ts'
 import type { Claim } from '../releases/claims.ts'
 import { FetchAttempts } from '../releases/fetch-attempts.ts'
@@ -16,7 +16,7 @@ import { parseJson } from '../state-files.ts'
 import type { FileNotes } from './file-notes.ts'
 import { findCopies } from './find-copies.ts'
 import type { KeepJob } from './keep-worker-main.ts'
-import { isFilled, isLinked, isLinkReplaced, KEPT_FOLDER, type KeepOrder, locateKept } from './kept-files.ts'
+import { isFilled, isLinked, isLinkReplaced, type KeepOrder, locateKept } from './kept-files.ts'
 
 const WORKER = fileURLToPath(new URL('keep-worker-main.ts', import.meta.url))
 

@@ -18,18 +18,15 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
+import { beginsAsDirectory, KEPT_FOLDER, KEPT_HOME, nameKept, withoutSlash } from '@waiter/services/data'
 import { OUTPUT_NAMES } from '../spawn/spawn-shell.ts'
 
-/** The folder in a data directory that has a directory for each kept path. That directory exists once it is complete. */
-export const KEPT_FOLDER = '.kept'
 /** The folder in a release that notes which paths were linked, and has the files that the links have replaced. */
 const NOTES_FOLDER = '.waiter-kept'
 /** No kept path has this name, because none has two slashes in a row. */
 const DRAFT = '%%draft'
 /** SQLite needs these files together with the database. */
 const COMPANIONS = ['-wal', '-journal']
-const LOOKS_LIKE_FILE = /[^/.][^/]*\.\w+$/
 
 export type KeepOrder = { readonly dataDirectory: string; readonly path: string } & (
   | { readonly kind: 'fill'; readonly from: string | undefined }
@@ -84,7 +81,7 @@ function copyFromRelease(release: string | undefined, path: string, draft: strin
   if (source !== undefined && found !== undefined && !found.isSymbolicLink())
     for (const suffix of ['', ...(found.isFile() ? COMPANIONS : [])]) copy(source + suffix, join(draft, name + suffix))
   // The link to a file leads nowhere until the application creates it.
-  else if (path.endsWith('/') || !LOOKS_LIKE_FILE.test(name)) mkdirSync(join(draft, name))
+  else if (beginsAsDirectory(path)) mkdirSync(join(draft, name))
 }
 
 /** Puts a link to the kept files into a release. What the release has there is moved aside. */

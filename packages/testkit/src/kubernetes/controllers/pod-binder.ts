@@ -3,7 +3,7 @@ import { keyOf, type ObjectStore, type StoreEvent, timestamp } from '../object-s
 import type { Node, Pod } from '../objects.ts'
 import { withCondition } from '../pod-conditions.ts'
 import { parseQuantity } from '../quantity.ts'
-import { NODES, PODS } from '../resources.ts'
+import { CLAIMS, NODES, PODS } from '../resources.ts'
 import { WorkQueue } from './work-queue.ts'
 
 interface Amounts {
@@ -42,7 +42,7 @@ export class PodBinder {
   }
 
   #hear({ type, resource, object, previous }: StoreEvent): void {
-    if (resource === NODES) this.#retry()
+    if (resource === NODES || resource === CLAIMS) this.#retry()
     if (resource !== PODS) return
     const [pod, before] = [object as Pod, previous as Pod | undefined]
     const key = keyOf(object.metadata.namespace ?? '', object.metadata.name)
@@ -77,7 +77,8 @@ export class PodBinder {
     if (pod === undefined || pod.spec.nodeName !== undefined || pod.metadata.deletionTimestamp !== undefined) return
     if (pod.spec.schedulingGates?.length) return
     const nodes = this.#store.list<Node>(NODES)
-    const obstacles = nodes.map(node => this.#findObstacle(node, pod))
+    const ofClaims = this.#findClaimObstacle(pod, namespace)
+    const obstacles = nodes.map(node => ofClaims ?? this.#findObstacle(node, pod))
     const free = nodes.filter((_, index) => obstacles[index] === undefined)
     const node = free.sort((a, b) => this.#podsOn(a) - this.#podsOn(b))[0]
     const now = timestamp(this.#clock.wallMs())
@@ -95,6 +96,17 @@ export class PodBinder {
 
   #podsOn({ metadata }: Node): number {
     return this.#usedByNode.get(metadata.name)?.pods ?? 0
+  }
+
+  /** Every claim counts as bound and as `ReadWriteOncePod`. */
+  #findClaimObstacle(pod: Pod, namespace: string): string | undefined {
+    for (const name of claimsOf(pod)) {
+      if (this.#store.get(CLAIMS, namespace, name) === undefined) return `persistentvolumeclaim "${name}" not found`
+      const placed = this.#store.list<Pod>(PODS).filter(one => one.spec.nodeName !== undefined && !hasEnded(one))
+      if (placed.some(one => one.metadata.namespace === namespace && claimsOf(one).includes(name)))
+        return 'node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod'
+    }
+    return undefined
   }
 
   #findObstacle(node: Node, pod: Pod): string | undefined {
@@ -115,6 +127,10 @@ export class PodBinder {
     if (used.cpu + asked.cpu > parseQuantity(cpu) + 1e-6) return 'Insufficient cpu'
     return used.memory + asked.memory > parseQuantity(memory) ? 'Insufficient memory' : undefined
   }
+}
+
+function claimsOf({ spec }: Pod): readonly string[] {
+  return spec.volumes?.flatMap(volume => volume.persistentVolumeClaim?.claimName ?? []) ?? []
 }
 
 function hasEnded({ status }: Pod): boolean {

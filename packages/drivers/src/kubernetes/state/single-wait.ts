@@ -1,0 +1,55 @@
+import type { StartError } from '@waiter/schedulers'
+import { dataClaimOf, isSingleInstance, nameVolumeClaim, type Obstacle, type ServiceDefinition } from '@waiter/services'
+import type { Trouble } from './trouble.ts'
+
+/** How long requests wait for a claim to get its volume. Provisioners usually need a few seconds. */
+const BINDING_MS_MAX = 60_000
+
+const OTHER_POD = /ReadWriteOncePod|anti-affinity rules/
+const UNBOUND = /unbound immediate PersistentVolumeClaims|didn't find available persistent volumes/
+const NO_CLAIM = /persistentvolumeclaim "waiter-data-[^"]+" (not found|is being deleted)/
+
+/** Whether a pod has no node only because another pod must end, or because its claim is not ready. */
+export function isWaitForClaim({ message, reason }: Trouble): boolean {
+  return reason === 'Unschedulable' && [OTHER_POD, UNBOUND, NO_CLAIM].some(pattern => pattern.test(message))
+}
+
+export function lacksClaim(trouble: Trouble | null): boolean {
+  return trouble !== null && NO_CLAIM.test(trouble.message)
+}
+
+export interface SingleWaitInput {
+  readonly definition: ServiceDefinition
+  readonly namespace: string
+  readonly trouble: Trouble
+  /** For how long the pod has had no node. */
+  readonly waitedMs: number
+  /** The reason why Waiter does not create the missing claim again. */
+  readonly claimProblem: StartError | undefined
+}
+
+/**
+ * Explains why the pod of a `single-instance` service waits. Kubernetes calls it unschedulable, but the wait is a normal
+ * part of a drain or a first start, and must not fail requests. Returns undefined for any other trouble.
+ */
+export function explainSingleWait(
+  input: SingleWaitInput,
+): { readonly startTrouble: Obstacle; readonly startError: StartError | null } | undefined {
+  const { definition, namespace, trouble, claimProblem } = input
+  if (!isSingleInstance(definition.core) || !isWaitForClaim(trouble)) return undefined
+  if (OTHER_POD.test(trouble.message)) {
+    const message = `Another pod must end first. ${trouble.message}`
+    const advice = `If its node is lost, and you are sure that it is switched off: kubectl -n ${namespace} delete pod --force POD`
+    return { startTrouble: { cause: 'single-instance', message, advice }, startError: null }
+  }
+  const claim = dataClaimOf(definition)
+  if (claim === undefined) return undefined
+  const known = lacksClaim(trouble) ? claimProblem : undefined
+  const { code, message, advice } = known ?? {
+    code: 'data-unavailable',
+    message: `The data directory of ${claim.token} has no volume yet. ${trouble.message}`,
+    advice: `Its storage class must offer ReadWriteOncePod. See: kubectl -n ${namespace} describe pvc ${nameVolumeClaim(claim)}`,
+  }
+  const isError = known !== undefined || input.waitedMs >= BINDING_MS_MAX
+  return { startTrouble: { cause: code, message, advice }, startError: isError ? { code, message, advice } : null }
+}

@@ -1,0 +1,241 @@
+import { BoundedMap, type Clock, type Logger, type Millis, WaiterError } from '@waiter/base'
+import { dataUnavailable, schedulerError, type VolumeRecords } from '@waiter/schedulers'
+import { KeyedLock } from '@waiter/schedulers/driver'
+import {
+  DATA_PROBLEMS,
+  type DataClaim,
+  type DataProblem,
+  type DataRecord,
+  dataClaimOf,
+  findDataProblem,
+  nameVolumeClaim,
+  nameVolumePlace,
+  readVolumePlace,
+  type ServiceDefinition,
+} from '@waiter/services'
+import type { ApiClient } from '../api/api-client.ts'
+import { ApiError, hasReason, unlessGone } from '../api/api-error.ts'
+import type { KubeObject } from '../api/objects.ts'
+import { collectionPath, type ObjectName, objectPath } from '../api/paths.ts'
+import { namespaceOf, objectOfService } from '../spec/access.ts'
+import type { CurrentPolicy } from '../spec/current-policy.ts'
+import { ANNOTATIONS, LABELS, labelValue } from '../spec/names.ts'
+import type { ClusterCache } from '../state/cluster-cache.ts'
+import { activePods, isPlaced, type KubeService } from '../state/kube-service.ts'
+import { lacksClaim } from '../state/single-wait.ts'
+import type { Times } from '../times.ts'
+import type { Pods } from './pods.ts'
+
+const CLAIMS = 'persistentvolumeclaims'
+/** The limit on claims that are removed or created again in one round of background tasks. */
+const CLAIMS_PER_ROUND_MAX = 20
+const PAUSES_MAX = 10_000
+
+export interface ClaimSettings {
+  /** The size of a new claim, such as `1Gi`. */
+  readonly size: string
+  /** If undefined, Kubernetes uses its default class. */
+  readonly storageClass: string | undefined
+  readonly records: VolumeRecords
+}
+
+export interface DataClaimsOptions {
+  /** If undefined, no service gets a data directory. */
+  readonly data: ClaimSettings | undefined
+  readonly api: ApiClient
+  readonly cache: ClusterCache
+  readonly pods: Pods
+  readonly policy: CurrentPolicy
+  readonly platform: string
+  readonly clusterName: string
+  readonly clock: Clock
+  readonly times: Times
+  readonly signal: AbortSignal
+  readonly log: Logger
+  /** Throws if this leader is deposed. */
+  confirmTerm(): Promise<void>
+}
+
+/**
+ * Keeps the PersistentVolumeClaims that are data directories. A claim has no owner in Kubernetes, so only
+ * `waiter data remove` or a user of its namespace deletes it.
+ *
+ * The claim of a token has a record in the store, as a directory on a host has. The claim of an object has none, because
+ * its team must be able to delete it, or the whole namespace, with `kubectl` alone.
+ */
+export class DataClaims {
+  readonly #options: DataClaimsOptions
+  readonly #lock = new KeyedLock()
+  /** When the background work on a claim may be tried again, by the claim's name. */
+  readonly #pauses = new BoundedMap<string, Millis>(PAUSES_MAX)
+  #removing: readonly DataRecord[] = []
+
+  constructor(options: DataClaimsOptions) {
+    this.#options = options
+    const { data, platform, signal } = options
+    if (data === undefined) return
+    const findRemovals = (): void => {
+      this.#removing = data.records
+        .all()
+        .filter(({ state, host }) => state === 'removing' && readVolumePlace(host)?.platform === platform)
+    }
+    findRemovals()
+    signal.addEventListener('abort', data.records.onChange(findRemovals), { once: true })
+  }
+
+  /**
+   * Makes sure that a service's claim exists, and that the service may use it. Call it before creating a pod, and after
+   * the check that the service may use its namespace.
+   *
+   * @throws WaiterError `WTR_DATA_UNAVAILABLE` if somebody must act, or a retryable error
+   */
+  async ensure(definition: ServiceDefinition): Promise<void> {
+    const claim = dataClaimOf(definition)
+    if (claim === undefined) return
+    const { data, policy } = this.#options
+    if (data === undefined) throw schedulerError('WTR_UNSUPPORTED_SERVICE', 'This platform has no data directories.')
+    const place = { namespace: namespaceOf(definition.effective, policy.get()), name: nameVolumeClaim(claim) }
+    const object = objectOfService(definition.effective)
+    const problem = await this.#lock
+      .run(place.name, async () => {
+        if (object === undefined) return await this.#provideRecorded(claim, place, data)
+        const found = (await this.#read(place)) ?? (await this.#create(claim, place, data, object.name))
+        return this.#findObstacle(claim, place, found)
+      })
+      .catch(error => {
+        if (!(error instanceof ApiError) || error.retryable) throw error
+        return DATA_PROBLEMS.claimRefused(claim, error.message)
+      })
+    if (problem?.isPassing) throw schedulerError('WTR_START_FAILED', problem.message)
+    if (problem !== undefined) throw dataUnavailable(problem)
+  }
+
+  /** Returns the background tasks that are due: removals, and claims that a waiting pod lacks. They do not fail. */
+  listTasks(): (() => Promise<void>)[] {
+    const { cache, clock, times, signal, log } = this.#options
+    const due = this.#removing.map(record => ({ name: nameVolumeClaim(record), run: () => this.#remove(record) }))
+    for (const service of cache.services.values()) {
+      const claim = service.definition && dataClaimOf(service.definition)
+      if (claim === undefined) continue
+      if (activePods(service).some(({ facts }) => lacksClaim(facts.trouble)))
+        due.push({ name: nameVolumeClaim(claim), run: () => this.#restore(service) })
+      else service.claimProblem = undefined
+    }
+    return due
+      .filter(({ name }) => (this.#pauses.get(name) ?? Number.NEGATIVE_INFINITY) <= clock.nowMs())
+      .slice(0, CLAIMS_PER_ROUND_MAX)
+      .map(({ name, run }) => async () => {
+        this.#pauses.setNewest(name, clock.nowMs() + times.upkeepMs / 2)
+        await run().catch(error => {
+          this.#pauses.setNewest(name, clock.nowMs() + times.claimRetryMs)
+          if (!signal.aborted) log.warn({ err: error, claim: name }, 'cannot create or remove a claim; retrying')
+        })
+      })
+  }
+
+  async #provideRecorded(claim: DataClaim, place: ObjectName, data: ClaimSettings): Promise<DataProblem | undefined> {
+    const host = nameVolumePlace({ platform: this.#options.platform, namespace: place.namespace })
+    const refusal = await data.records.claim(claim, () => host)
+    const record = await data.records.read(claim)
+    if (refusal !== undefined || record === undefined) return refusal ?? DATA_PROBLEMS.notWanted(claim)
+    if (record.host !== host) return DATA_PROBLEMS.elsewhere(record, host)
+    const isNew = record.state === 'planned'
+    const found = (await this.#read(place)) ?? (isNew ? await this.#create(claim, place, data) : undefined)
+    if (found === undefined) return DATA_PROBLEMS.claimMissing(record)
+    const obstacle = this.#findObstacle(claim, place, found)
+    if (obstacle !== undefined || !isNew) return obstacle ?? findDataProblem(record, claim)
+    // A claim outlives the store, as when Waiter is installed again. It still belongs to the user who had it.
+    const user = found.metadata.annotations?.[ANNOTATIONS.runAsUser] ?? claim.user
+    const stored = await data.records.update(claim, present =>
+      present?.state === 'planned' && present.host === host ? { ...present, state: 'created', user } : present,
+    )
+    return stored?.host === host ? findDataProblem(stored, claim) : DATA_PROBLEMS.notWanted(claim)
+  }
+
+  #findObstacle(claim: DataClaim, place: ObjectName, found: KubeObject): DataProblem | undefined {
+    if (this.#isForeign(found)) return DATA_PROBLEMS.foreignClaim(claim, place.namespace)
+    return found.metadata.deletionTimestamp === undefined ? undefined : DATA_PROBLEMS.claimEnding(claim)
+  }
+
+  /** A claim that was restored from a backup may have no labels. */
+  #isForeign({ metadata }: KubeObject): boolean {
+    const own = labelValue(this.#options.clusterName)
+    return (metadata.labels?.[LABELS.cluster] ?? own) !== own
+  }
+
+  #read(place: ObjectName): Promise<KubeObject | undefined> {
+    return unlessGone(this.#options.api.get<KubeObject>(objectPath(CLAIMS, place)))
+  }
+
+  async #create(claim: DataClaim, place: ObjectName, data: ClaimSettings, object?: string): Promise<KubeObject> {
+    const { api, clusterName, log } = this.#options
+    const { token, owner, user } = claim
+    const labels = {
+      [LABELS.cluster]: labelValue(clusterName),
+      ...(object !== undefined && { [LABELS.object]: object }),
+      'app.kubernetes.io/managed-by': 'waiter',
+    }
+    const annotations = { [ANNOTATIONS.token]: token, [ANNOTATIONS.owner]: owner, [ANNOTATIONS.runAsUser]: user }
+    const spec = {
+      accessModes: ['ReadWriteOncePod'],
+      storageClassName: data.storageClass,
+      resources: { requests: { storage: data.size } },
+    }
+    const body = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { ...place, labels, annotations }, spec }
+    try {
+      const created = await api.create<KubeObject>(collectionPath(CLAIMS, place.namespace), body)
+      log.info({ token, owner, ...place }, 'created the claim of a data directory')
+      return created
+    } catch (error) {
+      // The client repeats a call whose response was lost.
+      if (hasReason(error, 'AlreadyExists')) return await api.get<KubeObject>(objectPath(CLAIMS, place))
+      throw error
+    }
+  }
+
+  async #restore(service: KubeService): Promise<void> {
+    if (service.definition === undefined) return
+    try {
+      await this.ensure(service.definition)
+      service.claimProblem = undefined
+    } catch (error) {
+      if (!(error instanceof WaiterError)) throw error
+      service.claimProblem = error.details['problem'] as DataProblem | undefined
+      if (error instanceof ApiError) throw error
+    } finally {
+      this.#options.cache.report(service)
+    }
+  }
+
+  /** Takes the next step of a removal. Kubernetes keeps a deleted claim until no pod on a node uses it. */
+  #remove(cached: DataRecord): Promise<void> {
+    const { api, data, log, confirmTerm } = this.#options
+    const place = { namespace: readVolumePlace(cached.host)?.namespace ?? '', name: nameVolumeClaim(cached) }
+    const isDue = (record: DataRecord | undefined): boolean =>
+      record?.state === 'removing' && record.host === cached.host && record.name === cached.name
+    return this.#lock.run(place.name, async () => {
+      // The next directory has a claim of the same name. Read in this order, the uid cannot be of that one.
+      const found = await this.#read(place)
+      if (!isDue(await data?.records.read(cached))) return
+      if (found === undefined || this.#isForeign(found)) {
+        await data?.records.update(cached, record => (isDue(record) ? undefined : record))
+        log.info({ token: cached.token, owner: cached.owner, ...place }, 'removed a data directory')
+        return
+      }
+      await confirmTerm()
+      const { uid, deletionTimestamp } = found.metadata
+      if (deletionTimestamp === undefined)
+        await unlessGone(api.delete(objectPath(CLAIMS, place), { preconditions: { uid } }))
+      await this.#stopPodsOf(place)
+    })
+  }
+
+  async #stopPodsOf({ namespace, name }: ObjectName): Promise<void> {
+    const { cache, pods } = this.#options
+    for (const service of cache.services.values()) {
+      const claim = service.definition && dataClaimOf(service.definition)
+      if (claim === undefined || service.set?.namespace !== namespace || nameVolumeClaim(claim) !== name) continue
+      for (const { facts } of activePods(service).filter(isPlaced)) await pods.stop(service, facts)
+    }
+  }
+}

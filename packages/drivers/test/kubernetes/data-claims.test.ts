@@ -1,0 +1,201 @@
+import type { VolumeRecords } from '@waiter/schedulers'
+import {
+  type DataRecord,
+  dataKeyOf,
+  decideDataClaim,
+  nameVolumeClaim,
+  type ServiceDefinition,
+  type ServiceDescription,
+  type TokenRecord,
+} from '@waiter/services'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import type { KubernetesOptions } from '../../src/kubernetes/open-kubernetes.ts'
+import { explainSingleWait } from '../../src/kubernetes/state/single-wait.ts'
+import { toStartError } from '../../src/kubernetes/state/trouble.ts'
+import { createWorld, PODS, web, webOf } from './world.ts'
+
+const claimsIn = (namespace: string): string => `/api/v1/namespaces/${namespace}/persistentvolumeclaims`
+const CLAIMS = claimsIn('default')
+const SHOP = { token: 'shop', owner: 'alice' }
+const NAME = nameVolumeClaim(SHOP)
+
+function shop(version: string, changes: ServiceDescription = {}, { token, owner } = SHOP): ServiceDefinition {
+  const env = { WAITER_CONFIG_TOKEN: token, WAITER_PRIVATE_OWNER: owner, DB: '$WAITER_DATA/db' }
+  const keys = { 'data-directory': true, 'single-instance': true, 'max-instances': 1 }
+  return webOf(owner, { version, env, ...keys, ...changes })
+}
+
+/** The records of a store in which every claim's token is live. */
+function createRecords(): VolumeRecords {
+  const stored = new Map<string, DataRecord>()
+  const listeners = new Set<() => void>()
+  const records: VolumeRecords = {
+    fence: { term: 1 },
+    all: () => [...stored.values()],
+    find: identity => stored.get(dataKeyOf(identity)),
+    read: async identity => stored.get(dataKeyOf(identity)),
+    onChange: listener => listeners.add(listener) && (() => listeners.delete(listener)),
+    update: async (identity, change) => {
+      const next = change(stored.get(dataKeyOf(identity)))
+      if (next === undefined) stored.delete(dataKeyOf(identity))
+      else stored.set(dataKeyOf(identity), next)
+      for (const listener of listeners) listener()
+      return next
+    },
+    claim: async (claim, chooseHost) => {
+      const token = { owner: claim.owner, 'data-directory': true } as TokenRecord
+      const record = records.find(claim)
+      const decision = decideDataClaim({ claim, record, token, countDirectories: () => 0, chooseHost })
+      if (decision.kind !== 'plan') return decision.kind === 'refused' ? decision.problem : undefined
+      await records.update(claim, () => ({
+        ...claim,
+        state: 'planned',
+        host: decision.host,
+        name: 'n',
+        'created-at': 0,
+      }))
+      return undefined
+    },
+  }
+  return records
+}
+
+async function begin(t: Test, options: Partial<KubernetesOptions> = {}) {
+  const world = await createWorld(t)
+  const lead = async (changes: Partial<KubernetesOptions> = {}) => {
+    const records = createRecords()
+    const data = { records, size: '2Gi', storageClass: 'fast' }
+    return { records, ...(await world.lead({ data, times: { upkeepMs: 20 }, ...options, ...changes })) }
+  }
+  const uids = async (path = CLAIMS): Promise<string[]> =>
+    (await world.admin.call('GET', path)).body.items.map((claim: { metadata: { uid: string } }) => claim.metadata.uid)
+  return { ...world, ...(await lead()), lead, uids }
+}
+
+t.test('all versions get one claim, and another owner of the name gets another', async t => {
+  const { cluster, admin, start, scheduler, fence, uids } = await begin(t)
+  await start(shop('1', { keep: ['/var/lib/'] }), 1)
+  const { metadata, spec } = (await admin.call('GET', `${CLAIMS}/${NAME}`)).body
+  const resources = { requests: { storage: '2Gi' } }
+  t.strictSame(spec, { accessModes: ['ReadWriteOncePod'], storageClassName: 'fast', resources })
+  t.equal(metadata.ownerReferences, undefined, 'Kubernetes never collects it')
+  const [pod] = cluster.pods()
+  t.strictSame(pod?.spec.containers[0]?.volumeMounts, [
+    { name: 'waiter-data', mountPath: '/waiter/data', subPath: 'files' },
+    { name: 'waiter-data', mountPath: '/var/lib', subPath: 'paths/%var%lib' },
+  ])
+  const env = Object.fromEntries(pod?.spec.containers[0]?.env?.map(({ name, value }) => [name, value]) ?? [])
+  t.has(env, { WAITER_DATA: '/waiter/data', DB: '/waiter/data/db' })
+
+  await scheduler.delete(shop('1', { keep: ['/var/lib/'] }).id, fence)
+  await start(shop('2'), 1)
+  t.strictSame(await uids(), [metadata.uid])
+  await start(shop('1', {}, { ...SHOP, owner: 'bob' }), 1)
+  t.equal((await uids()).length, 2)
+})
+
+t.test('no other user, namespace, Waiter or pod template gets the claim', async t => {
+  const access = [{ users: ['*'], namespaces: ['default', 'team'], 'volume-claims': ['*'] }]
+  const { cluster, scheduler, fence, lead, uids } = await begin(t, { access })
+  cluster.createNamespace('team')
+  await scheduler.create(shop('1'), 0, fence)
+  const asEve = shop('2', { 'run-as-user': 'eve' })
+  const otherUser = { code: 'WTR_DATA_UNAVAILABLE', message: /belongs to the run-as-user alice, not to eve/ }
+  await t.rejects(scheduler.create(asEve, 1, fence), otherUser)
+  await t.rejects(scheduler.create(shop('3', { namespace: 'team' }), 1, fence), { message: /--node kubernetes\/team/ })
+  t.strictSame(await uids(claimsIn('team')), [])
+  const volumes = [{ name: 'stolen', persistentVolumeClaim: { claimName: NAME } }]
+  const thief = web('thief', { 'pod-template': { spec: { volumes } } })
+  await t.rejects(scheduler.create(thief, 1, fence), { message: /holds the data of a token/ })
+
+  const reinstalled = await lead()
+  await t.rejects(reinstalled.scheduler.create(asEve, 1, reinstalled.fence), otherUser, 'after the loss of the store')
+  await reinstalled.scheduler.create(shop('4'), 0, reinstalled.fence)
+  t.equal((await uids()).length, 1, 'its own user gets it back')
+  const other = await lead({ clusterName: 'other' })
+  await t.rejects(other.scheduler.create(shop('5'), 1, other.fence), { message: /another cluster-config.name/ })
+})
+
+t.test('a lost claim is not replaced by an empty one until the directory is removed', async t => {
+  const { admin, start, scheduler, view, fence, records, uids } = await begin(t)
+  const { id } = shop('1')
+  await scheduler.create(shop('1'), 0, fence)
+  await admin.call('DELETE', `${CLAIMS}/${NAME}`)
+  await t.rejects(start(shop('2'), 1), { message: /is missing.*Restore the claim/ })
+  await scheduler.scale(id, 1, fence)
+  const error = await view.until('an error', () => view.services.get(id)?.startError ?? undefined)
+  t.match(error, { code: 'data-unavailable', message: /is missing/ })
+  t.strictSame(await uids(), [])
+
+  await records.update(SHOP, record => record && { ...record, state: 'removing' })
+  await view.untilHealthy(id, 1)
+  t.equal(records.find({ ...SHOP, user: 'alice' })?.state, 'created')
+})
+
+t.test('the removal of a directory in use stops its pod, and the next one gets a new claim', async t => {
+  const { start, view, records, uids } = await begin(t)
+  const [first] = await start(shop('1'), 1)
+  const [before] = await uids()
+  await records.update(SHOP, record => record && { ...record, state: 'removing' })
+  await view.untilEnded(shop('1').id, first?.instanceId ?? '')
+  await view.untilHealthy(shop('1').id, 1)
+  t.strictSame(
+    (await uids()).map(uid => uid === before),
+    [false],
+  )
+})
+
+t.test('the claim of an object has no record, so its team starts afresh by deleting it', async t => {
+  const object = { token: 'shop.team', owner: 'namespace team' }
+  const definition = shop('1', { namespace: 'team' }, object)
+  const { cluster, admin, scheduler, view, fence, records, uids } = await begin(t, { objectNamespaces: ['team'] })
+  cluster.createNamespace('team')
+  await scheduler.create(definition, 0, fence)
+  const path = `${claimsIn('team')}/${nameVolumeClaim(object)}`
+  t.equal((await admin.call('GET', path)).body.metadata.labels['waiter/object'], 'shop')
+  await admin.call('DELETE', path)
+  await scheduler.scale(definition.id, 1, fence)
+  await view.untilHealthy(definition.id, 1)
+  t.strictSame([(await uids(claimsIn('team'))).length, records.all()], [1, []])
+})
+
+t.test('a single instance waits for another pod without an error, and excludes it on every node', async t => {
+  const { cluster, admin, start, scheduler, view, fence } = await begin(t)
+  const own = { labelSelector: { matchLabels: { app: 'db' } }, topologyKey: 'kubernetes.io/hostname' }
+  const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [own] } }
+  const first = shop('1', { 'pod-template': { spec: { affinity } } })
+  await start(first, 1)
+  const matchLabels = { 'waiter/cluster': 'waiter', 'waiter/single-instance': 'shop' }
+  const [{ metadata, spec }] = (await admin.call('GET', PODS)).body.items
+  t.has(metadata.labels, matchLabels)
+  t.strictSame(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution, [
+    own,
+    { labelSelector: { matchLabels }, topologyKey: 'kubernetes.io/os' },
+  ])
+  const { id } = shop('2')
+  await scheduler.create(shop('2'), 1, fence)
+  await view.until('the wait', () => view.services.get(id)?.startTrouble?.cause === 'single-instance')
+  t.equal(view.services.get(id)?.startError, null)
+  await scheduler.delete(first.id, fence)
+  await view.untilHealthy(id, 1)
+  await eventually(() => cluster.pods().length === 1 || undefined, 'one pod')
+})
+
+t.test('a claim without a volume becomes an error after a minute', async t => {
+  const message = 'Unschedulable: 0/2 nodes are available: pod has unbound immediate PersistentVolumeClaims.'
+  const trouble = { code: 'unschedulable', reason: 'Unschedulable', message } as const
+  const input = { definition: shop('1'), namespace: 'team', trouble, claimProblem: undefined }
+  t.equal(explainSingleWait({ ...input, waitedMs: 59_999 })?.startError, null)
+  t.match(explainSingleWait({ ...input, waitedMs: 60_000 })?.startError?.advice, `-n team describe pvc ${NAME}`)
+  t.equal(explainSingleWait({ ...input, definition: web('plain'), waitedMs: 0 }), undefined)
+})
+
+t.test('an update that lacks its volume, quota or GPU names the key that stops first', async t => {
+  for (const [code, message] of [
+    ['unschedulable', 'PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod'],
+    ['unschedulable', '1 Insufficient nvidia.com/gpu'],
+    ['quota-exceeded', 'exceeded quota: team, requested: pods=1'],
+  ] as const)
+    t.match(toStartError({ code, message })?.advice, /set single-instance: true/)
+})
