@@ -130,6 +130,7 @@ spec:
             - { name: config, mountPath: /etc/waiter/config, readOnly: true }
             - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
             - { name: users, mountPath: /etc/waiter/users, readOnly: true }
+            - { name: access, mountPath: /etc/waiter/access, readOnly: true }
       volumes:
         # Room for the request log, and for a backup that is being restored.
         - name: data
@@ -146,6 +147,8 @@ spec:
         # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
         - name: users
           secret: { secretName: waiter-users, optional: true }
+        - name: access
+          configMap: { name: waiter-access, optional: true }
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

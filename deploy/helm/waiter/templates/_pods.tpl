@@ -137,9 +137,7 @@ spec:
         - { name: config, mountPath: /etc/waiter/config, readOnly: true }
         - { name: secret, mountPath: /etc/waiter/secret, readOnly: true }
         - { name: users, mountPath: /etc/waiter/users, readOnly: true }
-        {{- if $isControl }}
         - { name: access, mountPath: /etc/waiter/access, readOnly: true }
-        {{- end }}
         {{- with $root.Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -160,10 +158,8 @@ spec:
     # A kustomization that was written for 0.2.0 creates neither `waiter-users` nor `waiter-access`.
     - name: users
       secret: { secretName: waiter-users, optional: true }
-    {{- if $isControl }}
     - name: access
       configMap: { name: waiter-access, optional: true }
-    {{- end }}
     {{- with $root.Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

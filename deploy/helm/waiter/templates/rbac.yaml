@@ -31,7 +31,7 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [persistentvolumeclaims] # for data directories; only `waiter data remove` deletes one
-    verbs: [get, create, delete]
+    verbs: [get, create{{ if $hasApiTokens }}, delete{{ end }}]
   - apiGroups: [""]
     resources: [events]
     verbs: [list{{ if $hasObjects }}, create{{ end }}]
