@@ -25,6 +25,10 @@ t.test('an internal service is deployed through the public port, and answers onl
   const token = { token: 'ledger', cmd: fastKitchenCommand(), cpus: 0.1, mem: 128, version: '1', internal: true }
   t.match(await commandLine.runHere(['apply', '-f', '-', '--wait'], { stdin: JSON.stringify(token) }), { code: 0 })
   t.match(await commandLine.runHere(['ping', 'ledger']), { code: 0 })
+  t.equal(
+    (await commandLine.runHere(['open', 'ledger', '--print'])).stdout,
+    `http://ledger.localhost:${waiter.port}/\n`,
+  )
   const ports = [
     [waiter.port, 200],
     [Number(new URL(publicUrl).port), 404],

@@ -62,6 +62,7 @@ type ApiOptions = Pick<
   | 'accessLog'
   | 'tracer'
   | 'hasPrivateMetrics'
+  | 'insidePort'
   | 'measureControl'
   | 'measureSiblings'
   | 'readEventLoopDelay'

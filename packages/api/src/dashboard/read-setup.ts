@@ -1,8 +1,8 @@
 import { describeHosts, describeReleases, describeSettings, describeSize, type Setup } from '@waiter/dashboard'
-import { descriptionKey, tokenUrls } from '@waiter/services'
-import { clusterUrlOf } from '@waiter/services/cluster-names'
+import { descriptionKey } from '@waiter/services'
 import { listVersions, resolveVersion, type StatusRow } from '@waiter/services/status'
 import type { ApiParts } from '../api-context.ts'
+import { urlsOfToken } from '../tokens/token-url.ts'
 
 /** Describes a token's latest version, or a service without a token, for a viewer who reaches the API at `baseUrl`. */
 export async function readSetup(parts: ApiParts, { name, kind }: StatusRow, baseUrl: string): Promise<Setup> {
@@ -22,7 +22,7 @@ export async function readSetup(parts: ApiParts, { name, kind }: StatusRow, base
   const rollout = parts.rollouts.find(name, token)
   const versions = listVersions(token, rollout, context)
   const withdrawn = new Set(rollout?.withdrawn?.map(({ key }) => key))
-  const urls = tokenUrls(name, token, baseUrl, clusterUrlOf(name, token.owner, config))
+  const urls = urlsOfToken(parts, name, baseUrl)
   return {
     ...describeSettings({ token, core: service?.core, overrides: overridesOf(service?.serviceId), config }),
     sizes: versions

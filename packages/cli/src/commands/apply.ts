@@ -53,7 +53,7 @@ export async function apply(
     const result = await applyOne(context, document, options.dryRun === true)
     results.push(result)
     if (result.error !== undefined) context.io.err(`waiter: ${result.error}`)
-    else if (format === 'text') context.io.out(renderResult(context, result))
+    else if (format === 'text') context.io.out(renderResult(context, result, document))
     if (result.missing !== undefined) context.io.err(renderMissing(document.token, result.missing))
     for (const warning of result.warnings ?? []) context.io.err(`waiter: ${document.token}: ${warning}`)
   }
@@ -154,12 +154,16 @@ function explain(document: TokenDocument, error: WaiterError): string {
 const DONE = { created: 'green', updated: 'yellow', unchanged: 'dim', failed: 'red' } as const
 const SIGN_STYLE = { add: 'green', remove: 'red', change: 'yellow' } as const
 
-function renderResult({ io, apis }: CommandContext, { token, cluster, result, changes, ...about }: Applied): string {
+function renderResult(
+  { io, apis }: CommandContext,
+  { token, cluster, result, changes, ...about }: Applied,
+  { body }: TokenDocument,
+): string {
   const isWould = about['dry-run'] && result !== 'unchanged'
   const head = `${token}: ${io.style(DONE[result], isWould ? `would be ${result}` : result)} in ${cluster}`
   const isNews = (result === 'created' || result === 'updated') && !about['dry-run'] && about.missing === undefined
   const url = apis.find(api => api.cluster.name === cluster)?.cluster.url
-  const address = isNews && url !== undefined ? localAddress(token, url) : undefined
+  const address = isNews && url !== undefined && body['internal'] !== true ? localAddress(token, url) : undefined
   const place = address === undefined ? [] : [`  ${address}`]
   const lines = changes.map(change => `  ${io.style(SIGN_STYLE[change.op], renderChange(change))}`)
   return [head, ...place, ...lines].join('\n')

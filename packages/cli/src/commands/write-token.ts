@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { checkTokenName, createServicesConfig, findTokenKeyProblems, localAddress } from '@waiter/services'
+import { checkTokenName, createServicesConfig, findTokenKeyProblems, localAddress, tokenUrls } from '@waiter/services'
 import type { CommandContext } from '../context.ts'
 import { explainName } from '../documents/explain-name.ts'
 import { commonPaths, isMap, type JsonObject, mergeDeep } from '../documents/json-document.ts'
@@ -77,10 +77,13 @@ export async function writeToken(
       `waiter: there was no token ${name}, so update has created it. Was another one meant? waiter delete ${name}`,
     )
   const missing = await findMissingParameters(api, body)
-  const address = localAddress(name, api.cluster.url)
+  const isInternal = body['internal'] === true
+  const address = isInternal
+    ? tokenUrls(name, body, api.cluster.url, clusterUrl)[0]
+    : localAddress(name, api.cluster.url)
   if (missing.length > 0) context.io.err(renderMissing(name, missing))
   else if (address !== undefined) context.io.out(printable(`It answers at ${address}`))
-  if (missing.length === 0 && clusterUrl !== undefined && context.io.columns !== undefined)
+  if (missing.length === 0 && !isInternal && clusterUrl !== undefined && context.io.columns !== undefined)
     context.io.out(printable(`Pods reach it at ${clusterUrl}`))
   return await waitIfWanted(context.io, { api, token: name, etag }, options)
 }
