@@ -5,6 +5,8 @@ import type { Application, Scenario } from '@waiter/scaling/simulator'
 /** The cores that the instances have. The rest of two belongs to Waiter and to the clients. */
 export const CORES = 1.5
 const RATE_MAX = 800
+/** It is fixed, so that a further kind does not change the cases of the others. */
+const SEED_STEP = 7
 
 /** A scenario, with the fixed settings that somebody who knows it would try. */
 export interface DrawnCase {
@@ -43,13 +45,15 @@ const SKETCHES = {
   'full-database': sketchFullDatabase,
   stall: sketchStall,
   'slow-dependency': sketchSlowDependency,
+  'cpu-and-wait': sketchCpuAndWait,
+  'shrinking-database': sketchShrinkingDatabase,
 }
 
 export type Kind = keyof typeof SKETCHES
 export const KINDS = Object.keys(SKETCHES) as readonly Kind[]
 
 export function drawCase(kind: Kind, seed: number): DrawnCase {
-  const dice = new Dice(seed * KINDS.length + KINDS.indexOf(kind))
+  const dice = new Dice(seed * SEED_STEP + KINDS.indexOf(kind))
   const start = { startCpuSeconds: dice.between(0.1, 1), startWaitSeconds: dice.oneOf(0, 0.2, 0.5) }
   const common = { ...start, spread: dice.oneOf(0, 0.3, 0.7) }
   const patienceSeconds = dice.oneOf(2, 3, 3, 5)
@@ -84,6 +88,38 @@ function sketchCpuBound(dice: Dice): Sketch {
   const cpuSeconds = dice.between(0.004, 0.05)
   const load = overload(CORES / cpuSeconds, dice)
   return { application: { cpuSeconds }, load, levels: [2], instances: [2], requestSeconds: 3 * cpuSeconds }
+}
+
+/** Requests mostly wait, as when a page is rendered from the answers of an API. Together they still fill the cores. */
+function sketchCpuAndWait(dice: Dice): Sketch {
+  const [cpuSeconds, waitSeconds] = [dice.between(0.004, 0.03), dice.between(0.05, 0.5)]
+  const warmUp = { requests: 20, factor: dice.oneOf(1, 2, 3) }
+  const capacity = CORES / cpuSeconds
+  return {
+    application: { cpuSeconds, waitSeconds, warmUp },
+    load: [{ seconds: dice.oneOf(1, 10), rate: 0.2 * capacity }, ...overload(capacity, dice)],
+    levels: [0.6, 0.9].map(share => Math.ceil(share * capacity * (cpuSeconds + waitSeconds))),
+    instances: [2],
+    requestSeconds: 1.5 * (cpuSeconds + waitSeconds),
+  }
+}
+
+/** A database that has had room becomes so slow for a while that it is full. */
+function sketchShrinkingDatabase(dice: Dice): Sketch {
+  const parallel = dice.oneOf(10, 20, 40)
+  const querySeconds = Math.max(parallel / RATE_MAX, dice.between(0.03, 0.2))
+  const [rate, dependencySpeed] = [(dice.between(0.5, 0.8) * parallel) / querySeconds, dice.between(0.2, 0.45)]
+  return {
+    dependency: { querySeconds, parallel, loss: dice.oneOf(0, 0.005, 0.02) },
+    load: [
+      { seconds: 12, rate },
+      { seconds: 15, rate, dependencySpeed },
+      { seconds: 18, rate },
+    ],
+    levels: [parallel, Math.ceil(1.3 * parallel)],
+    instances: [1],
+    requestSeconds: querySeconds / dependencySpeed,
+  }
 }
 
 function sketchFullDatabase(dice: Dice): Sketch {
