@@ -25,8 +25,11 @@ export type Outcome =
 export type Change =
   | { readonly kind: 'put'; readonly entry: Versioned }
   | { readonly kind: 'delete'; readonly key: Key; readonly version: Version }
-  /** All entries up to `version` have been delivered, so the watcher is up to date. It is sent once. */
-  | { readonly kind: 'synced'; readonly version: Version }
+  /**
+   * All entries up to `version` have been delivered, so the watcher is up to date. It is sent once. `unchanged` is true
+   * for each of the watcher's digests whose entries were left out, because it has them already.
+   */
+  | { readonly kind: 'synced'; readonly version: Version; readonly unchanged?: readonly boolean[] }
 
 /**
  * A small, strongly consistent store for tokens and their history, service definitions and overrides.
@@ -53,8 +56,10 @@ export interface KeyValueStore {
   /**
    * Yields all current entries under `prefix`, then `synced`, then every later change in version order. A watcher that
    * reads too slowly gets `WTR_WATCH_LAGGED` and must restart. The watch ends when `signal` aborts.
+   *
+   * @param known the `Digests` of the entries that the watcher has. Only a store in another process uses them.
    */
-  watch(prefix: Key, signal: AbortSignal): AsyncIterable<Change>
+  watch(prefix: Key, signal: AbortSignal, known?: readonly number[]): AsyncIterable<Change>
   /** Returns the health of the shared store (Redis). Absent, or returns undefined, if there is none. */
   describeShared?(): Promise<SharedHealth | undefined>
   /** Resolves a data loss in the shared store. Returns the number of lost tokens that were written back or dropped. */

@@ -2,6 +2,7 @@
  * The store's interface: its types, its limits and `StoreMirror`. Other packages may import this module at run time, so
  * that a remote or replicated implementation rejects exactly the same input.
  */
+export { findDifferences } from './digests.ts'
 export { storeLimit, storeUnavailable, watchLagged } from './errors.ts'
 export type {
   Change,
@@ -28,6 +29,7 @@ export {
   WRITES_BYTES_MAX,
 } from './limits.ts'
 export { WriteSession } from './raft/write-session.ts'
+export { type LazyRecord, RecordPool, readLazy } from './record-pool.ts'
 export { frameSnapshot, renderSnapshotEntry, type SnapshotEntry, type SnapshotHeader } from './snapshot-file.ts'
 export { SnapshotReader } from './snapshot-reader.ts'
 export { StoreMirror, type StoreMirrorOptions } from './store-mirror.ts'

@@ -1,6 +1,7 @@
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { Backoff, type BackoffLimits, type Logger } from '@waiter/base'
+import { Digests, ENTRIES_PER_TURN } from './digests.ts'
 import type { Key, KeyValueStore, Version, Versioned } from './key-value-store.ts'
 
 /** The delays before a lost watch is reopened. */
@@ -142,10 +143,11 @@ export class StoreMirror<T> {
   async #follow(onSynced: () => void): Promise<void> {
     const { store, prefix } = this.#options
     const seen = new Set<string>()
+    const { sums, namesByBucket } = await this.#digest()
     const highestBefore = this.#highestVersion
     let isListing = true
     let isContradicted = false
-    for await (const change of store.watch(prefix, this.#stopped.signal)) {
+    for await (const change of store.watch(prefix, this.#stopped.signal, sums)) {
       switch (change.kind) {
         case 'put': {
           const name = change.entry.key.slice(prefix.length)
@@ -153,6 +155,7 @@ export class StoreMirror<T> {
           else this.#watched(change.entry.version)
           const isRead = this.#read(change.entry, () => this.#take(name, change.entry.value, change.entry.version))
           isContradicted ||= isListing && isRead && !this.#has(name, change.entry)
+          if (isListing && seen.size % ENTRIES_PER_TURN === 0) await nextTurn()
           break
         }
         case 'delete':
@@ -161,6 +164,8 @@ export class StoreMirror<T> {
           break
         case 'synced':
           isListing = false
+          for (const [bucket, names] of namesByBucket.splice(0).entries())
+            if (change.unchanged?.[bucket]) for (const name of names) seen.add(name)
           this.#forgetUnseen(seen, change.version)
           if (this.#isSynced && (isContradicted || change.version < highestBefore)) await this.#relist(change.version)
           this.#watched(change.version)
@@ -172,6 +177,18 @@ export class StoreMirror<T> {
       }
       if (!isListing) this.#options.onProgress?.(this.#watchedVersion)
     }
+  }
+
+  /** Describes the cached entries, so that a new watch need not send them again. */
+  async #digest(): Promise<{ readonly sums: readonly number[]; readonly namesByBucket: string[][] }> {
+    const digests = Digests.forEntries(this.#entries.size)
+    const namesByBucket = digests.sums.map((): string[] => [])
+    let count = 0
+    for (const [name, { version, checksum }] of this.#entries) {
+      namesByBucket[digests.add(this.#options.prefix + name, version, checksum)]!.push(name)
+      if (++count % ENTRIES_PER_TURN === 0) await nextTurn()
+    }
+    return { sums: digests.sums, namesByBucket }
   }
 
   /** Removes the entries that are missing from a fresh listing, because they have been deleted. */

@@ -1,13 +1,12 @@
 import type { ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js'
 import type { Logger } from '@waiter/base'
-import type { Change, KeyValueStore, OnceOutcome, Versioned, WriteSessions } from '@waiter/store'
+import type { KeyValueStore, OnceOutcome, WriteSessions } from '@waiter/store'
 import { type Recovery, storeLimit } from '@waiter/store/port'
 import type {
   CompareAndSetAllRequest,
   CompareAndSetAllResponse,
   CompareAndSetRequest,
   CompareAndSetResponse,
-  Entry,
   GetRequest,
   GetResponse,
   KeyValueServiceServer,
@@ -19,6 +18,7 @@ import type {
   WatchResponse,
 } from '../generated/waiter/v1/key_value.ts'
 import { toServiceError } from './call-unary.ts'
+import { renderWatch } from './render-watch.ts'
 import { serveStream } from './serve-stream.ts'
 
 const RECOVERIES: readonly Recovery[] = ['write-back', 'accept-loss', 'confirm']
@@ -77,9 +77,7 @@ export function createKeyValueHandlers(
         for await (const entry of store.list(call.request.prefix)) yield { entry }
       }),
     watch: (call: ServerWritableStream<WatchRequest, WatchResponse>) =>
-      void serveStream(call, async function* (signal) {
-        for await (const change of store.watch(call.request.prefix, signal)) yield toWatchResponse(change)
-      }),
+      void serveStream(call, signal => renderWatch(store.watch(call.request.prefix, signal), call.request)),
   }
 }
 
@@ -94,19 +92,4 @@ function toResponse(outcome: OnceOutcome): CompareAndSetResponse {
     case 'refused':
       return { ...NOT_WRITTEN, refused: true, mayHaveHappened: outcome.mayHaveHappened }
   }
-}
-
-function toWatchResponse(change: Change): WatchResponse {
-  switch (change.kind) {
-    case 'put':
-      return { change: { $case: 'put', value: toEntry(change.entry) } }
-    case 'delete':
-      return { change: { $case: 'deleted', value: { key: change.key, version: change.version } } }
-    case 'synced':
-      return { change: { $case: 'syncedVersion', value: change.version } }
-  }
-}
-
-function toEntry(entry: Versioned): Entry {
-  return { key: entry.key, value: entry.value, version: entry.version }
 }

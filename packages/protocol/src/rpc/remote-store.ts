@@ -76,9 +76,9 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
         listing.cancel()
       }
     },
-    watch: async function* (prefix, signal): AsyncIterable<Change> {
+    watch: async function* (prefix, signal, known = []): AsyncIterable<Change> {
       const address = locator.any()
-      const watching = clients.get(address).watch({ prefix })
+      const watching = clients.get(address).watch({ prefix, takesBatches: true, known: [...known] })
       const cancel = (): void => watching.cancel()
       // Reopen the watch when the leader changes: the new leader gets updates first, and a hung node would stay silent.
       const unsubscribe = locator.onLeader(() => {
@@ -87,7 +87,8 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
       signal.addEventListener('abort', cancel, { once: true })
       if (signal.aborted) cancel()
       try {
-        for await (const response of watching as AsyncIterable<WatchResponse>) yield toChange(response)
+        for await (const response of watching as AsyncIterable<WatchResponse>)
+          for (const change of toChanges(response)) if (!signal.aborted) yield change
       } catch (error) {
         if (signal.aborted) return
         throw fromServiceError(error as ServiceError)
@@ -132,14 +133,16 @@ export function createRemoteStore(locator: ControlLocator, auth: NodeAuth): KeyV
   }
 }
 
-function toChange(response: WatchResponse): Change {
-  switch (response.change?.$case) {
+function toChanges({ change, unchanged }: WatchResponse): readonly Change[] {
+  switch (change?.$case) {
     case 'put':
-      return { kind: 'put', entry: response.change.value }
+      return [{ kind: 'put', entry: change.value }]
+    case 'puts':
+      return change.value.entries.map(entry => ({ kind: 'put', entry }))
     case 'deleted':
-      return { kind: 'delete', ...response.change.value }
+      return [{ kind: 'delete', ...change.value }]
     case 'syncedVersion':
-      return { kind: 'synced', version: response.change.value }
+      return [{ kind: 'synced', version: change.value, ...(unchanged.length > 0 && { unchanged }) }]
     default:
       throw new WaiterError('the control node speaks a newer protocol: upgrade this node', { code: 'WTR_PROTOCOL' })
   }

@@ -108,13 +108,25 @@ export interface ListResponse {
 
 export interface WatchRequest {
   prefix: string;
+  /** The caller understands `WatchResponse.puts`. */
+  takesBatches: boolean;
+  /** The digests of the entries that the caller has, one for each bucket of keys (`Digests` of `@waiter/store`). */
+  known: number[];
 }
 
 export interface WatchResponse {
-  change: { $case: "put"; value: Entry } | { $case: "deleted"; value: Deletion } | {
-    $case: "syncedVersion";
-    value: number;
-  } | undefined;
+  change:
+    | { $case: "put"; value: Entry }
+    | { $case: "deleted"; value: Deletion }
+    | { $case: "syncedVersion"; value: number }
+    | { $case: "puts"; value: Entries }
+    | undefined;
+  /** With `synced_version`: true for each bucket of `WatchRequest.known` whose entries were left out. */
+  unchanged: boolean[];
+}
+
+export interface Entries {
+  entries: Entry[];
 }
 
 export interface Deletion {
@@ -900,13 +912,23 @@ export const ListResponse: MessageFns<ListResponse> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { prefix: "" };
+  return { prefix: "", takesBatches: false, known: [] };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
   encode(message: WatchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.prefix !== "") {
       writer.uint32(10).string(message.prefix);
+    }
+    if (message.takesBatches !== false) {
+      writer.uint32(16).bool(message.takesBatches);
+    }
+    if (message.known.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.known) {
+        writer.fixed32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -932,6 +954,32 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.prefix = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.takesBatches = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag === 29) {
+              message.known.push(reader.fixed32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.known.push(reader.fixed32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -946,7 +994,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
 };
 
 function createBaseWatchResponse(): WatchResponse {
-  return { change: undefined };
+  return { change: undefined, unchanged: [] };
 }
 
 export const WatchResponse: MessageFns<WatchResponse> = {
@@ -961,6 +1009,16 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       case "syncedVersion":
         writer.uint32(24).uint64(message.change.value);
         break;
+      case "puts":
+        Entries.encode(message.change.value, writer.uint32(34).fork()).join();
+        break;
+    }
+    if (message.unchanged.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.unchanged) {
+        writer.bool(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1000,6 +1058,78 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.change = { $case: "syncedVersion", value: longToNumber(reader.uint64()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.change = { $case: "puts", value: Entries.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.unchanged.push(reader.bool());
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.unchanged.push(reader.bool());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEntries(): Entries {
+  return { entries: [] };
+}
+
+export const Entries: MessageFns<Entries> = {
+  encode(message: Entries, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      Entry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Entries {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEntries();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(Entry.decode(reader, reader.uint32()));
             continue;
           }
         }

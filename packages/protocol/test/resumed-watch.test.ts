@@ -1,0 +1,98 @@
+import { createPrng, silentLogger } from '@waiter/base'
+import { type Change, createMemoryStore, type KeyValueStore } from '@waiter/store'
+import { StoreMirror } from '@waiter/store/port'
+import { eventually } from '@waiter/testkit'
+import t, { type Test } from 'tap'
+import { KeyValueServiceService } from '../src/generated/waiter/v1/key_value.ts'
+import { onlyControl } from '../src/rpc/control-locator.ts'
+import { createKeyValueHandlers } from '../src/rpc/key-value-service.ts'
+import { createRemoteStore } from '../src/rpc/remote-store.ts'
+import { renderWatch } from '../src/rpc/render-watch.ts'
+import { startRpcServer } from '../src/rpc/rpc-server.ts'
+import { auth } from './support/rpc-world.ts'
+
+const KEYS = 1_500
+
+async function write(store: KeyValueStore, key: string, value: string | undefined): Promise<void> {
+  await store.compareAndSet(key, (await store.get(key))?.version ?? 0, value)
+}
+
+async function fill(valueFor = (at: number) => `value ${at}`.padEnd(100)): Promise<KeyValueStore> {
+  const store = createMemoryStore()
+  for (let at = 0; at < KEYS; at++) await write(store, `k/${at}`, valueFor(at))
+  return store
+}
+
+/** A mirror in another process. `reconnect` ends its watch, and counts the entries that the next one sends. */
+async function follow(t: Test, first: KeyValueStore) {
+  let local = first
+  const served: KeyValueStore = { ...first, watch: (...args) => local.watch(...args), list: key => local.list(key) }
+  const handlers = { ...createKeyValueHandlers(served, silentLogger) }
+  const server = await startRpcServer(
+    { host: '127.0.0.1', port: 0 },
+    [{ definition: KeyValueServiceService, handlers }],
+    auth,
+  )
+  const remote = createRemoteStore(onlyControl(server.address), auth)
+  let [cut, reopened, listed] = [new AbortController(), Promise.resolve(), Promise.withResolvers<number>()]
+  async function* watch(prefix: string, signal: AbortSignal, known?: readonly number[]): AsyncGenerator<Change> {
+    await reopened
+    let sent = 0
+    for await (const change of remote.watch(prefix, AbortSignal.any([signal, cut.signal]), known)) {
+      yield change
+      if (change.kind === 'synced') listed.resolve(sent)
+      else sent += 1
+    }
+  }
+  const mirror = new StoreMirror({ store: { ...remote, watch }, prefix: 'k/', parse: text => text, log: silentLogger })
+  void mirror.run()
+  t.teardown(async () => {
+    mirror.stop()
+    await remote.close()
+    server.close()
+  })
+  await listed.promise
+  const reconnect = async (meanwhile: () => Promise<KeyValueStore>): Promise<number> => {
+    const gate = Promise.withResolvers<void>()
+    cut.abort()
+    ;[cut, reopened, listed] = [new AbortController(), gate.promise, Promise.withResolvers<number>()]
+    local = await meanwhile()
+    gate.resolve()
+    return await listed.promise
+  }
+  const isEqual = async (): Promise<boolean> => {
+    const entries = await Array.fromAsync(local.list('k/'))
+    return entries.length === mirror.size && entries.every(({ key, value }) => mirror.find(key.slice(2)) === value)
+  }
+  return { mirror, reconnect, isEqual }
+}
+
+t.test('a watch that reconnects gets only the buckets that have changed', async t => {
+  const store = await fill()
+  const { reconnect, isEqual } = await follow(t, store)
+  t.equal(await reconnect(async () => store), 0)
+  const random = createPrng(3)
+  for (const value of ['new', undefined, 'newer']) {
+    const sent = await reconnect(async () => {
+      for (let count = 0; count < 3; count++) await write(store, `k/${random.below(KEYS * 1.2)}`, value)
+      return store
+    })
+    t.ok(sent > 0 && sent < KEYS / 5, `${sent} entries were sent`)
+    t.ok(await isEqual())
+  }
+})
+
+t.test('a restored store that has the same version for another text is noticed', async t => {
+  const { mirror, reconnect, isEqual } = await follow(t, await fill())
+  await reconnect(() => fill(at => (at === 700 ? 'restored' : `value ${at}`.padEnd(100))))
+  await eventually(() => mirror.find('700') === 'restored' || undefined, 'the restored text')
+  t.ok(await isEqual())
+})
+
+t.test('a watcher of an earlier release gets every entry in a message of its own', async t => {
+  const changes = (await fill()).watch('k/', new AbortController().signal)
+  const kinds: unknown[] = []
+  for await (const { change } of renderWatch(changes, { prefix: 'k/', known: [], takesBatches: false }))
+    if (kinds.push(change?.$case) > KEYS) break
+  t.strictSame(kinds, [...Array(KEYS).fill('put'), 'syncedVersion'])
+})
