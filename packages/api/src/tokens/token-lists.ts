@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { md5, WaiterError } from '@waiter/base'
 import { nextRequestId, requestErrorOf, TokenWatchers } from '@waiter/router'
 import {
@@ -11,8 +12,8 @@ import {
   STORE_PREFIXES,
   TOKEN_HISTORY_LENGTH_DEFAULT,
   type TokenListingContext,
+  type TokenListingEntry,
   type TokenListingQuery,
-  type TokenRecord,
 } from '@waiter/services'
 import { z } from 'zod'
 import { type ApiCall, type ApiParts, queryOf } from '../api-context.ts'
@@ -22,6 +23,7 @@ import { tokenFailure } from '../writers/token-service.ts'
 import { JsonStream } from './json-stream.ts'
 import { readJsonObject } from './read-json.ts'
 
+const TOKENS_PER_TURN = 500
 /** Limits for the body of a refresh or notify call. */
 const NOTICE_LIMITS = { charsMax: 4_096, depthMax: 2, itemsMax: 16 }
 const HISTORY_LENGTH_MAX = 100
@@ -57,8 +59,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
       const query = parseTokenListingQuery(queryOf(call))
       if (!query.ok) throw tokenFailure(query.error)
       if (query.value.isWatch) return watch(call, query.value, watchers, parts)
-      const records = [...tokens.entries()].map(([name, { record }]): [string, TokenRecord] => [name, record])
-      return call.json(renderTokenListing(records, query.value, contextOf(call)))
+      return listTokens(tokens, query.value, contextOf(call)).then(entries => call.json(entries))
     },
   )
 
@@ -73,7 +74,7 @@ export function addTokenListRoutes(endpoints: Endpoints, parts: ApiParts): Token
     },
     call => {
       const owners = new Set<string>()
-      for (const [, { record }] of tokens.entries()) owners.add(record.owner)
+      for (const [, { owner }] of tokens.entries()) owners.add(owner)
       return call.json(Object.fromEntries([...owners].sort().map(owner => [owner, `^TOKEN_OWNERS_${md5(owner)}`])))
     },
   )
@@ -219,4 +220,20 @@ function requireAdministrator(call: ApiCall, { options }: ApiParts): void {
 
 function badRequest(message: string): WaiterError {
   return new WaiterError(message, { code: 'WTR_BAD_REQUEST', status: 400 })
+}
+
+/** Lists the tokens in slices, so that other requests do not wait while all of them are parsed. */
+async function listTokens(
+  tokens: ApiParts['tokens'],
+  query: TokenListingQuery,
+  context: TokenListingContext,
+): Promise<TokenListingEntry[]> {
+  const entries: TokenListingEntry[] = []
+  const all = [...tokens.entries()].filter(([, { owner }]) => query.owners.length === 0 || query.owners.includes(owner))
+  for (let at = 0; at < all.length; at += TOKENS_PER_TURN) {
+    if (at > 0) await nextTurn()
+    const slice = all.slice(at, at + TOKENS_PER_TURN).map(([name, { record }]) => [name, record] as const)
+    entries.push(...renderTokenListing(slice, query, context))
+  }
+  return entries.sort((left, right) => (left.token < right.token ? -1 : 1))
 }

@@ -12,8 +12,9 @@ import {
   type WithdrawalRecord,
   writesOf,
 } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import { type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
 import type { LeaderState } from '../state/leader-state.ts'
+import { LEADER_POOL } from './leader-pool.ts'
 
 const TOKENS_AT_ONCE = 32
 
@@ -33,7 +34,7 @@ interface Entry {
 
 /** The stored records below one prefix. */
 interface Records<Stored> {
-  readonly mirror: StoreMirror<Stored>
+  readonly mirror: StoreMirror<LazyRecord<Stored>>
   readonly writer: RecordWriter
 }
 
@@ -62,10 +63,12 @@ export class RolloutRecords {
     this.#startedAtWallMs = state.clock.wallMs()
     const { store, log } = state.options
     const open = <Stored>(prefix: string, onForeignChange: (name: string) => void): Records<Stored> => {
-      const onChange = (name: string): void => {
+      const pool = new RecordPool<Stored>(LEADER_POOL)
+      const onChange = (name: string, before: LazyRecord<Stored> | undefined): void => {
+        pool.release(before)
         if (this.#entries.has(name) && !writer.isWriting(name)) onForeignChange(name)
       }
-      const mirror = new StoreMirror({ store, prefix, parse: text => JSON.parse(text) as Stored, onChange, log })
+      const mirror = new StoreMirror({ store, prefix, parse: text => pool.add(text), onChange, log })
       const writer = state.openWriter(prefix, 'token', mirror)
       return { mirror, writer }
     }
@@ -148,9 +151,9 @@ export class RolloutRecords {
   #step(name: string, token: TokenRecord | undefined, observation?: RolloutObservation): RolloutStep {
     const entry = this.#entries.get(name)
     const step = nextRollout({
-      record: entry === undefined ? this.#stored.mirror.find(name) : entry.record,
+      record: entry === undefined ? readLazy(this.#stored.mirror.find(name)) : entry.record,
       token,
-      withdrawals: this.#withdrawals.mirror.find(name),
+      withdrawals: readLazy(this.#withdrawals.mirror.find(name)),
       observation,
       isLeader: true,
       isNew: this.#isNew(name, token),
@@ -173,7 +176,7 @@ export class RolloutRecords {
 
   /** Handles a record that somebody else has stored or removed, which the restore of a snapshot does. */
   #adoptRecord(name: string): void {
-    const [stored, token] = [this.#stored.mirror.find(name), this.#options.findToken(name)]
+    const [stored, token] = [readLazy(this.#stored.mirror.find(name)), this.#options.findToken(name)]
     if (stored !== undefined && stored.latest.etags[0] !== (token && tokenEtag(token))) {
       this.#restored.add(name)
       return
@@ -206,5 +209,5 @@ export class RolloutRecords {
 
 async function put<Stored>({ mirror, writer }: Records<Stored>, name: string, value: Stored | undefined) {
   const text = JSON.stringify(value)
-  if (text !== JSON.stringify(mirror.find(name))) await writer.put(name, text)
+  if (text !== mirror.find(name)?.text) await writer.put(name, text)
 }

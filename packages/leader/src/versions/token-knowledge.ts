@@ -8,16 +8,17 @@ import {
   type RolloutObservation,
   type RolloutRecord,
   resolveDescriptor,
-  STORE_PREFIXES,
   type ServiceReference,
+  STORE_PREFIXES,
   type Staleness,
   type TokenRecord,
   tokenVersion,
   type Withdrawal,
 } from '@waiter/services'
-import { StoreMirror } from '@waiter/store/port'
+import { type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
 import type { ManagedService } from '../services/managed-service.ts'
 import type { LeaderState } from '../state/leader-state.ts'
+import { LEADER_POOL } from './leader-pool.ts'
 import { RolloutRecords } from './rollout-records.ts'
 
 /** A new leader reconciles the tokens that were updated this recently, because the old one may have missed the write. */
@@ -31,17 +32,11 @@ const WRITES_MAX = 10_000
 /** Stands for a token that was deleted together with its history. */
 const ERASED_TOKEN = { deleted: true } as TokenRecord
 
-/** A stored token, which is parsed on first use. */
-interface LazyToken {
-  readonly text: string
-  readonly parse: () => TokenRecord | undefined
-}
-
 /** The leader's view of the tokens and of their rollout records. */
 export class TokenKnowledge {
   readonly #state: LeaderState
   readonly #onChange: (token: string) => void
-  readonly #tokens: StoreMirror<LazyToken>
+  readonly #tokens: StoreMirror<LazyRecord<TokenRecord>>
   readonly #rollouts: RolloutRecords
   readonly #erased = new BoundedMap<string, true>(ERASED_MAX)
   /** When each write happened on the leader's clock, by its `last-update-time`. */
@@ -54,15 +49,17 @@ export class TokenKnowledge {
   constructor(state: LeaderState, onChange: (token: string) => void) {
     this.#state = state
     this.#onChange = onChange
-    this.#tokens = new StoreMirror<LazyToken>({
+    const pool = new RecordPool<TokenRecord>(LEADER_POOL)
+    this.#tokens = new StoreMirror<LazyRecord<TokenRecord>>({
       store: state.options.store,
       prefix: STORE_PREFIXES.tokens,
-      parse: parseWhenAsked,
+      parse: text => pool.add(text),
       onChange: (token, before, after) => {
         if (after === undefined) this.#erased.setNewest(token, true)
         else this.#erased.delete(token)
         if (this.#isLoaded && after !== undefined) this.#moments.setNewest(writeTimeOf(after.text), state.clock.nowMs())
-        if (this.#isLoaded) this.#rollouts.written(token, before?.parse)
+        if (this.#isLoaded) this.#rollouts.written(token, before && (() => readLazy(before)))
+        pool.release(before)
         if (this.#isLoaded && this.findLive(token) === undefined) state.recorder?.noteDeletion(token)
         onChange(token)
       },
@@ -190,7 +187,7 @@ export class TokenKnowledge {
   }
 
   #find(name: string): TokenRecord | undefined {
-    return this.#tokens.find(name)?.parse()
+    return readLazy(this.#tokens.find(name))
   }
 
   #resolve(token: string, write: PreviousToken | undefined, requester: string | undefined): Descriptor | undefined {
@@ -228,21 +225,4 @@ export class TokenKnowledge {
 /** Reads `last-update-time` from a stored token without parsing it. */
 function writeTimeOf(text: string): Millis {
   return Number(/"last-update-time":(\d+)/.exec(text)?.[1])
-}
-
-/**
- * Parses a token lazily, because most tokens have no running service. Parsing all of them would double their memory and
- * slow down every garbage collection.
- */
-function parseWhenAsked(text: string): LazyToken {
-  let record: TokenRecord | undefined
-  const parse = (): TokenRecord | undefined => {
-    try {
-      record ??= JSON.parse(text) as TokenRecord
-    } catch {
-      // Treat an unparsable token as absent. Routers read all tokens and log the error.
-    }
-    return record
-  }
-  return { text, parse }
 }

@@ -12,23 +12,15 @@ import {
   type ServicesConfig,
   STORE_PREFIXES,
   type TokenRecord,
-  tokenEtag,
 } from '@waiter/services'
 import { findClusterToken } from '@waiter/services/cluster-names'
-import { type KeyValueStore, StoreMirror, type Version } from '@waiter/store/port'
+import { type KeyValueStore, RecordPool, StoreMirror, type Version } from '@waiter/store/port'
 import { HostNames } from './host-names.ts'
+import { KnownToken } from './known-token.ts'
 import { NOTHING_STORED, type OwnerUsage, withToken } from './token-room.ts'
 
-/** A token with its etag and store metadata. */
-export interface KnownToken {
-  readonly record: TokenRecord
-  /** The record's etag. A deleted token has one too. */
-  readonly etag: string
-  /** The record's size in the store. */
-  readonly bytes: number
-  /** The version of the store entry, or 0 if the token does not exist. */
-  readonly version: Version
-}
+/** The tokens that were read last stay parsed, up to this length of their texts. */
+const PARSED_CHARS_MAX = 8_000_000
 
 /** Called for every change of a token, with the old and the new value. */
 export type TokenListener = (name: string, before: KnownToken | undefined, after: KnownToken | undefined) => void
@@ -55,34 +47,23 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   constructor(store: KeyValueStore, log: Logger, config: Pick<ServicesConfig, 'routerService'> = {}) {
     const listeners = new Set<TokenListener>()
     const [hostNames, deletedNames] = [new HostNames(), new HostNames()]
+    const pool = new RecordPool<TokenRecord>({ parsedCharsMax: PARSED_CHARS_MAX, compresses: true })
     super({
       store,
       prefix: STORE_PREFIXES.tokens,
-      parse: (text, version) => {
-        const record = JSON.parse(text) as TokenRecord
-        // Compute the etag lazily, because most tokens change again before this router gets a request for them.
-        let etag: string | undefined
-        return {
-          record,
-          get etag() {
-            etag ??= tokenEtag(record)
-            return etag
-          },
-          bytes: Buffer.byteLength(text),
-          version,
-        }
-      },
+      parse: (text, version) => new KnownToken(text, version, pool),
       onChange: (name, before, after) => {
         this.#generation += 1
         this.updatedAtMs = Date.now()
         if (before !== undefined) this.#count(before, -1)
         if (after !== undefined) this.#count(after, 1)
-        hostNames.note(name, after !== undefined && after.record.deleted !== true)
-        deletedNames.note(name, after?.record.deleted === true)
+        hostNames.note(name, after?.isDeleted === false)
+        deletedNames.note(name, after?.isDeleted === true)
         if (config.routerService?.tokenNamespace !== undefined)
           this.#objectNames.note(name, objectOfToken(name, after?.record) !== undefined, name.split('.', 1)[0])
         this.#claims.update(name, after?.record)
         for (const listener of listeners) listener(name, before, after)
+        pool.release(before?.stored)
       },
       onProgress: version => {
         this.completeVersion = version
@@ -102,7 +83,7 @@ export class TokenReplica extends StoreMirror<KnownToken> {
       findIgnoringCase: folded => this.find(this.#hostNames.findOnly(folded) ?? folded),
     })
     if (named !== undefined) return named
-    const token = findClusterToken(host, name => this.find(name)?.record.owner, this.#config)
+    const token = findClusterToken(host, name => this.find(name)?.owner, this.#config)
     return token === undefined ? undefined : this.find(token)
   }
 
@@ -177,8 +158,13 @@ export class TokenReplica extends StoreMirror<KnownToken> {
   }
 
   #findLive(token: string): OwnedName | undefined {
-    const record = this.find(token)?.record
-    return record === undefined || record.deleted === true ? undefined : { token, owner: record.owner }
+    const known = this.find(token)
+    return known === undefined || known.isDeleted ? undefined : { token, owner: known.owner }
+  }
+
+  /** Yields all tokens. They are parsed one by one, so do not collect the records. */
+  *records(): Generator<[name: string, record: TokenRecord]> {
+    for (const [name, { record }] of this.entries()) yield [name, record]
   }
 
   /** A counter that increases with every token change. Caches compare it to detect that they are stale. */
@@ -191,10 +177,10 @@ export class TokenReplica extends StoreMirror<KnownToken> {
     return this.#usages.get(owner) ?? NOTHING_STORED
   }
 
-  #count({ record, bytes }: KnownToken, sign: 1 | -1): void {
-    const usage = withToken(this.usageOf(record.owner), record, bytes, sign)
-    if (usage.liveBytes + usage.deletedBytes === 0) this.#usages.delete(record.owner)
-    else this.#usages.set(record.owner, usage)
+  #count({ owner, isDeleted, bytes }: KnownToken, sign: 1 | -1): void {
+    const usage = withToken(this.usageOf(owner), { deleted: isDeleted }, bytes, sign)
+    if (usage.liveBytes + usage.deletedBytes === 0) this.#usages.delete(owner)
+    else this.#usages.set(owner, usage)
   }
 
   /** Subscribes to token changes. @returns a function that unsubscribes */

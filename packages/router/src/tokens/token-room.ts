@@ -14,7 +14,12 @@ export interface OwnerUsage {
 export const NOTHING_STORED: OwnerUsage = { liveTokens: 0, liveBytes: 0, deletedBytes: 0 }
 
 /** Returns `usage` with one token added, or removed if `sign` is -1. */
-export function withToken(usage: OwnerUsage, record: TokenRecord, bytes: number, sign: 1 | -1): OwnerUsage {
+export function withToken(
+  usage: OwnerUsage,
+  record: Pick<TokenRecord, 'deleted'>,
+  bytes: number,
+  sign: 1 | -1,
+): OwnerUsage {
   return record.deleted === true
     ? { ...usage, deletedBytes: usage.deletedBytes + sign * bytes }
     : { ...usage, liveTokens: usage.liveTokens + sign, liveBytes: usage.liveBytes + sign * bytes }

@@ -7,7 +7,8 @@ import {
   type TokenListingQuery,
   type TokenRecord,
 } from '@waiter/services'
-import type { KnownToken, TokenReplica } from './token-replica.ts'
+import type { KnownToken } from './known-token.ts'
+import type { TokenReplica } from './token-replica.ts'
 
 /** The limit on token watch streams per router. */
 export const TOKEN_WATCHERS_MAX = 1_000
@@ -89,8 +90,7 @@ export class TokenWatchers {
       })
     // Existing watchers get pending changes as events. The new one sees them in its first message.
     this.#flush()
-    const records = [...this.#tokens.entries()].map(([name, { record }]): [string, TokenRecord] => [name, record])
-    const object = renderTokenListing(records, watcher.query, this.#contextOf(watcher))
+    const object = renderTokenListing(this.#tokens.records(), watcher.query, this.#contextOf(watcher))
     this.#watchers.add(watcher)
     watcher.send({ id: this.#nextId(), type: 'INITIAL', object, 'reference-type': 'token' })
     return () => this.#watchers.delete(watcher)

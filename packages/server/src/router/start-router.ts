@@ -38,7 +38,7 @@ import {
   type SuspensionRecord,
   type WithdrawalRecord,
 } from '@waiter/services'
-import { type KeyValueStore, StoreMirror } from '@waiter/store/port'
+import { type KeyValueStore, type LazyRecord, RecordPool, readLazy, StoreMirror } from '@waiter/store/port'
 import { createPipeline, createRequestParts } from './create-request-path.ts'
 import { proxyOptionsOf } from './proxy-options.ts'
 
@@ -68,6 +68,7 @@ export interface Router {
 }
 
 const { nowMs } = systemClock
+const PARSED_ROLLOUT_CHARS_MAX = 4_000_000
 
 /** Builds a router and connects its parts. It takes requests after `listen`. */
 export async function startRouter(options: RouterOptions): Promise<Router> {
@@ -85,11 +86,11 @@ export async function startRouter(options: RouterOptions): Promise<Router> {
     pipeline.waiting.tokenChanged(token)
     overview?.tokenChanged(token)
   }
-  const storedRollouts = mirror<RolloutRecord>('rollouts', onRolloutChange)
+  const storedRollouts = mirrorRollouts(options, onRolloutChange)
   const withdrawals = mirror<WithdrawalRecord>('withdrawals', onRolloutChange)
   const rollouts = new RolloutReader({
     findToken: name => tokens.find(name)?.record,
-    findStored: name => storedRollouts.find(name),
+    findStored: name => readLazy(storedRollouts.find(name)),
     findWithdrawals: name => withdrawals.find(name),
     config: services,
     wallMs: systemClock.wallMs,
@@ -231,6 +232,24 @@ function createTokenReplica({ store, log, services }: RouterOptions): TokenRepli
   const tokens = new TokenReplica(store, log, services)
   void tokens.ready.then(() => logNameCollisions(tokens, log))
   return tokens
+}
+
+/** A token keeps its rollout record after an update, so there may be as many records as tokens. */
+function mirrorRollouts(
+  { store, log }: RouterOptions,
+  onChange: (token: string) => void,
+): StoreMirror<LazyRecord<RolloutRecord>> {
+  const pool = new RecordPool<RolloutRecord>({ parsedCharsMax: PARSED_ROLLOUT_CHARS_MAX, compresses: true })
+  return new StoreMirror({
+    store,
+    log,
+    prefix: STORE_PREFIXES.rollouts,
+    parse: text => pool.add(text),
+    onChange: (token, before) => {
+      pool.release(before)
+      onChange(token)
+    },
+  })
 }
 
 /** Reads a service's changed overrides and suspension now, instead of waiting for the watch. */

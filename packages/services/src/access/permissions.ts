@@ -70,7 +70,7 @@ export function roleTowards(subject: string, owner: string | undefined, entitlem
 /** Returns a subject's role for a token. */
 export function roleTowardsToken(
   subject: string,
-  { owner, editor }: PreviousToken & { readonly owner?: string },
+  { owner, editor }: PreviousToken | { readonly owner?: string | undefined; readonly editor?: string | undefined },
   entitlements: Entitlements,
 ): Role {
   const role = roleTowards(subject, owner, entitlements)

@@ -1,0 +1,36 @@
+import { type TokenRecord, tokenEtag } from '@waiter/services'
+import type { LazyRecord, RecordPool, Version } from '@waiter/store/port'
+
+/** A token with its etag and store metadata. Its owner, editor and state can be read without parsing it. */
+export class KnownToken {
+  readonly stored: LazyRecord<TokenRecord>
+  readonly owner: string
+  readonly editor: TokenRecord['editor']
+  readonly isDeleted: boolean
+  /** The record's size in the store. */
+  readonly bytes: number
+  /** The version of the store entry. */
+  readonly version: Version
+  #etag: string | undefined
+
+  /** @throws {SyntaxError} if the text is no JSON */
+  constructor(text: string, version: Version, pool: RecordPool<TokenRecord>) {
+    const record = JSON.parse(text) as TokenRecord
+    this.owner = record.owner
+    this.editor = record.editor
+    this.isDeleted = record.deleted === true
+    this.bytes = Buffer.byteLength(text)
+    this.version = version
+    this.stored = pool.add(text, record)
+  }
+
+  get record(): TokenRecord {
+    return this.stored.value
+  }
+
+  /** A deleted token has an etag too. It is computed lazily, because most tokens get no request on this router. */
+  get etag(): string {
+    this.#etag ??= tokenEtag(this.record)
+    return this.#etag
+  }
+}
