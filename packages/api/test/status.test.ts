@@ -426,3 +426,13 @@ t.test('a restart does not delete a service whose only instance is still finishi
     t.strictSame(deleted, expected, state)
   }
 })
+
+t.test('questions about single tokens and about all get their rows in any order', async t => {
+  const { post, json, link } = await world(t)
+  link.readStatus = async () => ({ epoch: 'a', revision: 1, changed: [], removed: [], moreFollows: false })
+  for (const name of ['one', 'two', 'three']) await post(`/token?token=${name}`, { ...BASE, version: '1' })
+  const names = async (query: string) =>
+    (await json({ path: `/overview${query}` })).services.map(({ name }: StatusRow) => name)
+  t.strictSame(await Promise.all([names('?name=one'), names('?name=two,absent')]), [['one'], ['two']])
+  t.strictSame(await Promise.all([names('?name=one'), names('')]), [['one'], ['one', 'three', 'two']])
+})

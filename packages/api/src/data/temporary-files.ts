@@ -76,7 +76,7 @@ async function countInstancesToAsk(parts: ApiParts, token: string): Promise<numb
   const record = parts.tokens.find(token)?.record
   if (record === undefined || findRemotePlace(record, parts.options.services) !== undefined) return 0
   if (findMemberLacking(view?.members ?? [], '0.4.0') !== undefined) return 0
-  await overview.refresh()
+  await overview.refresh([token])
   return overview.rows.get(token)?.instances ?? 0
 }
 

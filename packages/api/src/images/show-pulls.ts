@@ -28,6 +28,9 @@ export async function addPullToDeployment(
   return news === undefined || news.failed ? report : { ...report, reason: news.text }
 }
 
+/** For more tokens than this, asking the store is cheaper than parsing them. */
+const LOOKED_AT_MAX = 1_000
+
 /** Reads what the hosts report about pulls, by token. The store is not asked unless one of these tokens has an image. */
 async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<ReadonlyMap<string, PullNews>> {
   const { store, services, log } = parts.options
@@ -35,7 +38,7 @@ async function readPulls(parts: ApiParts, tokens: readonly string[]): Promise<Re
     const record = parts.tokens.find(token)?.record
     return record !== undefined && mergeDefaults(record, services).image !== undefined
   }
-  if (!tokens.some(hasImage)) return new Map()
+  if (tokens.length <= LOOKED_AT_MAX && !tokens.some(hasImage)) return new Map()
   const { describePulls } = await import('@waiter/services/images')
   const reports = new Map<string, PullReport>()
   try {

@@ -40,13 +40,13 @@ export function addStatusRoutes(endpoints: Endpoints, parts: ApiParts): void {
     },
     async ({ call, query: { owner, name, limit } }) => {
       const [overview, { compareRows }] = await Promise.all([parts.overview(), import('@waiter/services/status')])
-      await overview.refresh()
+      const names = name === undefined ? undefined : [...new Set(name.split(','))]
+      await overview.refresh(names)
       const clockProblem = parts.options.findClockProblem?.()
       if (!overview.isInformed) throw noLeaderError(undefined, clockProblem, await warnOfDisks(parts))
       const { rows } = overview
       const warnings = [...overview.warnings, ...warnOfOwnCertificates(parts)].concat(clockProblem ?? [])
-      const named =
-        name === undefined ? [...rows.values()] : [...new Set(name.split(','))].flatMap(one => rows.get(one) ?? [])
+      const named = names?.flatMap(one => rows.get(one) ?? []) ?? [...rows.values()]
       const isWanted = (row: StatusRow): boolean =>
         owner === undefined
           ? name !== undefined || overview.isOwn(call.env.requester, row)

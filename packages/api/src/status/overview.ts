@@ -46,16 +46,20 @@ export class Overview {
     return this.#isInformed
   }
 
-  /** Refreshes the rows. If the leader does not respond, `warnings` reports that. */
-  refresh(): Promise<void> {
+  /** Refreshes the rows of these names, or all. If the leader does not respond, `warnings` reports that. */
+  async refresh(names?: readonly string[]): Promise<void> {
+    this.#table ??= new RowTable(this.#parts, this.inspector)
+    const table = this.#table
+    // A refresh that is under way may have passed the missing rows.
+    if (table.include(names) && this.#refreshing !== undefined) await this.#refreshing
     clearTimeout(this.#timer)
-    this.#refreshing ??= this.#refresh()
+    this.#refreshing ??= this.#refresh(table)
       .catch(error => this.#parts.options.log.error({ err: error }, 'could not update the overview'))
       .finally(() => {
         this.#refreshing = undefined
         this.#arm()
       })
-    return this.#refreshing
+    await this.#refreshing
   }
 
   /** Keeps the rows up to date, and reports changes of rows or warnings. @returns a function that unsubscribes */
@@ -68,10 +72,10 @@ export class Overview {
 
   /** Returns true if the requester is the row's owner or editor, or an administrator. */
   isOwn(requester: string, { name, kind, owner }: StatusRow): boolean {
-    const record = kind === 'token' ? this.#parts.tokens.find(name)?.record : undefined
+    const known = kind === 'token' ? this.#parts.tokens.find(name) : undefined
     return isPermitted(
       'change-token',
-      roleTowardsToken(requester, record ?? { owner }, this.#parts.options.entitlements),
+      roleTowardsToken(requester, known ?? { owner }, this.#parts.options.entitlements),
     )
   }
 
@@ -98,15 +102,13 @@ export class Overview {
     this.#isInformed = false
   }
 
-  async #refresh(): Promise<void> {
-    const table = this.#table ?? new RowTable(this.#parts, this.inspector)
+  async #refresh(table: RowTable): Promise<void> {
     const before = this.#warning
     const warningsBefore = this.warnings.join()
     const redisBefore = this.#redisWarning
     // If no control node responds, keep the previous warning about Redis. The separate warning about the unreachable
     // leader already reports that failure.
     const asking = this.#parts.options.store.describeShared?.().then(warnOfRedis, () => redisBefore)
-    this.#table = table
     try {
       const { isOldLeader } = await table.services.update(this.inspector.link)
       this.#warning = isOldLeader ? OLD_LEADER : undefined

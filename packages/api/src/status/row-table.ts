@@ -41,11 +41,26 @@ export class RowTable {
   readonly #resolved = new WeakMap<object, readonly TokenVersion[]>()
   /** True if the leader does not know a suspended service. Only the id of each token's service then tells whose it is. */
   #hasUnknownSuspended = false
+  #hasAll = false
 
   constructor(parts: StatusParts, inspector: TokenInspector) {
     this.#parts = parts
     this.#inspector = inspector
-    for (const [token] of parts.tokens.entries()) this.markToken(token)
+  }
+
+  /**
+   * Makes the next computation cover these names, or all tokens. Otherwise a sleeping token gets no row, so that a
+   * question about one token stays cheap. Returns true if a row was missing.
+   */
+  include(names: readonly string[] | undefined): boolean {
+    if (this.#hasAll) return false
+    const { tokens } = this.#parts
+    this.#hasAll = names === undefined
+    const wanted =
+      names?.filter(name => tokens.find(name) !== undefined) ?? Array.from(tokens.entries(), ([name]) => name)
+    const missing = wanted.filter(name => !this.#covered.has(name))
+    for (const name of missing) this.markToken(name)
+    return missing.length > 0
   }
 
   markToken(token: string): void {

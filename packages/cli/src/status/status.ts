@@ -27,6 +27,8 @@ type Query = Parameters<typeof ask>[2]
 const REDRAW = '\u001b[H\u001b[J'
 const MS_PER_SECOND = 1_000
 const SUGGESTIONS_MAX = 3
+/** A terminal shows this many rows, and counts the rest. Piped output has all. */
+const TERMINAL_ROWS_MAX = 1_000
 
 /** `waiter status`: lists the state of tokens and services. */
 export async function status(
@@ -39,7 +41,9 @@ export async function status(
   const names = await Promise.all(given.map(name => chooseToken(context, name)))
   const query = { owner: options.owner ?? (options.all ? '*' : undefined), name: names.join(',') || undefined }
   if (options.watch) return await watch(context, query, options)
-  const { answers } = await askAll(context, api => ask(api, 'GET /overview', query))
+  const isRead = format === 'text' && io.columns !== undefined && names.length === 0
+  const limit = isRead ? { limit: String(TERMINAL_ROWS_MAX) } : {}
+  const { answers } = await askAll(context, api => ask(api, 'GET /overview', { ...query, ...limit }))
   const data = dataOf(answers)
   const missing = names.filter(name => !data.services.some(row => row.name === name))
   for (const warning of data.warnings) io.err(`waiter: ${warning}`)
