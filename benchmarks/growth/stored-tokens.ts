@@ -4,7 +4,7 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { frameSnapshot, renderSnapshotEntry } from '../../packages/store/src/port.ts'
+import { frameSnapshot, renderSnapshotEntry, type SnapshotEntry } from '../../packages/store/src/port.ts'
 import type { StartedWaiter } from '../../packages/testkit/src/index.ts'
 
 const WAITER = fileURLToPath(new URL('../../packages/cli/bin/waiter.mjs', import.meta.url))
@@ -34,15 +34,23 @@ export async function storeTokens(
 }
 
 /** Returns how long the restore took, in milliseconds. */
-export async function restoreTokens(
+export function restoreTokens(
   waiter: StartedWaiter,
   names: readonly string[],
   recordOf: (name: string) => string,
 ): Promise<number> {
-  const header = { cluster: 'waiter', release: 'benchmark', created: new Date().toISOString(), entries: names.length }
+  return restoreEntries(
+    waiter,
+    names.map(name => ({ key: `tokens/${name}`, value: recordOf(name) })),
+  )
+}
+
+/** Does the same for any records of the store. */
+export async function restoreEntries(waiter: StartedWaiter, entries: readonly SnapshotEntry[]): Promise<number> {
+  const header = { cluster: 'waiter', release: 'benchmark', created: new Date().toISOString(), entries: entries.length }
   const file = join(waiter.dataDirectory, 'growth.snapshot')
   const output = await open(file, 'wx')
-  for await (const piece of frameSnapshot(header, linesOf(names, recordOf))) await output.appendFile(piece)
+  for await (const piece of frameSnapshot(header, linesOf(entries))) await output.appendFile(piece)
   await output.close()
   const startedAtMs = performance.now()
   await promisify(execFile)(process.execPath, [WAITER, '--url', waiter.url, 'cluster', 'restore', file], {
@@ -52,8 +60,8 @@ export async function restoreTokens(
   return Math.round(performance.now() - startedAtMs)
 }
 
-function* linesOf(names: readonly string[], recordOf: (name: string) => string): Generator<Buffer> {
-  for (const name of names) yield Buffer.from(renderSnapshotEntry({ key: `tokens/${name}`, value: recordOf(name) }))
+function* linesOf(entries: readonly SnapshotEntry[]): Generator<Buffer> {
+  for (const entry of entries) yield Buffer.from(renderSnapshotEntry(entry))
 }
 
 /** As a router stores it. */

@@ -1,0 +1,4 @@
+/** `npm run bench -- day` */
+import { runIsolated } from '../load/run-isolated.ts'
+
+process.exitCode = await runIsolated(new URL('run.ts', import.meta.url))

@@ -1,0 +1,113 @@
+/** Three nodes with many tokens take the traffic of a busy day, while tokens are deployed and processes are killed. */
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir, userInfo } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { startWaiter } from '@waiter/testkit'
+import { assertIsolated } from '../../test/support/namespaces/keeper.ts'
+import { restoreEntries } from '../growth/stored-tokens.ts'
+import { startCensus } from '../no-tuning/census.ts'
+import { Clients } from './clients.ts'
+import { Disruptions } from './disruptions.ts'
+import { describeWrite, listEntries, nameOf } from './population.ts'
+import { ProcessCosts } from './process-costs.ts'
+import { Tally } from './tally.ts'
+import { listArrivals } from './traffic.ts'
+
+const DEPLOY_EVERY_MS = 10_000
+const AWAKE_P99_MS_MAX = 50
+const SUDDEN_P99_MS_MAX = 1_000
+const GROWTH_MAX = 1.05
+const SETTLED_MS = 600_000
+
+const { values } = parseArgs({
+  options: {
+    traces: { type: 'string' },
+    tokens: { type: 'string', default: '100000' },
+    rate: { type: 'string', default: '3500' },
+    seconds: { type: 'string', default: '180' },
+  },
+})
+if (values.traces === undefined) throw new Error('--traces must name the folder of the traces. See the README.')
+const [tokens, rate, seconds] = [Number(values.tokens), Number(values.rate), Number(values.seconds)]
+/** All disruptions come in the first three minutes, so that a long run shows what grows afterwards. */
+const stageMs = Math.min(seconds, 180) * 250
+
+assertIsolated()
+await using stack = new AsyncDisposableStack()
+const work = stack.adopt(mkdtempSync(join(tmpdir(), 'waiter-day-')), path => rmSync(path, { recursive: true }))
+execFileSync('cc', ['-O2', '-o', join(work, 'backend'), join(import.meta.dirname, 'backend.c')])
+const census = stack.use(await startCensus(() => performance.now() / 1_000))
+const population = {
+  count: tokens,
+  updatedShare: 0.5,
+  cmd: `exec ${work}/backend ${census.port}`,
+  user: userInfo().username,
+}
+const config = { 'scheduler-config': { process: { 'port-range': [10_000, 29_999] } } }
+const where = { dataDirectory: join(work, 'data'), args: ['--nodes', '3'] }
+const first = stack.use(await startWaiter({ ...where, config }))
+await restoreEntries(first, listEntries(population))
+await first.stop()
+const waiter = stack.use(await startWaiter(where))
+
+const tallies = {
+  awake: new Tally(),
+  asleep: new Tally(),
+  sudden: new Tally(),
+  'open on the killed router': new Tally(),
+}
+let recent = new Tally()
+let busyToken = 0
+const clients = new Clients(waiter.ports, outcome => {
+  const isExcused = outcome.failure === 'closed' && disruptions.wasOpenOnKilledRouter(outcome)
+  const state = outcome.isAwake ? 'awake' : 'asleep'
+  tallies[isExcused ? 'open on the killed router' : outcome.kind === 'sudden' ? 'sudden' : state].add(outcome)
+  if (outcome.isAwake) recent.add(outcome)
+  if (outcome.kind === 'traced') busyToken = outcome.token
+})
+const disruptions = new Disruptions(waiter, () => clients.nowMs())
+const costs = new ProcessCosts(waiter)
+let settledMib: number | undefined
+let deployments = 0
+const ticker = setInterval(() => {
+  const now = { second: Math.round(clients.nowMs() / 1_000), instances: census.countRunning(), ...costs.sample() }
+  console.error(JSON.stringify({ ...now, ...recent.summarize() }))
+  recent = new Tally()
+  if (clients.nowMs() >= SETTLED_MS) settledMib ??= costs.totalMib
+  void disruptions.deploy(nameOf(busyToken), describeWrite(busyToken, ++deployments, population))
+}, DEPLOY_EVERY_MS)
+await Promise.all([
+  clients.run(listArrivals({ traces: values.traces, tokens, rate, seconds, suddenAtSeconds: stageMs / 1_000 })),
+  sleep(2 * stageMs).then(() => disruptions.killLeader()),
+  sleep(3 * stageMs).then(() => disruptions.killRouter()),
+])
+clearInterval(ticker)
+costs.sample()
+
+const rows = Object.fromEntries(Object.entries(tallies).map(([name, tally]) => [name, tally.summarize()]))
+console.table(rows)
+const endSeconds = performance.now() / 1_000
+const instanceSeconds = census.lives.reduce((sum, life) => sum + (life.endedAt ?? endSeconds) - life.startedAt, 0)
+const growth = settledMib && costs.totalMib / settledMib
+const goals = {
+  noFailure: rows['awake']!.failed + rows['asleep']!.failed + rows['sudden']!.failed + disruptions.failed.length === 0,
+  awake: rows['awake']!.p99Ms <= AWAKE_P99_MS_MAX,
+  sudden: rows['sudden']!.p99Ms <= SUDDEN_P99_MS_MAX,
+  ...(growth !== undefined && { memory: growth < GROWTH_MAX }),
+}
+console.log(
+  JSON.stringify({
+    ...costs.summarize(),
+    growth,
+    starts: census.lives.length,
+    instanceSeconds: Math.round(instanceSeconds),
+    alwaysOnSeconds: tokens * seconds,
+    deployments,
+    failures: [...Object.values(tallies).map(({ failures }) => failures), ...disruptions.failed],
+    goals,
+  }),
+)
+process.exitCode = Object.values(goals).every(Boolean) ? 0 : 1
