@@ -48,7 +48,7 @@ async function begin(t: Test, affinity: string) {
     const place = instanceId === undefined ? undefined : { serviceId: runtime.id, instanceId }
     table.sessions.receive({ round: 0, bindings: [], wantedServiceIds: [], queries: [], answers: [{ queryId, place }] })
   }
-  return { store, watch, link, runtime, held, cookie, write, ask, assign, nextQuery, reply }
+  return { call, store, watch, link, runtime, held, cookie, write, ask, assign, nextQuery, reply }
 }
 
 t.test('a cookie is bound to its cluster and its token, and is Secure over HTTPS', async t => {
@@ -164,5 +164,21 @@ t.test('a router whose copy of the token is behind reads it again before it call
   const second = await nextQuery()
   t.strictSame([first.serviceIds, second.serviceIds.length, second.proposal], [[runtime.id], 2, undefined])
   reply(second.queryId, 'a')
+  t.equal((await answer).text, 'a')
+})
+
+t.test('a session begins although the router has had to parse its token again', async t => {
+  const { call, store, ask, nextQuery, reply } = await begin(t, 'header:x-session')
+  // These tokens together are more than a router keeps parsed.
+  const large = JSON.stringify({ ...SERVICE, owner: 'bob', 'last-update-time': 1, cmd: 'x'.repeat(1_000_000) })
+  for (let count = 0; count < 10; count++) await store.compareAndSet(`${STORE_PREFIXES.tokens}large${count}`, 0, large)
+  await call({ method: 'POST', path: '/tokens/reindex' })
+  await ask()
+  await call({ path: '/tokens' })
+  const answer = ask({ 'x-session': 'secret' })
+  reply((await nextQuery()).queryId)
+  const claim = await nextQuery()
+  t.equal(claim.proposal?.instanceId, 'a', 'the request has not begun again')
+  reply(claim.queryId, 'a')
   t.equal((await answer).text, 'a')
 })

@@ -13,6 +13,8 @@ import {
   resolveDescriptor,
   stopsBeforeStart,
   wouldPublish,
+  type TokenRecord,
+  tokenEtag,
 } from '@waiter/services'
 import type { ReferenceRecorder } from '../services/reference-recorder.ts'
 import type { ServiceRuntime } from '../services/service-runtime.ts'
@@ -145,7 +147,7 @@ export class VersionChooser implements VersionFacts {
     const current = records.map(({ token }) => input.findToken(token))
     if (current.some(record => record === undefined || record.deleted === true))
       return (this.#summaryOf(from.serviceId)?.requested ?? 0) === 0 ? 'deleted' : undefined
-    const latest = records.every(({ record }, index) => record === current[index])
+    const latest = records.every(({ record }, index) => isSameWrite(record, current[index]))
       ? origin.latest
       : this.#resolveAgain(origin)
     if (latest === undefined) return this.#isLockedOut(from, input) ? 'replaced' : undefined
@@ -168,9 +170,8 @@ export class VersionChooser implements VersionFacts {
   /** Returns true if one of the tokens has been written since this version was chosen. */
   isOutdated(chosen: Descriptor): boolean {
     const origin = this.#origins.get(chosen)
-    return (
-      origin?.latest.discovery.records.some(({ token, record }) => origin.input.findToken(token) !== record) === true
-    )
+    if (origin === undefined) return false
+    return origin.latest.discovery.records.some(one => !isSameWrite(one.record, origin.input.findToken(one.token)))
   }
 
   #listSessionVersions(chosen: Descriptor): readonly Descriptor[] {
@@ -404,4 +405,9 @@ const NO_HEADERS: Selected['answerHeaders'] = []
 function isAbout({ tokens }: Descriptor) {
   return (state: SuccessionState): boolean =>
     tokens.some(({ token, version }) => token === state.token && version === state.version)
+}
+
+/** A token that has not changed may have been parsed again, so another object proves nothing. */
+function isSameWrite(record: TokenRecord, current: TokenRecord | undefined): boolean {
+  return record === current || (current !== undefined && tokenEtag(record) === tokenEtag(current))
 }
