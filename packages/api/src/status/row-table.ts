@@ -50,10 +50,10 @@ export class RowTable {
 
   /**
    * Makes the next computation cover these names, or all tokens. Otherwise a sleeping token gets no row, so that a
-   * question about one token stays cheap. Returns true if a row was missing.
+   * question about one token stays cheap. Returns true if a row has yet to be computed.
    */
   include(names: readonly string[] | undefined): boolean {
-    if (this.#hasAll) return false
+    if (this.#hasAll) return this.#markedTokens.size > 0
     const { tokens } = this.#parts
     this.#hasAll = names === undefined
     const wanted =
