@@ -228,6 +228,8 @@ t.test('a query reaches every router; late, failing and disconnected routers cou
   )
   agents[1]!.close()
   t.strictSame(await leaving, [['a=a', 'c=c'], ['b']], 'nobody waits for a router that has left')
+  t.strictSame(await ask('all', 5_000), [['a=a', 'c=c'], []])
+  t.strictSame(await ask('guards-internal', 5_000), [['a=a', 'c=c'], ['b']], 'a lost router may still serve requests')
 })
 
 t.test('signals, files and reports over the wire', async t => {

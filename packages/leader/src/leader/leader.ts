@@ -52,6 +52,7 @@ export class Leader {
   readonly #questions: RouterQuestions
   readonly #subscriptions: Subscriptions
   readonly #routers: RouterLifecycle
+  #knowsAllRouters = false
   readonly #lifecycle: ServiceLifecycle
   readonly #reports: RouterReports
   readonly #instances: InstanceCommands
@@ -88,6 +89,7 @@ export class Leader {
     const watching = this.#lifecycle.run()
     this.#state.options.scheduler.watchPlatforms?.(platforms => this.#routers.reportPlatforms(platforms))
     await this.#routers.expectEarlier(this.#stopped.signal)
+    this.#knowsAllRouters = true
     await this.#feed.run(this.#stopped.signal)
     await watching
   }
@@ -259,7 +261,11 @@ export class Leader {
    * Sends a query about one topic to every router that is connected to this leader, and collects their JSON responses.
    */
   async askRouters(question: { topic: string; argumentJson: string }, timeoutMs: number): Promise<GatheredAnswers> {
-    return await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
+    // A router that has lost the leader still serves, so it matters for this question.
+    const isForAll = question.topic === 'guards-internal'
+    const absent = !isForAll ? [] : this.#knowsAllRouters ? [...this.#routers.lostIds] : ['of an earlier term']
+    const { answers, silentRouterIds } = await this.#questions.ask(this.#state.sessions.values(), question, timeoutMs)
+    return { answers, silentRouterIds: [...silentRouterIds, ...absent] }
   }
 
   answered(session: RouterSession, questionId: number, answerJson: string): void {
